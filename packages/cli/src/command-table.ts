@@ -57,6 +57,30 @@ const deployments: readonly CommandEntry[] = [
   },
 ];
 
+const incidents: readonly CommandEntry[] = [
+  {
+    name: "list",
+    summary: "list open incidents, their impact and suggested fixes (default)",
+    isDefault: true,
+    load: async () => (await import("./commands/incidents/list.ts")).list,
+  },
+  {
+    name: "describe",
+    summary: "show one incident in full",
+    load: async () => (await import("./commands/incidents/describe.ts")).describe,
+  },
+  {
+    name: "acknowledge",
+    summary: "record that you are handling an incident",
+    load: async () => (await import("./commands/incidents/acknowledge.ts")).acknowledge,
+  },
+  {
+    name: "unacknowledge",
+    summary: "remove the acknowledgement of an incident",
+    load: async () => (await import("./commands/incidents/acknowledge.ts")).unacknowledge,
+  },
+];
+
 const services: readonly CommandEntry[] = [
   {
     name: "list",
@@ -434,8 +458,8 @@ export const commandGroups: readonly CommandGroup[] = [
       },
       {
         name: "incidents",
-        summary: "show what needs someone, who is hit, and the way out",
-        load: async () => (await import("./commands/incidents.ts")).incidents,
+        summary: "open incidents, their impact and suggested fixes",
+        subcommands: incidents,
       },
       { name: "alerts", summary: "notifications about incidents", subcommands: alerts },
       {

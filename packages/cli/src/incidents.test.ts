@@ -32,9 +32,9 @@ test("incidents shows a call that fails, and the command that it offers works", 
   await until(async () => /backing-off/.test((await holdfast("invocations", "count")).stdout));
   const { code, stdout } = await holdfast("incidents", "--all");
   assert.equal(code, 0);
-  assert.match(stdout, /^1 call of billing\/charge fails since [^Z]*\d\d:\d\d\n/);
+  assert.match(stdout, /^1 call to billing\/charge has been failing since [^Z]*\d\d:\d\d\n/);
   assert.ok(!stdout.includes("\u001b"));
-  const [, words] = /Try now: holdfast (.*)/.exec(stdout);
+  const [, words] = /Retry now: holdfast (.*)/.exec(stdout);
   assert.equal((await holdfast(...words.split(" "), "--yes")).code, 0);
 });
 
@@ -52,7 +52,10 @@ test("a delayed send whose handler is gone needs someone", async () => {
     "the incident",
     { pauseMs: 200 },
   );
-  assert.match(stdout, /Nobody serves the code that calls of billing\/charge need\n {2}Hit: 1 call\n/);
+  assert.match(
+    stdout,
+    /No deployment serves the code that calls to billing\/charge need\n.*\n {2}Impact: 1 call\n/,
+  );
 });
 
 test("an invalid webhook URL is rejected, and the error does not repeat it", async () => {

@@ -28,7 +28,7 @@ let browser;
 const keysSeen = new Map<string, string>();
 
 const incident = (you, name) => you.page.getByRole("article", { name });
-const payments = (you) => incident(you, /billing\/charge fails/);
+const payments = (you) => incident(you, /billing\/charge has been failing/);
 const dialog = (you) => you.page.getByRole("dialog");
 const list = (you) => you.page.getByRole("table", { name: "Invocations" });
 
@@ -42,8 +42,8 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
   "What needs someone right now?": [
     async (you) => {
       const titles = await you.page.getByRole("article").getByRole("heading").allInnerTexts();
-      assert.match(titles[0], /^Urgent\s+billing\/charge fails/);
-      for (const title of [/accounts\/ada/, /wait for each other/, /"download" of import/, /reminders/])
+      assert.match(titles[0], /^Urgent\s+billing\/charge has been failing/);
+      for (const title of [/accounts\/ada/, /waiting for each other/, /"download" of import/, /reminders/])
         assert.equal(titles.filter((each) => title.test(each)).length, 1, `${title} in ${titles}`);
       // One poisoned order can wait, and what sleeps is no incident.
       assert.doesNotMatch(titles.join(), /shipping|trials|cleanup/);
@@ -54,14 +54,14 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
     async (you) => {
       const { createdAt } = await morning.holdfast.admin.deployments.get(morning.deployments["billing-2"]);
       const time = withClockTimes(createdAt.replace(/:\d\d\.\d+Z$/, "Z"), Date.now());
-      await heading(you.page, `billing/charge fails since the release of ${time}`);
+      await heading(you.page, `billing/charge has been failing since the release of ${time}`);
       await you.button("Roll back…", payments(you));
       await you.sees(`in place of ${morning.deployments["billing-2"]}`, dialog(you));
     },
   ],
   "Whose orders are affected?": [
     async (you) => {
-      await you.link(new RegExp(`^${UNPAID_ORDERS} calls of ${CUSTOMERS.length} customers`), payments(you));
+      await you.link(new RegExp(`^${UNPAID_ORDERS} calls from ${CUSTOMERS.length} customers`), payments(you));
       await you.button("Count by customer");
       const counted = you.page.locator(".by-tag").getByRole("link");
       await counted.first().waitFor();
@@ -80,7 +80,7 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
     },
   ],
   "Who is in whose way?": [
-    (you) => incident(you, "wallets/ada and wallets/bo wait for each other").waitFor(),
+    (you) => incident(you, "wallets/ada and wallets/bo waiting for each other").waitFor(),
     async (you) => {
       await you.link("Who holds it");
       await you.link("accounts/ada");
@@ -128,7 +128,7 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
   ],
   "How is the damage stopped?": [
     async (you) => {
-      await you.button("Pause billing…", payments(you));
+      await you.button("Pause billing/charge…", payments(you));
       await you.sees("No attempt begins", dialog(you));
       await you.sees("Answer callers with 503", dialog(you));
     },
@@ -156,7 +156,8 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
     },
   ],
   "What takes longer than it should, and in which step?": [
-    (you) => incident(you, /The step "download" of import\/catalogue runs for 2h.*, usually 4s/).waitFor(),
+    (you) =>
+      incident(you, /Step "download" of import\/catalogue has been running for 2h.*, normally 4s/).waitFor(),
     async (you) => {
       await you.goTo("Services");
       await you.link("search");
@@ -254,10 +255,10 @@ describe("the bad morning", IN_BROWSER, () => {
       timeoutMs: 120_000,
     });
     await you.begin();
-    await you.button("Pause billing…", payments(you));
+    await you.button("Pause billing/charge…", payments(you));
     await you.type(dialog(you).getByLabel("Why"), "the gateway refuses our key");
     await you.button("Pause", dialog(you));
-    await you.sees("billing/* is paused: the gateway refuses our key");
+    await you.sees("billing/charge is paused: the gateway refuses our key");
 
     await you.button("Roll back…", payments(you));
     await you.sees(`${UNPAID_ORDERS} open invocations go back`, dialog(you));
@@ -273,7 +274,7 @@ describe("the bad morning", IN_BROWSER, () => {
       "no roll back is offered",
       { timeoutMs: 120_000 },
     );
-    assert.match((await worst()).title, /^billing\/charge fails since the release of /);
+    assert.match((await worst()).title, /^billing\/charge has been failing since the release of /);
     await you.button("Resume billing", dialog(you));
     await you.button("Close", dialog(you));
 
@@ -291,8 +292,8 @@ describe("the bad morning", IN_BROWSER, () => {
     assert.ok(keysSeen.size > 0);
     for (const [key, order] of keysSeen) assert.equal(charged.get(key), order);
 
-    await you.link(/billing\/charge fails since the release of .* from .* to /);
-    await you.sees(/^Healed\./);
+    await you.link(/billing\/charge has been failing since the release of .* from .* to /);
+    await you.sees(/^Resolved\./);
     const { items } = await holdfast.admin.audit({ limit: 3 });
     assert.deepEqual(
       items.map(({ action, reason }) => [action, reason]),

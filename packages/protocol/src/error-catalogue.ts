@@ -395,6 +395,18 @@ export const errorCatalogue = {
     message: 'There is no schedule "{name}"',
     hint: "holdfast schedules list shows all schedules.",
   },
+  "incident-not-found": {
+    status: 404,
+    source: "admin",
+    message: 'There is no incident "{id}"',
+    hint: "holdfast incidents --all lists the open and the recently resolved incidents with their ids.",
+  },
+  "incident-changed": {
+    status: 409,
+    source: "admin",
+    message: "Incident {id} {reason}",
+    hint: "Review its current state: holdfast incidents describe <id>",
+  },
   "tag-not-found": {
     status: 404,
     source: "admin",

@@ -520,12 +520,19 @@ export {
 } from "./admin/alerts.ts";
 export { pauseLine } from "./admin/limit-rules.ts";
 export {
+  acknowledgementText,
+  INCIDENT_KINDS,
   INCIDENT_SEVERITIES,
+  incidentCountsText,
+  needsAttention,
   incidentTimes,
   sentenceTime,
   withClockTimes,
   type HitTag,
+  type AcknowledgeRequest,
   type Incident,
+  type IncidentAcknowledgement,
+  type IncidentCounts,
   type IncidentAction,
   type IncidentKind,
   type IncidentReport,

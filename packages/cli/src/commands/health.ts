@@ -1,4 +1,4 @@
-import { pauseLine, shownBytes, type HealthInfo } from "@holdfast/protocol";
+import { incidentCountsText, pauseLine, shownBytes, type HealthInfo } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -8,8 +8,8 @@ import { connectTo } from "../shared/connect-to.ts";
 
 export const health: Command = defineCommand({
   description:
-    "The exit code is 0 if everything is in order, 1 if anything is wrong, also if handlers that an invocation needs are away, and " +
-    "5 if no server answers. With --live it is 1 only if the process has to be replaced: use that where a failed check restarts the " +
+    "The exit code is 0 if the server has no problem, 1 if it has one, including unreachable handlers that an invocation needs, and " +
+    "5 if no server responds. Open incidents are shown, but do not change the exit code: use holdfast incidents for that. With --live it is 1 only if the process has to be replaced: use that where a failed check restarts the " +
     "server. With --ready it is 1 while the server takes no work, because it starts or its disk is full for example.",
   args: [],
   options: {
@@ -19,7 +19,7 @@ export const health: Command = defineCommand({
     ...connectionOptions,
   },
   examples: [
-    { line: "holdfast health", help: "is everything in order?" },
+    { line: "holdfast health", help: "does the server have a problem?" },
     { line: "holdfast health --live", help: "as the health check of a container" },
     { line: "until holdfast health --ready; do sleep 1; done", help: "wait for a server that starts" },
     {
@@ -44,8 +44,19 @@ export const health: Command = defineCommand({
 
 function show(info: HealthInfo, out: Output): void {
   const { status, startedAt, runningAttempts, deployments, memory, disk, invocations, partitions } = info;
+  const incidents = incidentCountsText(info.incidents);
+  const incidentStyle = info.incidents?.urgent === 0 ? "yellow" : "red";
   out.fields([
-    ["Status", { text: status, style: status === "ok" ? "green" : "red" }],
+    [
+      "Status",
+      { text: status, style: status !== "ok" ? "red" : incidents === undefined ? "green" : "yellow" },
+    ],
+    [
+      "Incidents",
+      incidents === undefined
+        ? undefined
+        : { text: `${incidents}. Run holdfast incidents`, style: incidentStyle },
+    ],
     ["Started", fullTime(startedAt, out.now)],
     ["Running attempts", String(runningAttempts)],
     ["Deployments", `${deployments.total}, ${deployments.unreachable} unreachable`],

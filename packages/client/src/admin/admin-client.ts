@@ -18,6 +18,8 @@ import {
   type HealthInfo,
   type HistoryFilter,
   type HistoryInfo,
+  type AcknowledgeRequest,
+  type Incident,
   type IncidentReport,
   type Identity,
   type LimitInfo,
@@ -171,9 +173,19 @@ export class AdminClient {
     return itemsOf(await this.#transport.json<Listed<LimitInfo>>(["limits"]));
   }
 
-  /** What is wrong, worst first, with who is hit and the way out; and what has healed. */
+  /** Open incidents, worst first, with their impact and suggested actions; and recently resolved incidents. */
   incidents(): Promise<IncidentReport> {
     return this.#transport.json(["incidents"]);
+  }
+
+  /** Records that someone is handling an incident. This closes an incident that has `requiresAcknowledgement`. */
+  acknowledgeIncident(id: string, request: AcknowledgeRequest = {}): Promise<Incident> {
+    return this.#transport.exchange("POST", ["incidents", id, "acknowledge"], request);
+  }
+
+  /** Removes an acknowledgement. This reopens an incident that the acknowledgement closed. */
+  unacknowledgeIncident(id: string): Promise<Incident> {
+    return this.#transport.exchange("POST", ["incidents", id, "unacknowledge"], {});
   }
 
   /**

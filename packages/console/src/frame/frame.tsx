@@ -1,10 +1,11 @@
 /** What is around every page: navigation, the health of the server, and the sign-in. */
 import type { HealthInfo } from "@holdfast/client";
-import { OPEN_STATUSES, pauseLine, shownLine } from "@holdfast/protocol";
+import { incidentCountsText, OPEN_STATUSES, pauseLine, shownLine } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 
 import { ResumeButton } from "../limits/resume-button.tsx";
+import { OnIncidentsChange } from "../overview/use-incidents.ts";
 import { Name } from "../parts/names.tsx";
 import { shownMoment } from "../parts/shown-time.ts";
 import { StateMark } from "../parts/state-mark.tsx";
@@ -106,7 +107,9 @@ function Frame(): JSX.Element {
       <Shell name="Holdfast" place={place} pages={NAVIGATION} status={healthText(health)} account={account}>
         <Problems health={health} />
         <WaysOut onChange={health.askAgain}>
-          <Shown place={place} key={place.path.join("/")} />
+          <OnIncidentsChange.Provider value={health.askAgain}>
+            <Shown place={place} key={place.path.join("/")} />
+          </OnIncidentsChange.Provider>
         </WaysOut>
       </Shell>
     </IdentityProvider>
@@ -135,6 +138,17 @@ function healthText({ value: health, error }: Answer<HealthInfo>): JSX.Element |
     );
   }
   if (health === undefined) return "";
+  const { urgent = 0, canWait = 0, acknowledged = 0 } = health.incidents ?? {};
+  // The header has room for the most important count only.
+  const counts = urgent > 0 ? { urgent } : canWait > 0 ? { canWait } : { acknowledged };
+  const incidents = incidentCountsText({ urgent: 0, canWait: 0, acknowledged: 0, ...counts });
+  if (health.status === "ok" && incidents !== undefined && (urgent > 0 || health.problems.length === 0)) {
+    return (
+      <>
+        <StateMark mark={urgent > 0 ? "fail" : "ask"} tone={urgent > 0 ? "stop" : "retry"} /> {incidents}
+      </>
+    );
+  }
   if (health.status === "ok" && health.problems.length === 0) {
     return (
       <>

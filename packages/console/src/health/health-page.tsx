@@ -1,6 +1,6 @@
 /** The server itself: its log and checkpoint, disk and memory, versions, and the settings that were changed. */
 import type { AdminClient, ClusterInfo, ConfigEntryInfo, HealthInfo, VersionInfo } from "@holdfast/client";
-import { shownBytes, shownLine, shownSetting } from "@holdfast/protocol";
+import { incidentCountsText, shownBytes, shownLine, shownSetting } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
 import { Page, unanswered } from "../frame/page.tsx";
@@ -61,9 +61,11 @@ export function HealthPage(): JSX.Element {
 }
 
 /** The problems themselves stand above the heading, as on every page. */
-function headingOf({ status, problems }: HealthInfo): string {
+function headingOf({ status, problems, incidents }: HealthInfo): string {
   if (status !== "ok") return `The server is ${status}`;
-  if (problems.length === 0) return "The server is healthy";
+  const open = incidentCountsText(incidents);
+  if (problems.length === 0)
+    return open === undefined ? "The server is healthy" : `The server works, with ${open}`;
   return problems.length === 1
     ? "The server works, with 1 problem"
     : `The server works, with ${problems.length} problems`;

@@ -1,4 +1,4 @@
-/** The page to which a message about an incident leads. It is still there when the incident has healed. */
+/** The page that an alert links to. It remains available after the incident is resolved. */
 import { incidentTimes } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
@@ -8,7 +8,7 @@ import { useBulk } from "../parts/bulk.tsx";
 import { IncidentFacts, Said } from "./incident.tsx";
 import { useIncidents } from "./use-incidents.ts";
 
-const STATES = { page: "Urgent", ticket: "Needs someone", note: "Planned, or small" };
+const STATES = { page: "Urgent", ticket: "Can wait", note: "Low priority" };
 
 export function IncidentPage({ id }: { readonly id: string }): JSX.Element {
   const answer = useIncidents();
@@ -20,18 +20,22 @@ export function IncidentPage({ id }: { readonly id: string }): JSX.Element {
     <Page
       title="Incident"
       heading={
-        incident === undefined ? "This incident is over, and no longer kept" : <Said>{incident.title}</Said>
+        incident === undefined ? (
+          "This incident is closed and no longer retained"
+        ) : (
+          <Said>{incident.title}</Said>
+        )
       }
       same={{ cli: ["incidents", "--all"], path: "/incidents" }}
     >
       <p class="lead">
         {incident !== undefined && (
-          <Said>{`${incident.healedAt === undefined ? `${STATES[incident.severity]},` : "Healed. It lasted"} ${incidentTimes(incident)}. `}</Said>
+          <Said>{`${incident.healedAt === undefined ? `${STATES[incident.severity]},` : "Resolved. It lasted"} ${incidentTimes(incident)}. `}</Said>
         )}
         <a href={linkTo([])}>All incidents</a>
       </p>
       {bulk.shown}
-      {incident !== undefined && <IncidentFacts incident={incident} bulk={bulk} />}
+      {incident !== undefined && <IncidentFacts incident={incident} bulk={bulk} onChange={answer.askAgain} />}
     </Page>
   );
 }

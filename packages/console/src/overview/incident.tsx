@@ -1,4 +1,4 @@
-/** One incident: who is hit, why, what happens if nobody acts, and each way out as a button and as a command. */
+/** One incident: its impact, cause and outlook, and each suggested action as a button and as a command. */
 import {
   incidentTimes,
   withClockTimes,
@@ -8,14 +8,16 @@ import {
 } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
-import { CANCEL, MOVE, RESUME, TRY_NOW } from "../parts/bulk-offers.ts";
+import { linkTo } from "../frame/place.ts";
+import { CANCEL, RESUME, TO_NEWEST, TRY_NOW } from "../parts/bulk-offers.ts";
 import type { Bulk } from "../parts/bulk.tsx";
 import { CopyButton } from "../parts/copy-button.tsx";
 import { Name, shownCount } from "../parts/names.tsx";
 import { StateMark, type State } from "../parts/state-mark.tsx";
 import { PauseButton, RollBackButton } from "../services/ways-out.tsx";
+import { Acknowledgement } from "./acknowledge.tsx";
 
-const OFFERS = { retry: TRY_NOW, resume: RESUME, move: MOVE, cancel: CANCEL };
+const OFFERS = { retry: TRY_NOW, resume: RESUME, move: TO_NEWEST, cancel: CANCEL };
 
 export function markOf({ severity, kind, healedAt }: Incident): Pick<State, "mark" | "tone"> {
   if (healedAt !== undefined) return { mark: "done", tone: "calm" };
@@ -29,10 +31,10 @@ export function Said({ children }: { readonly children: string }): JSX.Element {
   return <Name>{withClockTimes(children, Date.now())}</Name>;
 }
 
-type Props = { readonly incident: Incident; readonly bulk: Bulk };
+type Props = { readonly incident: Incident; readonly bulk: Bulk; readonly onChange: () => void };
 
 /** In full, under its title. */
-export function IncidentCard({ incident, bulk }: Props): JSX.Element {
+export function IncidentCard({ incident, bulk, onChange }: Props): JSX.Element {
   return (
     <article class={`incident ${incident.severity}`} aria-labelledby={incident.id}>
       <h2 id={incident.id}>
@@ -42,7 +44,7 @@ export function IncidentCard({ incident, bulk }: Props): JSX.Element {
           <Said>{incident.title}</Said>
         </a>
       </h2>
-      <IncidentFacts incident={incident} bulk={bulk} />
+      <IncidentFacts incident={incident} bulk={bulk} onChange={onChange} />
     </article>
   );
 }
@@ -66,14 +68,14 @@ export function IncidentLine({ incident }: Pick<Props, "incident">): JSX.Element
   );
 }
 
-export function IncidentFacts({ incident, bulk }: Props): JSX.Element {
-  const { impact, page, tags, cause, outlook, actions } = incident;
+export function IncidentFacts({ incident, bulk, onChange }: Props): JSX.Element {
+  const { impact, page, tags, cause, outlook, actions, invocations = [], schedules = [] } = incident;
   return (
     <div class="incident-facts">
       <dl>
         {impact !== undefined && (
           <>
-            <dt>Hit</dt>
+            <dt>Impact</dt>
             <dd>
               {page === undefined ? (
                 <Name>{impact}</Name>
@@ -88,6 +90,8 @@ export function IncidentFacts({ incident, bulk }: Props): JSX.Element {
             </dd>
           </>
         )}
+        <Affected term="Calls" section="invocations" names={invocations} />
+        <Affected term="Schedules" section="schedules" names={schedules} />
         {cause !== undefined && (
           <>
             <dt>Cause</dt>
@@ -98,7 +102,7 @@ export function IncidentFacts({ incident, bulk }: Props): JSX.Element {
         )}
         {outlook !== undefined && (
           <>
-            <dt>If nobody acts</dt>
+            <dt>If you do nothing</dt>
             <dd>
               <Said>{outlook}</Said>
             </dd>
@@ -114,7 +118,32 @@ export function IncidentFacts({ incident, bulk }: Props): JSX.Element {
           </li>
         ))}
       </ul>
+      <Acknowledgement incident={incident} onChange={onChange} />
     </div>
+  );
+}
+
+type AffectedProps = { readonly term: string; readonly section: string; readonly names: readonly string[] };
+
+/** A single one is not listed, because the incident's actions link to it. */
+function Affected({ term, section, names }: AffectedProps): JSX.Element | null {
+  if (names.length < 2) return null;
+  return (
+    <>
+      <dt>{term}</dt>
+      <dd>
+        <details>
+          <summary>Show {names.length}</summary>
+          <p>
+            {names.map((name) => (
+              <a key={name} href={linkTo([section, name])}>
+                <Name>{name}</Name>
+              </a>
+            ))}
+          </p>
+        </details>
+      </dd>
+    </>
   );
 }
 
@@ -148,7 +177,11 @@ function ActionButton({
       </RollBackButton>
     );
   if (action.kind === "pause" && bulk.isAllowed)
-    return <PauseButton handler={action.service}>{action.label}…</PauseButton>;
+    return (
+      <PauseButton handler={[action.service, action.handler].filter(Boolean).join("/")}>
+        {action.label}…
+      </PauseButton>
+    );
   if ("page" in action)
     return (
       <a class="act" href={`#${action.page}`}>

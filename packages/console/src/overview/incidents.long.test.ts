@@ -38,8 +38,11 @@ test(
     ];
     assert.deepEqual(names(sent).toSorted(), needSomeone);
     assert.deepEqual(names(open).toSorted(), ["note poisoned shipping", ...needSomeone]);
-    assert.match(headline, /^billing\/charge fails since the release of /);
-    assert.equal(open[0].impact, "90 calls of 20 customers fail; 90 calls of orders wait behind them");
+    assert.match(headline, /^billing\/charge has been failing since the release of /);
+    assert.equal(
+      open[0].impact,
+      "90 calls from 20 customers are failing; 90 calls to orders are blocked by them",
+    );
     assert.equal(open[0].actions[0].to, deployments["billing-1"]);
     assert.doesNotMatch(JSON.stringify(await holdfast.admin.config()), /secret-path/);
 
@@ -47,14 +50,26 @@ test(
     const page = await browser.newPage();
     await page.goto(sent.find(({ service }) => service === "billing").url);
     await page
-      .getByRole("heading", { name: /^billing\/charge fails since the release of .*\d\d:\d\d$/ })
+      .getByRole("heading", { name: /^billing\/charge has been failing since the release of .*\d\d:\d\d$/ })
       .waitFor();
     await page.getByRole("link", { name: "ada", exact: true }).click();
     await page.getByRole("heading", { name: "5 invocations" }).waitFor();
     await page.getByRole("link", { name: "Overview" }).click();
-    const deadlock = page.getByRole("article", { name: "wallets/ada and wallets/bo wait for each other" });
+    const deadlock = page.getByRole("article", {
+      name: "wallets/ada and wallets/bo are waiting for each other",
+    });
+    const header = page.getByRole("banner");
+    await header.getByText("1 urgent incident").waitFor();
+    const payments = page.getByRole("article", { name: /billing\/charge/ });
+    await payments.getByRole("button", { name: "Acknowledge…" }).click();
+    await payments.getByLabel("Note").fill("calling the gateway");
+    await payments.getByRole("button", { name: "Acknowledge", exact: true }).click();
+    await payments.getByText(/^Acknowledged at .*: calling the gateway$/).waitFor();
+    await header.getByText(/non-urgent incidents|problem/).waitFor();
+    await payments.getByRole("button", { name: "Unacknowledge" }).click();
+    await header.getByText("1 urgent incident").waitFor();
     await deadlock.getByRole("button", { name: "Cancel one…" }).click();
     await page.getByRole("button", { name: "Cancel 1" }).click();
-    await page.getByRole("link", { name: /wait for each other from .* to / }).waitFor();
+    await page.getByRole("link", { name: /waiting for each other from .* to / }).waitFor();
   },
 );

@@ -1,4 +1,4 @@
-/** The incidents, worst first. Below them and small: what is planned, what has healed, and what open invocations wait for. */
+/** The incidents, worst first. Below them: low-priority and resolved incidents, and what open invocations are waiting for. */
 import { OPEN_STATUSES, type Incident, type WaitReason } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
@@ -52,13 +52,15 @@ export function Overview(): JSX.Element {
       {bulk.shown}
       {open.map(
         (incident) =>
-          incident.severity !== "note" && <IncidentCard key={incident.id} incident={incident} bulk={bulk} />,
+          incident.severity !== "note" && (
+            <IncidentCard key={incident.id} incident={incident} bulk={bulk} onChange={answer.askAgain} />
+          ),
       )}
-      <Lines title="Planned, or small" incidents={open.filter(({ severity }) => severity === "note")} />
-      <Lines title="Healed" incidents={healed.slice(0, HEALED_SHOWN)} />
+      <Lines title="Low priority" incidents={open.filter(({ severity }) => severity === "note")} />
+      <Lines title="Resolved" incidents={healed.slice(0, HEALED_SHOWN)} />
       {healed.length > HEALED_SHOWN && (
         <details>
-          <summary>{healed.length - HEALED_SHOWN} more have healed</summary>
+          <summary>{healed.length - HEALED_SHOWN} more resolved</summary>
           <Lines incidents={healed.slice(HEALED_SHOWN)} />
         </details>
       )}

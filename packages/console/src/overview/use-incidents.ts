@@ -1,11 +1,15 @@
 /** The server's incidents, kept up to date. */
 import type { IncidentReport } from "@holdfast/protocol";
-import { useEffect, useRef } from "preact/hooks";
+import { createContext, type Context } from "preact";
+import { useContext, useEffect, useRef } from "preact/hooks";
 
 import { useSession } from "../frame/session.ts";
 import { useAnswer, type Answer } from "../frame/use-answer.ts";
 
 const EVERY_MS = 2_000;
+
+/** Called when the open incidents change, so that the header never contradicts the page. */
+export const OnIncidentsChange: Context<() => void> = createContext<() => void>(() => {});
 
 /** For some seconds the server repeats its last look, which lacks the change that made the page ask. Then the page asks again. */
 export function useIncidents(): Answer<IncidentReport> {
@@ -18,5 +22,10 @@ export function useIncidents(): Answer<IncidentReport> {
     const timer = isRepeated ? setTimeout(answer.askAgain, EVERY_MS) : undefined;
     return () => clearTimeout(timer);
   }, [answer.value]);
+  const onChange = useContext(OnIncidentsChange);
+  const open = answer.value?.open.map((one) => `${one.id} ${one.severity} ${one.acknowledged?.at}`).join();
+  useEffect(() => {
+    if (open !== undefined) onChange();
+  }, [open]);
   return answer;
 }

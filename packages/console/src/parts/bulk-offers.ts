@@ -53,15 +53,6 @@ export const RESUME: BulkOffer = {
   toDo: (what) => `Resume ${what}`,
   done: "resumed",
 };
-export const MOVE: BulkOffer = {
-  name: "Move",
-  request: { action: "resume", deployment: "latest" },
-  statuses: ["backing-off", "paused"],
-  toDo: (what) => `Move ${what} to the newest deployment`,
-  done: "moved",
-  warning:
-    "Their handlers go on with the newest code, once a process serves it. Where that has other steps than the journal, it says so and waits.",
-};
 export const CANCEL: BulkOffer = {
   name: "Cancel",
   request: { action: "cancel" },
@@ -98,7 +89,7 @@ const FROM_FAILED: BulkOffer = {
   warning:
     "New invocations keep what has succeeded, and do what is missing, on the newest deployment. The old ones stay as they are.",
 };
-const TO_NEWEST: BulkOffer = {
+export const TO_NEWEST: BulkOffer = {
   name: "Move to the newest code",
   request: { action: "move" },
   statuses: actionInfo("move").appliesTo,

@@ -2,40 +2,67 @@
 
 import type { InvocationFilter } from "../invocation-filter.ts";
 
-/** Worst first. "page": callers notice now. "ticket": it needs someone, and can wait for the morning. "note": planned, or small. */
+/** Worst first. "page": callers are affected now. "ticket": a person must act, but it can wait. "note": planned or minor. */
 export const INCIDENT_SEVERITIES = ["page", "ticket", "note"] as const;
 export type IncidentSeverity = (typeof INCIDENT_SEVERITIES)[number];
 
-export type IncidentKind =
-  | "failing"
-  | "poisoned"
-  | "queue"
-  | "deadlock"
-  | "slow-step"
-  | "paused-runs"
-  | "unserved"
-  | "server"
-  | "disk"
-  | "pause";
+export const INCIDENT_KINDS = [
+  "failing",
+  "poisoned",
+  "undo",
+  "schedule",
+  "queue",
+  "backlog",
+  "deadlock",
+  "slow-step",
+  "slowdown",
+  "paused-runs",
+  "unserved",
+  "server",
+  "disk",
+  "pause",
+] as const;
+export type IncidentKind = (typeof INCIDENT_KINDS)[number];
 
 export type IncidentAction = {
-  /** On the button. */
+  /** The text of the button. */
   readonly label: string;
-  /** The same in a shell. */
+  /** The equivalent shell command. */
   readonly command: string;
 } & (
   | { readonly kind: "retry" | "resume" | "move" | "cancel"; readonly filter: InvocationFilter }
   | ({
-      /** The page of the console where it is done: what follows "#" in its address. */
+      /** The console page for the action: the part of its address after "#". */
       readonly page: string;
     } & (
       | { readonly kind: "roll-back"; readonly service: string; readonly from: string; readonly to: string }
-      | { readonly kind: "pause"; readonly service: string }
+      | { readonly kind: "pause"; readonly service: string; readonly handler?: string }
       | { readonly kind: "open" }
     ))
 );
 
-/** The values of one tag among those who are hit. */
+export type IncidentAcknowledgement = {
+  readonly at: string;
+  /** The name of the admin token, if it has one. */
+  readonly by?: string;
+  readonly note?: string;
+};
+
+/** Body of `POST /incidents/{id}/acknowledge`. */
+export type AcknowledgeRequest = {
+  readonly note?: string;
+  /** The incident's `calls` as the operator saw them. An incident that an acknowledgement would close is rejected if it has more now. */
+  readonly calls?: number;
+};
+
+/** Open incidents, without notes. `urgent` and `canWait` count the pages and tickets that are not acknowledged. */
+export type IncidentCounts = {
+  readonly urgent: number;
+  readonly canWait: number;
+  readonly acknowledged: number;
+};
+
+/** The values of one tag among the affected invocations. */
 export type HitTag = {
   readonly name: string;
   readonly distinct: number;
@@ -54,32 +81,40 @@ export type Incident = {
   /** Name of the alert receiver, if the incident is about its failure. */
   readonly receiver?: string;
   readonly since: string;
-  /** Absent while it lasts. One that has healed is described as it was at its worst. */
+  /** Absent while the incident is open. A resolved incident is described as it was at its worst. */
   readonly healedAt?: string;
-  /** "billing/charge fails since the release of 2030-01-31T21:41Z" */
+  /** Removed when the incident gets worse. */
+  readonly acknowledged?: IncidentAcknowledgement;
+  /** The damage is permanent, so the incident stays open until an acknowledgement closes it. */
+  readonly requiresAcknowledgement?: true;
+  /** "billing/charge has been failing since the release of 2030-01-31T21:41Z" */
   readonly title: string;
-  /** Who is hit: "90 calls of 20 customers fail; 90 of orders wait behind them". */
+  /** "90 calls from 20 customers are failing; 90 calls to orders are blocked by them" */
   readonly impact?: string;
   /** The error, or who blocks whom. */
   readonly cause?: string;
   /** What happens if nobody acts. */
   readonly outlook?: string;
-  /** Invocations that are hit, with those that wait behind them. */
+  /** Affected invocations, including the ones that they block. For a schedule: affected occurrences. */
   readonly calls: number;
+  /** The first 200 invocations that need manual repair. Only for failed undo steps. */
+  readonly invocations?: readonly string[];
+  /** The names of up to 20 affected schedules. */
+  readonly schedules?: readonly string[];
   readonly tags: readonly HitTag[];
   /** The page that shows them. */
   readonly page?: string;
-  /** The likeliest way out first. */
+  /** The most likely fix comes first. */
   readonly actions: readonly IncidentAction[];
 };
 
 export type IncidentReport = {
-  /** When the server looked. */
+  /** When the server last checked. */
   readonly at: string;
   readonly headline: string;
   /** Worst first. */
   readonly open: readonly Incident[];
-  /** The last to heal first. */
+  /** Resolved incidents, most recent first. */
   readonly healed: readonly Incident[];
 };
 
@@ -105,4 +140,23 @@ export function withClockTimes(sentence: string, now: number): string {
 export function incidentTimes({ since, healedAt }: Pick<Incident, "since" | "healedAt">): string {
   const from = sentenceTime(Date.parse(since));
   return healedAt === undefined ? `since ${from}` : `from ${from} to ${sentenceTime(Date.parse(healedAt))}`;
+}
+
+export function needsAttention({ severity, acknowledged }: Incident): boolean {
+  return severity !== "note" && acknowledged === undefined;
+}
+
+/** "2 urgent, 1 non-urgent, 1 acknowledged incidents". Undefined if there are none. */
+export function incidentCountsText(counts: IncidentCounts | undefined): string | undefined {
+  const { urgent = 0, canWait = 0, acknowledged = 0 } = counts ?? {};
+  const parts = Object.entries({ urgent, "non-urgent": canWait, acknowledged }).filter(([, n]) => n > 0);
+  if (parts.length === 0) return undefined;
+  const list = parts.map(([name, n]) => `${n} ${name}`).join(", ");
+  return `${list} ${urgent + canWait + acknowledged === 1 ? "incident" : "incidents"}`;
+}
+
+/** "Acknowledged by ada at 21:41: refunded by hand", before `withClockTimes`. */
+export function acknowledgementText({ at, by, note }: IncidentAcknowledgement): string {
+  const who = by === undefined ? "" : ` by ${by}`;
+  return `Acknowledged${who} at ${sentenceTime(Date.parse(at))}${note === undefined ? "" : `: ${note}`}`;
 }

@@ -1,6 +1,7 @@
 /** Bodies of the admin API about the server itself, and those that share its log. */
 
 import type { InvocationStatus } from "../invocation-filter.ts";
+import type { IncidentCounts } from "./incidents.ts";
 import type { LimitRuleInfo } from "./limit-rules.ts";
 
 export type VersionInfo = {
@@ -54,6 +55,8 @@ export type HealthInfo = {
   readonly memory: { readonly residentBytes: number };
   /** The first pauses of services, handlers, keys and scopes. They are no problems: someone has asked for them. */
   readonly pauses?: readonly LimitRuleInfo[];
+  /** As of the last check for incidents. They do not change `status`. Absent if the engine does not check. */
+  readonly incidents?: IncidentCounts;
   /** Also problems around the server, such as handlers that cannot be reached. Those do not change `status`. */
   readonly problems: ReadonlyArray<{
     readonly code: string;

@@ -1,8 +1,12 @@
+import type { DocumentChange } from "@holdfast/engine";
 import type {
   CheckReport,
   ClusterInfo,
   ConfigEntryInfo,
   HealthInfo,
+  AcknowledgeRequest,
+  Incident,
+  IncidentCounts,
   IncidentReport,
   LimitInfo,
   VersionInfo,
@@ -46,7 +50,16 @@ export type AdminSettings = {
   /** Absent if none is kept. */
   readonly history?: EngineHistory;
   /** Absent if none are looked for. */
-  readonly incidents?: { report(): Promise<IncidentReport> };
+  readonly incidents?: {
+    report(): Promise<IncidentReport>;
+    counts(): IncidentCounts;
+    /** Undefined removes the acknowledgement. `documents` are stored in the same record, unless nothing changes. */
+    setAcknowledgement(
+      id: string,
+      request: (AcknowledgeRequest & { readonly by?: string }) | undefined,
+      documents: (incident: Incident) => readonly DocumentChange[],
+    ): Promise<Incident>;
+  };
   /** Absent if this engine sends no alerts. */
   readonly alerts?: Pick<Alerts, "select" | "test">;
   /** Measure what `/metrics` shows besides the engine. */

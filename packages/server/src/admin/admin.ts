@@ -34,7 +34,7 @@ import { listReleases } from "./deployments/releases.ts";
 import { getService, listServices } from "./deployments/services.ts";
 import type { AdminExchange, AdminRoute, AdminScope } from "./exchange.ts";
 import { getHistory } from "./history-route.ts";
-import { getIncidents } from "./incidents-route.ts";
+import { acknowledgeIncident, getIncidents, unacknowledgeIncident } from "./incidents-route.ts";
 import { listDecisions, settleAwakeable } from "./invocations/decisions.ts";
 import { getFailures } from "./invocations/failures.ts";
 import { getInvocationCounts } from "./invocations/invocation-counts.ts";
@@ -69,6 +69,8 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("GET", "/health", getHealth)
   .on("GET", "/metrics", getMetrics)
   .on("GET", "/incidents", getIncidents)
+  .on("POST", "/incidents/:id/acknowledge", acknowledgeIncident)
+  .on("POST", "/incidents/:id/unacknowledge", unacknowledgeIncident)
   .on("POST", "/alerts/test", testAlerts)
   .on("GET", "/history", getHistory)
   .on("GET", "/version", getVersion)

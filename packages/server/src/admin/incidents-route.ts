@@ -1,13 +1,59 @@
-/** `GET /incidents` */
+/** `GET /incidents`, and `POST /incidents/{id}/acknowledge` and `unacknowledge`. */
 
-import { HoldfastError } from "@holdfast/protocol";
+import {
+  HoldfastError,
+  REASON_LENGTH_MAX,
+  type AcknowledgeRequest,
+  type AuditEntry,
+} from "@holdfast/protocol";
 
-import { readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import { auditDocument } from "../engine/audit-entry.ts";
+import { count, invalid, readFields, text } from "../http/json-request.ts";
+import type { AdminSettings } from "./admin-settings.ts";
+import { jsonOf, param, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import { changeAction } from "./operator-actions.ts";
 
 export async function getIncidents(exchange: AdminExchange): Promise<AdminAnswer> {
+  return { body: await incidentsOf(exchange).report() };
+}
+
+export function acknowledgeIncident(exchange: AdminExchange): Promise<AdminAnswer> {
+  const { note: given, calls } = readFields(jsonOf(exchange), { note: text, calls: count });
+  const note = (given ?? exchange.operator.reason ?? "").trim().toWellFormed();
+  if (note.length > REASON_LENGTH_MAX)
+    throw invalid(`"note" has more than ${REASON_LENGTH_MAX} characters`, { field: "note" });
+  return change(exchange, { ...(note === "" ? {} : { note }), ...(calls === undefined ? {} : { calls }) });
+}
+
+export function unacknowledgeIncident(exchange: AdminExchange): Promise<AdminAnswer> {
+  readFields(jsonOf(exchange), {});
+  return change(exchange, undefined);
+}
+
+async function change(
+  exchange: AdminExchange,
+  request: AcknowledgeRequest | undefined,
+): Promise<AdminAnswer> {
+  const { audit, operator, settings } = exchange;
+  const by = operator.name === undefined ? {} : { by: operator.name };
+  const reason = request?.note === undefined ? {} : { reason: request.note };
+  const action = request === undefined ? "unacknowledge incident" : "acknowledge incident";
+  let entry: AuditEntry | undefined;
+  const incident = await incidentsOf(exchange).setAcknowledgement(
+    param(exchange, "id"),
+    request && { ...request, ...by },
+    ({ id, title }) => {
+      entry = audit.entryOf({ ...operator, ...reason }, { action, target: id, detail: title });
+      return [auditDocument(entry)];
+    },
+  );
+  if (entry !== undefined) settings.onAction?.(changeAction(entry));
+  return { body: incident };
+}
+
+function incidentsOf(exchange: AdminExchange): NonNullable<AdminSettings["incidents"]> {
   readQuery(exchange);
   const { incidents } = exchange.settings;
-  if (incidents === undefined)
-    throw new HoldfastError("not-found", {}, { message: "This engine looks for no incidents" });
-  return { body: await incidents.report() };
+  if (incidents !== undefined) return incidents;
+  throw new HoldfastError("not-found", {}, { message: "This engine does not check for incidents" });
 }

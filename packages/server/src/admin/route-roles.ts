@@ -58,6 +58,8 @@ const VIEWER = [
 const OPERATOR = [
   "GET /invocations/{id}/journal/{index}",
   "POST /cluster/hand-over",
+  "POST /incidents/{id}/acknowledge",
+  "POST /incidents/{id}/unacknowledge",
   "POST /alerts/test",
   "PUT /limits/rules",
   "DELETE /limits/rules",

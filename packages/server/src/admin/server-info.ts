@@ -38,6 +38,7 @@ export async function getHealth(exchange: AdminExchange): Promise<AdminAnswer> {
     memory: { residentBytes: process.memoryUsage.rss() },
     ...(disk === undefined ? {} : { disk }),
     ...pausesIn(engine.tables),
+    ...(settings.incidents === undefined ? {} : { incidents: settings.incidents.counts() }),
     problems: settings.problems?.() ?? problemsOf(engine),
   };
   return { status: health.status === "failed" ? 503 : 200, body };

@@ -2,7 +2,14 @@
 
 import type { IncidentSeverity } from "@holdfast/protocol";
 
-export const ALERT_EVENTS = ["began", "worsened", "acknowledged", "healed", "test"] as const;
+export const ALERT_EVENTS = [
+  "began",
+  "worsened",
+  "acknowledged",
+  "unacknowledged",
+  "healed",
+  "test",
+] as const;
 
 /** Stored in queues: see `stored-alerts.ts`. Generic receivers get these fields, with `text` in place of `lines`. */
 export type Alert = {

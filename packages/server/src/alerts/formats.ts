@@ -123,5 +123,5 @@ function pagerDutyBodies(alert: Alert, { routingKey }: Receiver): readonly objec
     links: [{ href: url, text: LINK_LABEL }],
   };
   // A trigger for an open alert only adds a log entry, and notifies no responder. After a resolve, the same key opens a new alert.
-  return event === "worsened" ? [action("resolve"), trigger] : [trigger];
+  return event === "worsened" || event === "unacknowledged" ? [action("resolve"), trigger] : [trigger];
 }

@@ -103,6 +103,8 @@ export type EngineHealth = {
   readonly appliedPosition: number;
   readonly checkpointPosition: number;
   readonly runningAttempts: number;
+  /** Attempts that cannot start because `session.attemptsMax` are running. Absent if that is not known. */
+  readonly waitingAttempts?: number;
   /** Invocations that are paused or backing off. Absent if that is not known. */
   readonly stopped?: number;
   /** Callers that wait for the end of an invocation. */

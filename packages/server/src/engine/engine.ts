@@ -395,6 +395,7 @@ export class Engine implements EngineAccess {
       appliedPosition: this.#processor.appliedPosition,
       checkpointPosition: this.#processor.checkpointPosition,
       runningAttempts: this.#invoker.runningCount,
+      waitingAttempts: this.#invoker.waitingCount,
       stopped: this.#processor.meters.count("paused") + this.#processor.meters.count("backing-off"),
       waitingCallers: this.#processor.waitingCallers,
       deploymentsUnreachable: unreachable,

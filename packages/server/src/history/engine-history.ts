@@ -14,6 +14,7 @@ import type { Clock } from "../base/clock.ts";
 import type { DiskUse } from "../base/disk-use.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { HandlerMeter } from "../metrics/handler-meters.ts";
+import { LatestDurations, type Durations } from "../metrics/latest-durations.ts";
 import { FINE_MS, History, type Series } from "./history.ts";
 import { releaseMarks } from "./release-marks.ts";
 import { emptyAt, slowerSince } from "./trends.ts";
@@ -44,6 +45,7 @@ export class EngineHistory {
   readonly #engine: Engine;
   readonly #sources: HistorySources;
   readonly #history: History;
+  readonly #latest = new LatestDurations();
   readonly #totals = new Map<HandlerMeter, Totals>();
   /** Time of the last sample. What has been counted since belongs to its interval. */
   #sampledAt: number;
@@ -73,6 +75,12 @@ export class EngineHistory {
       (release) => release.at >= range.from && (service ?? release.service) === release.service,
     );
     return { ...range, releases, series: series.map((one) => seriesInfo(one, releases, range.stepMs)) };
+  }
+
+  /** The most recent durations of handlers and steps in this process. */
+  latestDurations(): readonly Durations[] {
+    this.#sample();
+    return this.#latest.all();
   }
 
   /** Call before the engine closes. */
@@ -110,9 +118,13 @@ export class EngineHistory {
       for (const kind of ["calls", "failed", "retries"] as const)
         history.add(at, [kind, ...of], now[kind] - before[kind]);
       history.add(at, ["duration", ...of], now.ended - before.ended, now.endedMs - before.endedMs);
+      this.#latest.add({ service: meter.service, handler: meter.handler }, meter.latest.splice(0));
     }
-    for (const { service, handler, step, count, ms } of meters.takeSteps())
-      history.add(at, ["step", service, handler, stepSeriesName(step)], count, ms);
+    for (const { service, handler, step, count, ms, latest } of meters.takeSteps()) {
+      const name = stepSeriesName(step);
+      history.add(at, ["step", service, handler, name], count, ms);
+      this.#latest.add({ service, handler, step: name }, latest);
+    }
   }
 
   async #sampleLevels(): Promise<void> {

@@ -11,9 +11,9 @@ const SEEN_MS_MIN = 6 * 3_600_000;
 const AHEAD_MS_MAX = 365 * 86_400_000;
 
 /** The mean of all values; undefined if they are too few to tell. */
-export function meanOf(points: readonly HistoryPoint[]): number | undefined {
+export function meanOf(points: readonly HistoryPoint[], valuesMin: number = VALUES_MIN): number | undefined {
   const count = points.reduce((total, [, one]) => total + one, 0);
-  return count < VALUES_MIN ? undefined : points.reduce((total, [, , sum]) => total + sum, 0) / count;
+  return count < valuesMin ? undefined : points.reduce((total, [, , sum]) => total + sum, 0) / count;
 }
 
 /** The first release that made it slower than it still is. `releases`: their times, ascending. */

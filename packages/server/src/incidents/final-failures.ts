@@ -1,23 +1,24 @@
-/** Finds handlers whose calls end with a failure far more often than they usually do. A refusal at its usual rate is none. */
+/** Finds handlers whose calls end with a failure far more often than normal. Rejections at their normal rate are not an incident. */
 
 import { failureGroupOf, failureSeen } from "@holdfast/engine";
-import { HOUR, counted, type HistorySeries } from "@holdfast/protocol";
+import { HOUR, counted, sentenceTime, type HistorySeries, type IncidentSeverity } from "@holdfast/protocol";
 
 import { iso } from "../base/shown-time.ts";
+import { hasExpired } from "../metrics/handler-meters.ts";
+import { openAction, pauseAction, RULES_ACTION } from "./actions.ts";
 import {
+  failingIdentity,
   mostCommon,
   nameOf,
-  openAction,
   pageOf,
-  pauseAction,
   short,
+  worstOf,
   type Finding,
   type Handler,
 } from "./finding.ts";
 import { beginningOf } from "./release.ts";
-import { failingIdentity } from "./stopped-calls.ts";
 import { tagsOf, whose, type Survey } from "./survey.ts";
-import { RECENT_MS, type Usual } from "./usual.ts";
+import { RECENT_MS, seriesOf, type Usual } from "./usual.ts";
 
 /** Failures below this number say nothing. Shares are taken of the second number of calls, if there are as many. */
 const FAILED_MIN = 5;
@@ -32,46 +33,68 @@ const HANDLERS_MAX = 20;
 const ROWS = 200;
 
 type Ended = { readonly at: number; readonly ended: number; readonly failed: number };
+/** `where`: the command at which most calls failed, such as "call bank/charge". */
+type Cause = { readonly finding: Finding; readonly where: string };
 type Surge = Ended & { readonly share: number; readonly usualShare: number | undefined };
 
-/** Adds to `findings`, which has the handlers whose open calls fail. */
-export async function addFinalFailures(survey: Survey, usual: Usual, findings: Finding[]): Promise<void> {
-  const isKnown = [...survey.known.keys()].some((identity) => identity.startsWith("failing "));
-  if (!isKnown && [...survey.engine.meters.all()].every(({ ended }) => ended.failed === 0)) return;
-  const recent = await usual.recent(survey.now);
+/** A finding has the same identity as that of the handler's open calls that fail. The ledger merges the two. */
+export async function findFinalFailures(survey: Survey, usual: Usual): Promise<Finding[]> {
+  const { engine, now } = survey;
+  const isKnown = [...survey.known.values()].some(({ finding }) => finding.kind === "failing");
+  if (!isKnown && [...engine.meters.all()].every(({ ended }) => ended.failed === 0)) return [];
+  const recent = await usual.recent(now);
   const surges: Array<readonly [Handler, Surge]> = [];
   for (const { kind, service = "", handler = "" } of recent) {
-    if (kind !== "failed" || survey.engine.tables.service(service) === undefined) continue;
-    await survey.engine.pause();
+    if (kind !== "failed" || engine.tables.service(service) === undefined) continue;
+    await engine.pause();
     const of = { service, handler };
-    const known = survey.known.get(failingIdentity(of));
-    const before = Math.min(survey.now - RECENT_MS, known ?? Infinity) - HOUR;
-    const older = endedOf(await usual.week(survey.now), of).filter(({ at }) => at <= before);
-    const surge = surgeIn(endedOf(recent, of), older, known);
+    const known = survey.known.get(failingIdentity(of))?.since;
+    const before = Math.min(now - RECENT_MS, known ?? Infinity) - HOUR;
+    const older = endedOf(await usual.week(now), of).filter(({ at }) => at <= before);
+    // A handler that rejects most calls may be working as designed. One whose calls expire is not.
+    const shareWithoutPast = engine.meters.of(of).expired >= FAILED_MIN ? SHARE_MIN : SHARE_WITHOUT_PAST;
+    const surge = surgeIn(endedOf(recent, of), older, shareWithoutPast, known);
     if (surge !== undefined) surges.push([of, surge]);
   }
-  const broken = new Set(surges.map(([of]) => `call ${nameOf(of)}`));
-  for (const [of, surge] of surges.slice(0, HANDLERS_MAX)) {
-    const found = await findingOf(survey, of, surge, broken);
-    if (found === undefined) continue;
-    const place = findings.findIndex(({ identity }) => identity === found.identity);
-    const open = findings[place];
-    if (open === undefined) findings.push(found);
-    else
-      findings[place] = {
-        ...open,
-        calls: open.calls + found.calls,
-        impact: `${open.impact}; ${found.impact}`,
-      };
+  const worst = surges.toSorted(([, a], [, b]) => b.share - a.share).slice(0, HANDLERS_MAX);
+  const causes = new Map<string, Cause>();
+  for (const [of, surge] of worst) {
+    const cause = await causeOf(survey, of, surge);
+    if (cause !== undefined) causes.set(`call ${nameOf(of)}`, cause);
   }
+  const findings = withoutPassedOn(causes);
+  return [...findings, ...unresolved(survey, recent, findings)];
 }
 
-function endedOf(series: readonly HistorySeries[], { service, handler }: Handler): Ended[] {
-  const points = (kind: string) =>
-    series.find((one) => one.kind === kind && one.service === service && one.handler === handler)?.points ??
-    [];
-  const failed = new Map(points("failed").map(([at, count]) => [at, count]));
-  return points("duration").map(([at, ended]) => ({ at, ended, failed: failed.get(at) ?? 0 }));
+/** A handler that only passes on a callee's failure belongs to the callee's finding, which takes over its severity. */
+function withoutPassedOn(causes: ReadonlyMap<string, Cause>): Finding[] {
+  const severities = new Map<Cause, IncidentSeverity>();
+  for (const cause of causes.values()) {
+    const chain = [cause];
+    let callee = causes.get(cause.where);
+    for (; callee !== undefined && !chain.includes(callee); callee = causes.get(callee.where))
+      chain.push(callee);
+    const origin = chain.at(-1) ?? cause;
+    severities.set(origin, worstOf(severities.get(origin) ?? "note", cause.finding.severity));
+  }
+  return Array.from(severities, ([{ finding }, severity]) => ({ ...finding, severity }));
+}
+
+/** Failures age out of the recent history. The incident continues until a call succeeds, or until it is acknowledged. */
+function unresolved(survey: Survey, recent: readonly HistorySeries[], found: readonly Finding[]): Finding[] {
+  return [...survey.known.values()].flatMap(({ finding, acknowledgedAt }) => {
+    const { identity, service = "", handler = "", state } = finding;
+    if (state?.isFinal !== true || acknowledgedAt !== undefined) return [];
+    if (found.some((one) => one.identity === identity)) return [];
+    const isServed = survey.engine.tables.service(service)?.handlers.has(handler) === true;
+    const { ended, failed } = sumOf(endedOf(recent, { service, handler }));
+    return isServed && ended === failed ? [finding] : [];
+  });
+}
+
+function endedOf(series: readonly HistorySeries[], of: Handler): Ended[] {
+  const failed = new Map(seriesOf(series, "failed", of).map(([at, count]) => [at, count]));
+  return seriesOf(series, "duration", of).map(([at, ended]) => ({ at, ended, failed: failed.get(at) ?? 0 }));
 }
 
 function sumOf(intervals: readonly Ended[]): Ended {
@@ -80,13 +103,19 @@ function sumOf(intervals: readonly Ended[]): Ended {
 }
 
 /** Compares the newest intervals with all before them. `known`: the beginning of the incident, from which on nothing is usual. */
-function surgeIn(recent: readonly Ended[], older: readonly Ended[], known = Infinity): Surge | undefined {
+function surgeIn(
+  recent: readonly Ended[],
+  older: readonly Ended[],
+  shareWithoutPast: number,
+  known = Infinity,
+): Surge | undefined {
   for (let from = recent.length - 1; from >= 0; from--) {
     const { at, ended, failed } = sumOf(recent.slice(from));
     const since = Math.min(at, known);
     const past = sumOf([...older, ...recent.filter((one) => one.at < since)]);
     const usualShare = past.ended < ENDED_MIN ? undefined : past.failed / past.ended;
-    if (failed >= FAILED_MIN && failed >= ended * unusualShare(usualShare, ended))
+    const unusual = usualShare === undefined ? shareWithoutPast : unusualShare(usualShare, ended);
+    if (failed >= FAILED_MIN && failed >= ended * unusual)
       return {
         ...sumOf(recent.filter((one) => one.at >= since)),
         at: since,
@@ -98,33 +127,34 @@ function surgeIn(recent: readonly Ended[], older: readonly Ended[], known = Infi
   return undefined;
 }
 
-function unusualShare(usual: number | undefined, ended: number): number {
-  if (usual === undefined) return SHARE_WITHOUT_PAST;
+function unusualShare(usual: number, ended: number): number {
   const byChance = usual + DEVIATIONS * Math.sqrt((usual * (1 - usual)) / ended);
   // Of a handler that always refuses, no share is unusual.
   return Math.max(usual + SHARE_MIN, byChance);
 }
 
-/** Undefined if they were cancelled, or only pass on the failure of a handler in `broken`. */
-async function findingOf(
-  survey: Survey,
-  of: Handler,
-  surge: Surge,
-  broken: ReadonlySet<string>,
-): Promise<Finding | undefined> {
+/** Undefined if the calls were cancelled or killed, except for a few. */
+async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause | undefined> {
   const { tables } = survey.engine;
   const read = [];
+  let cancelled = 0;
   for await (const row of survey.rows({ ...of, result: "failure" }, ROWS, "newest")) {
     const seen = row.completedAt < surge.at ? undefined : failureSeen(row, () => tables.journalFromEnd(row));
-    if (seen === undefined) continue;
+    if (seen?.byRequest === true) cancelled += 1;
+    if (seen === undefined || seen.byRequest === true) continue;
     const { deployment = "", extras, createdAt } = row;
-    read.push({ ...seen, group: failureGroupOf(row, seen), deployment, tags: extras?.tags, createdAt });
+    read.push({
+      ...seen,
+      group: failureGroupOf(row, seen),
+      deployment,
+      tags: extras?.tags,
+      createdAt,
+      isExpired: hasExpired(row),
+    });
   }
   const usual = mostCommon(read, ({ group }) => group);
   const [newest] = usual;
-  const isPassedOn =
-    newest !== undefined && broken.has(newest.where) && newest.where !== `call ${nameOf(of)}`;
-  if (newest?.byRequest === true || isPassedOn) return undefined;
+  if (cancelled > read.length && read.length < FAILED_MIN) return undefined;
   const first = Math.min(survey.now, ...usual.map(({ at }) => at));
   const began = read.length > 0 && read.length < ROWS ? first : surge.at;
   const { words, rollBack } = await beginningOf(
@@ -137,34 +167,33 @@ async function findingOf(
   const list = { ...of, result: "failure", createdAfter };
   const tags = tagsOf(read, list);
   const percent = (share: number): string => `${Math.round(100 * share)}%`;
-  const usually = surge.usualShare === undefined ? "" : `, usually ${percent(surge.usualShare)}`;
-  const { service } = of;
-  return {
+  const normally = surge.usualShare === undefined ? "" : `, normally ${percent(surge.usualShare)}`;
+  const severity = surge.share >= 0.5 ? "page" : "ticket";
+  const isExpiring = newest?.isExpired === true;
+  const failures = pageOf(["failures"], { service: of.service });
+  // Expiry keeps counting during a pause, and a pause would also stop the calls of a ticket that still succeed.
+  const remedies = isExpiring
+    ? [RULES_ACTION]
+    : [...(rollBack === undefined ? [] : [rollBack]), ...(severity === "page" ? [pauseAction(of)] : [])];
+  const finding: Finding = {
     identity: failingIdentity(of),
     kind: "failing",
-    severity: surge.share >= 0.5 ? "page" : "ticket",
+    severity,
     ...of,
     since: surge.at,
-    title: `${nameOf(of)} fails ${words}`,
-    impact: `${counted(surge.failed, "call")}${whose(tags, read.length < surge.failed)} have failed for good: ${percent(surge.share)} of the newest${usually}`,
+    title: isExpiring
+      ? `Calls to ${nameOf(of)} have been expiring before they start since ${sentenceTime(began)}`
+      : `${nameOf(of)} has been failing ${words}`,
+    impact: `${counted(surge.failed, "call")}${whose(tags, read.length < surge.failed)} failed permanently (recent failure rate ${percent(surge.share)}${normally})`,
     ...(newest === undefined
       ? {}
       : { cause: short(newest.where === "" ? newest.message : `${newest.where}: ${newest.message}`) }),
-    outlook: "Their callers have got the error, and nothing tries them again",
+    outlook: "The failed calls are not retried. Their callers have received the error",
     calls: surge.failed,
     tags,
     page: pageOf(["invocations"], list),
-    actions: [
-      ...(rollBack === undefined ? [] : [rollBack]),
-      pauseAction(service),
-      openAction(
-        "Run them again",
-        pageOf(["failures"], { service }),
-        "invocations",
-        "failures",
-        "--service",
-        service,
-      ),
-    ],
+    actions: [...remedies, openAction("List the failures", failures, "invocations", "failures", nameOf(of))],
+    state: { isFinal: true },
   };
+  return { finding, where: newest?.where ?? "" };
 }

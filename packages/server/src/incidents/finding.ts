@@ -1,31 +1,102 @@
-/** What one look finds, and the words and actions that several kinds of findings share. */
+/** The result of one check for incidents, and the helpers that all detectors share. */
 
-import { shellWord, shortText, type Incident, type IncidentAction } from "@holdfast/protocol";
+import {
+  INCIDENT_SEVERITIES,
+  shellWord,
+  shortText,
+  type Incident,
+  type IncidentSeverity,
+} from "@holdfast/protocol";
 
 /** Characters of a user's text in a sentence. Incidents are stored and sent. */
 const TEXT_LENGTH_MAX = 400;
 
-export type Finding = Omit<Incident, "id" | "since" | "healedAt"> & {
-  /** The same in every look that finds the same incident. */
+/** Consecutive occurrences of a schedule that were missed. `first` and `last` are their due times. */
+export type MissedRange = {
+  readonly schedule: string;
+  readonly first: number;
+  readonly last: number;
+  readonly count: number;
+  /** There were more than `count`. */
+  readonly isMore: boolean;
+};
+
+/** What a detector needs in later checks, including after a restart. It is stored with the incident, and not shown. */
+export type DetectorState = {
+  /** The normal duration before a slowdown, ms. */
+  readonly baselineMs?: number;
+  readonly missed?: readonly MissedRange[];
+  /** The finding is about completed invocations only. */
+  readonly isFinal?: true;
+};
+
+export type Finding = Omit<Incident, "id" | "since" | "healedAt" | "acknowledged"> & {
+  /** The same in every check that finds the same incident. */
   readonly identity: string;
   readonly since: number;
-  /** It is only a note until it has been seen for this long, ms. */
+  /** The incident is only a note until it has been seen for this long, ms. */
   readonly graceMs?: number;
   /** No alert is sent. */
   readonly isUnsent?: true;
+  readonly state?: DetectorState;
 };
+
+/** An incident that is not closed yet, with its most recent finding. */
+export type Known = { readonly since: number; readonly finding: Finding; readonly acknowledgedAt?: number };
 
 export type Handler = { readonly service: string; readonly handler: string };
 
+/** Lower is worse. */
+export function rank(severity: IncidentSeverity): number {
+  return INCIDENT_SEVERITIES.indexOf(severity);
+}
+
+export function worstOf(...severities: readonly IncidentSeverity[]): IncidentSeverity {
+  return INCIDENT_SEVERITIES.find((severity) => severities.includes(severity)) ?? "note";
+}
+
+export function worstFirst(
+  a: Pick<Incident, "severity" | "calls">,
+  b: Pick<Incident, "severity" | "calls">,
+): number {
+  return rank(a.severity) - rank(b.severity) || b.calls - a.calls;
+}
+
+/** Returns one finding for each identity. A merged finding is at least as severe, and is sent at least as early, as each of its parts. */
+export function mergeFindings(findings: readonly Finding[]): Finding[] {
+  const groups = Map.groupBy(findings, ({ identity }) => identity).values();
+  return Array.from(groups, (parts) => parts.toSorted(worstFirst).reduce(merge));
+}
+
+/** The worse finding provides the title, the cause and the outlook. */
+function merge(worse: Finding, other: Finding): Finding {
+  const { graceMs = 0, isUnsent, state: _state, ...kept } = worse;
+  const impact = [worse.impact, other.impact].filter(Boolean).join("; ");
+  const labels = new Set(worse.actions.map(({ label }) => label));
+  return {
+    ...kept,
+    since: Math.min(worse.since, other.since),
+    calls: worse.calls + other.calls,
+    ...(impact === "" ? {} : { impact }),
+    graceMs: Math.min(graceMs, other.graceMs ?? 0),
+    ...(isUnsent === true && other.isUnsent === true ? { isUnsent } : {}),
+    actions: [...worse.actions, ...other.actions.filter(({ label }) => !labels.has(label))],
+  };
+}
+
 export function nameOf({ service, handler }: Handler): string {
   return `${service}/${handler}`;
+}
+
+export function failingIdentity(handler: Handler): string {
+  return `failing ${nameOf(handler)}`;
 }
 
 export function short(text: string): string {
   return shortText(text.trim().replaceAll(/\s+/g, " "), TEXT_LENGTH_MAX);
 }
 
-/** What follows "#" in the address of a page of the console. */
+/** The part after "#" in the address of a console page. */
 export function pageOf(path: readonly string[], query: Readonly<Record<string, string>> = {}): string {
   const text = new URLSearchParams(query).toString();
   return `/${path.map((part) => encodeURIComponent(part.toWellFormed())).join("/")}${text === "" ? "" : `?${text}`}`;
@@ -35,45 +106,7 @@ export function command(...words: readonly string[]): string {
   return ["holdfast", ...words].map(shellWord).join(" ");
 }
 
-export function openAction(label: string, page: string, ...words: readonly string[]): IncidentAction {
-  return { kind: "open", label, page, command: command(...words) };
-}
-
-const ON_MANY = {
-  retry: { label: "Try now", status: ["backing-off"], more: [] },
-  resume: { label: "Resume", status: ["paused"], more: [] },
-  move: { label: "Move to the present code", status: ["backing-off", "paused"], more: ["--on", "latest"] },
-} as const;
-
-export function resumeAction(
-  kind: keyof typeof ON_MANY,
-  of: Partial<Handler> & { readonly deployment?: string },
-): IncidentAction {
-  const { label, status, more } = ON_MANY[kind];
-  const options = Object.entries(of).flatMap(([name, value]) => [`--${name}`, value]);
-  const line = command("invocations", "resume", ...options, "--status", status.join(), ...more);
-  return { kind, label, filter: { ...of, status }, command: line };
-}
-
-export function cancelAction(label: string, id: string): IncidentAction {
-  return { kind: "cancel", label, filter: { ids: [id] }, command: command("invocations", "cancel", id) };
-}
-
-export function describeAction(label: string, id: string): IncidentAction {
-  return openAction(label, pageOf(["invocations", id]), "invocations", "describe", id);
-}
-
-export function pauseAction(service: string): IncidentAction {
-  return {
-    kind: "pause",
-    service,
-    label: `Pause ${service}`,
-    page: pageOf(["services", service]),
-    command: command("services", "pause", service, "--because", "it fails"),
-  };
-}
-
-/** The largest group of those with the same name. */
+/** The largest group of items with the same name. */
 export function mostCommon<Item>(items: readonly Item[], name: (item: Item) => string): readonly Item[] {
   return [...Map.groupBy(items, name).values()].toSorted((a, b) => b.length - a.length)[0] ?? [];
 }

@@ -1,6 +1,15 @@
-/** Looks for incidents again and again, keeps them, and reports them to the alert receivers and the metrics. */
+/** Checks for incidents periodically, stores them, and reports them to the alert receivers and the metrics. */
 
-import { HoldfastError, counted, type Incident, type IncidentReport } from "@holdfast/protocol";
+import type { DocumentChange } from "@holdfast/engine";
+import {
+  HoldfastError,
+  counted,
+  needsAttention,
+  type AcknowledgeRequest,
+  type Incident,
+  type IncidentCounts,
+  type IncidentReport,
+} from "@holdfast/protocol";
 
 import { bringUpToDate } from "../admin/invocations/invocation-counts.ts";
 import type { Problem } from "../admin/problems.ts";
@@ -9,17 +18,23 @@ import { iso } from "../base/shown-time.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { EngineHistory } from "../history/engine-history.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
-import { addFinalFailures } from "./final-failures.ts";
+import { findBacklogs } from "./backlogs.ts";
+import { FailedUndoWatch } from "./failed-undos.ts";
+import { findFinalFailures } from "./final-failures.ts";
 import { type Finding } from "./finding.ts";
-import { Ledger } from "./ledger.ts";
+import { Ledger, type Update } from "./ledger.ts";
 import { addressOf, alertOf, currentAlertsOf } from "./message.ts";
+import { findPauses } from "./pauses.ts";
 import { findSlowSteps } from "./slow-steps.ts";
+import { Slowdowns } from "./slowdowns.ts";
 import { findStandingQueues } from "./standing-queues.ts";
 import { findStoppedCalls } from "./stopped-calls.ts";
-import { findFillingDisk, findPauses, findProblems } from "./surroundings.ts";
+import { StoppedSchedules } from "./stopped-schedules.ts";
+import { findFillingDisk, findProblems } from "./surroundings.ts";
 import { Survey } from "./survey.ts";
 import { UnservedCalls, type Unserved } from "./unserved-calls.ts";
 import { Usual } from "./usual.ts";
+import { readWaitingCalls } from "./waiting-calls.ts";
 
 /** After a look the watch rests this many times as long as it took, within these bounds, ms. A request ends the rest after a tenth. */
 const REST_FACTOR = 100;
@@ -29,7 +44,7 @@ const ASKED_SHARE = 1 / 10;
 const SERIES_MAX = 100;
 
 export type IncidentSources = {
-  readonly history: Pick<EngineHistory, "read">;
+  readonly history: Pick<EngineHistory, "read" | "latestDurations">;
   readonly problems: () => readonly Problem[];
   readonly unserved: () => Unserved;
   /** The console as people reach it. */
@@ -44,6 +59,11 @@ export class IncidentWatch {
   readonly #ledger: Ledger;
   readonly #usual: Usual;
   readonly #unserved = new UnservedCalls();
+  readonly #schedules = new StoppedSchedules();
+  readonly #slowdowns: Slowdowns;
+  readonly #undos: FailedUndoWatch;
+  /** Checks and acknowledgements run one at a time, so a check never works with the state from before an acknowledgement. */
+  #queue: Promise<unknown> = Promise.resolve();
   #looking: Promise<void> | undefined;
   #lookedAt = 0;
   /** Until then, by `elapsed`, a request gets what the last look found. */
@@ -56,14 +76,42 @@ export class IncidentWatch {
     this.#sources = sources;
     this.#ledger = new Ledger(engine.tables, engine.now());
     this.#usual = new Usual(sources.history);
+    this.#slowdowns = new Slowdowns(engine.now());
+    this.#undos = new FailedUndoWatch(engine);
     this.#stop = engine.clock.after(REST_MS_MIN, () => this.#lookInPassing());
   }
 
-  /** Rejects if it cannot look: an old answer could say that all is well. */
+  /** Rejects if the check fails, because an old report could wrongly say that all is well. */
   async report(): Promise<IncidentReport> {
     if (this.#engine.clock.elapsed() >= this.#freshUntil) await this.#look();
     const open = this.#ledger.open();
     return { at: iso(this.#lookedAt), headline: headlineOf(open), open, healed: this.#ledger.healed() };
+  }
+
+  /** As of the last check. */
+  counts(): IncidentCounts {
+    const open = this.#ledger.open().filter(({ severity }) => severity !== "note");
+    const urgent = open.filter((one) => needsAttention(one) && one.severity === "page").length;
+    const canWait = open.filter(needsAttention).length - urgent;
+    return { urgent, canWait, acknowledged: open.length - urgent - canWait };
+  }
+
+  /** Resolves when the change is durable. Without `request`, the acknowledgement is removed. */
+  setAcknowledgement(
+    id: string,
+    request: (AcknowledgeRequest & { readonly by?: string }) | undefined,
+    documents: (incident: Incident) => readonly DocumentChange[],
+  ): Promise<Incident> {
+    return this.#enqueue(async () => {
+      const [engine, ledger] = [this.#engine, this.#ledger];
+      if (this.#isClosed) throw new HoldfastError("shutting-down");
+      const pending = ledger.prepareAcknowledgement(id, request, engine.now());
+      if (pending === undefined) return ledger.get(id);
+      await engine.propose({ kind: "keep-documents" }, [pending.change, ...documents(ledger.get(id))]);
+      pending.apply();
+      if (!this.#isClosed) this.#followAcknowledgements();
+      return ledger.get(id);
+    });
   }
 
   measure(): readonly Sample[] {
@@ -81,6 +129,12 @@ export class IncidentWatch {
     this.#stop();
   }
 
+  #enqueue<Result>(work: () => Promise<Result>): Promise<Result> {
+    const result = this.#queue.then(work);
+    this.#queue = result.catch(() => undefined);
+    return result;
+  }
+
   #lookInPassing(): void {
     this.#look().catch((error: unknown) => {
       if (!this.#isClosed && !(error instanceof HoldfastError)) this.#sources.onDefect(error);
@@ -88,7 +142,7 @@ export class IncidentWatch {
   }
 
   #look(): Promise<void> {
-    this.#looking ??= this.#lookOnce().finally(() => (this.#looking = undefined));
+    this.#looking ??= this.#enqueue(() => this.#lookOnce()).finally(() => (this.#looking = undefined));
     return this.#looking;
   }
 
@@ -98,9 +152,14 @@ export class IncidentWatch {
     const restMs = (): number => Math.min(REST_MS_MAX, REST_FACTOR * (clock.elapsed() - began));
     this.#stop();
     try {
-      const findings = await this.#find();
       if (this.#isClosed) throw new HoldfastError("shutting-down");
-      this.#keep(findings);
+      this.#followAcknowledgements();
+      // After a start, the store lacks what only the log had.
+      if (this.#lookedAt === 0) await bringUpToDate(this.#engine);
+      const survey = new Survey(this.#engine, this.#ledger.known());
+      const findings = await this.#find(survey);
+      if (this.#isClosed) throw new HoldfastError("shutting-down");
+      this.#keep(survey, findings);
       this.#freshUntil = clock.elapsed() + restMs() * ASKED_SHARE;
     } finally {
       if (!this.#isClosed)
@@ -108,29 +167,48 @@ export class IncidentWatch {
     }
   }
 
-  /** Causes come before what they hold up: an invocation belongs to the first finding that explains it. */
-  async #find(): Promise<readonly Finding[]> {
-    // After a start, the store lacks what only the log had.
-    if (this.#lookedAt === 0) await bringUpToDate(this.#engine);
-    const survey = new Survey(this.#engine, this.#ledger.known());
+  /** Causes come before their consequences: an invocation belongs to the first finding that explains it. */
+  async #find(survey: Survey): Promise<readonly Finding[]> {
+    const usual = this.#usual;
     const unserved = this.#sources.unserved();
     const findings = await this.#unserved.find(survey, unserved);
     findings.push(...(await findStoppedCalls(survey, unserved.away)));
-    findings.push(...(await findSlowSteps(survey, this.#usual)));
-    await addFinalFailures(survey, this.#usual, findings);
+    findings.push(...(await findSlowSteps(survey, usual)));
+    findings.push(...(await findFinalFailures(survey, usual)));
+    await this.#undos.searchStoreOnce(survey);
+    const waiting = await readWaitingCalls(survey);
     return [
       ...findings,
       ...(await findStandingQueues(survey, findings)),
-      ...findProblems(survey, this.#sources.problems()),
-      ...(await findFillingDisk(survey, this.#usual)),
-      ...findPauses(survey),
+      ...(await findBacklogs(survey, waiting)),
+      ...(await this.#schedules.find(survey, usual, findings, (identity) => this.#ledger.closedAt(identity))),
+      ...(await this.#slowdowns.find(survey, usual, this.#sources.history.latestDurations())),
+      ...findProblems(survey, [
+        ...this.#sources.problems(),
+        ...this.#ledger.unreadable,
+        ...this.#undos.unreadable,
+      ]),
+      ...(await findFillingDisk(survey, usual)),
+      ...findPauses(survey, waiting),
     ];
   }
 
-  #keep(findings: readonly Finding[]): void {
-    const { alerts, consoleUrl } = this.#sources;
+  #keep(survey: Survey, findings: readonly Finding[]): void {
     this.#lookedAt = this.#engine.now();
-    const { news, changes } = this.#ledger.update(findings, this.#lookedAt);
+    const undos = this.#undos.take(survey);
+    const { news, changes } = this.#ledger.update([...findings, ...undos.findings], this.#lookedAt);
+    this.#store({ news, changes: [...changes, ...undos.changes] });
+    // An incident may have been acknowledged before it was announced.
+    this.#followAcknowledgements();
+  }
+
+  #followAcknowledgements(): void {
+    const update = this.#ledger.followAcknowledgements(this.#engine.now());
+    if (update.changes.length > 0) this.#store(update);
+  }
+
+  #store({ news, changes }: Update): void {
+    const { alerts, consoleUrl } = this.#sources;
     alerts.update({
       events: news.map((one) => alertOf(one, consoleUrl)),
       open: this.#ledger.alerting().map((incident) => currentAlertsOf(incident, consoleUrl)),
@@ -139,12 +217,12 @@ export class IncidentWatch {
   }
 }
 
-/** With only notes it names the first, because a paused service or the first minute of failures is not "all is well". */
+/** A note can be the headline, because a paused service or the first minute of failures does not mean that all is well. */
 function headlineOf(open: readonly Incident[]): string {
-  const [worst] = open;
+  const unhandled = open.filter(needsAttention);
+  const worst = unhandled[0] ?? open[0];
   if (worst === undefined) return "No incident";
-  const others = open.filter(({ severity }) => severity !== "note").length - 1;
-  return others > 0
-    ? `${worst.title}, and ${counted(others, "more incident needs", "more incidents need")} someone`
-    : worst.title;
+  if (worst.acknowledged !== undefined) return `${worst.title} (acknowledged)`;
+  if (unhandled.length <= 1) return worst.title;
+  return `${worst.title}, and ${counted(unhandled.length - 1, "more incident needs", "more incidents need")} attention`;
 }

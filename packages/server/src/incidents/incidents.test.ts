@@ -45,14 +45,17 @@ test("a release that fails for everybody pages once, across a restart and an abs
   await order(rig, "ada ada bo cy");
   const early = await rig.after(0);
   assert.deepEqual(kinds(early), ["poisoned note"]);
-  assert.match(early.headline, /^4 calls of billing\/charge fail/);
+  assert.match(early.headline, /^4 calls to billing\/charge have been failing/);
 
   const { open, healed } = await rig.after(1);
   assert.deepEqual([kinds({ open }), healed], [["failing page"], []]);
   const [incident] = open;
-  assert.equal(incident.title, "billing/charge fails since the release of 2030-01-07T09:01Z");
-  assert.equal(incident.impact, "4 calls of 3 customers fail; 4 calls of orders wait behind them");
-  assert.match(incident.outlook, /^Their tries end .*T09:2[1-3]Z\. Then they are paused/);
+  assert.equal(incident.title, "billing/charge has been failing since the release of 2030-01-07T09:01Z");
+  assert.equal(
+    incident.impact,
+    "4 calls from 3 customers are failing; 4 calls to orders are blocked by them",
+  );
+  assert.match(incident.outlook, /^Retries run out .*T09:2[1-3]Z\. Each call is then paused/);
   assert.match(incident.tags[0].values[0].page, /^\/invocations\?service=billing&.*&tags=customer%3Dada$/);
   // The earlier release ran in the engine's process, so a rollback is not possible.
   assert.equal(incident.actions[0].kind, "pause");
@@ -67,7 +70,7 @@ test("a release that fails for everybody pages once, across a restart and an abs
   assert.deepEqual([rig.taken[0].service, rig.taken[0].url], ["billing", url]);
   assert.match(
     rig.taken[0].text,
-    /^Urgent: billing\/charge fails since the release of 2030-01-07 09:01 UTC\n4 calls/,
+    /^Urgent: billing\/charge has been failing since the release of 2030-01-07 09:01 UTC\n4 calls/,
   );
   assert.doesNotMatch(rig.taken[0].text, /<!channel>/);
   assert.equal((await rig.after(0)).open[0].id, incident.id);
@@ -98,7 +101,7 @@ test("an old release is not blamed when its successes are no longer kept", async
   isDown = true;
   await order(rig, "ada bo cy");
   const [{ title, actions }] = (await rig.after(1)).open;
-  assert.match(title, /^billing\/charge fails since 2030-01-09/);
+  assert.match(title, /^billing\/charge has been failing since 2030-01-09/);
   assert.equal(actions[0].kind, "pause");
 });
 
@@ -118,7 +121,7 @@ test("an old incident that is mended as soon as it is seen stays among the heale
   assert.deepEqual([(await rig.after(6)).healed.length, rig.asked], [1, 0]);
 });
 
-test("poisoned orders among good ones stay small, until they have been left paused for an hour", async (t) => {
+test("poisoned orders among good ones are a note while they are retried, and a ticket when they are paused", async (t) => {
   const rig = await WatchRig.start(
     t,
     shop((customer) => (customer.startsWith("z") ? new Error("no postcode") : undefined)),
@@ -130,10 +133,10 @@ test("poisoned orders among good ones stay small, until they have been left paus
     await rig.after(0);
   }
   assert.deepEqual(kinds(await rig.after(3)), ["poisoned note"]);
+  assert.equal(rig.asked, 0);
   const paused = await rig.after(25);
-  assert.deepEqual([kinds(paused), rig.asked], [["poisoned note"], 0]);
-  assert.match(paused.open[0].outlook, /^What is paused is not tried again/);
-  await rig.after(62);
+  assert.deepEqual(kinds(paused), ["poisoned ticket"]);
+  assert.match(paused.open[0].outlook, /^A paused call is not retried/);
   await rig.after(1);
   assert.deepEqual(await rig.sent(1), ["began poisoned ticket"]);
 });
@@ -155,7 +158,7 @@ test("refusals at their usual rate and cancels are no incident; final failures f
   assert.deepEqual(kinds({ open }), ["failing page"]);
   assert.equal(
     open[0].impact,
-    "20 calls of 20 customers have failed for good: 100% of the newest, usually 30%",
+    "20 calls from 20 customers failed permanently (recent failure rate 100%, normally 30%)",
   );
   await rig.after(5);
   await order(rig, times(20, "yes"));
@@ -180,8 +183,8 @@ test("a queue behind a decision and a step that hangs are found, and a queue beh
   assert.deepEqual(
     open.map(({ title, impact }) => `${title.replace(/17m.*,/, "17m,")}: ${impact}`).toSorted(),
     [
-      "The queue of accounts/ada stands since 2030-01-07T09:00Z, behind a decision that nobody has made: 2 calls of customer ada wait for accounts/ada",
-      'The step "download" of accounts/load runs for 17m, usually 4s: 1 call; 1 call of accounts waits behind it',
+      "Queue accounts/ada has been blocked since 2030-01-07T09:00Z by an unresolved promise or awakeable: 2 calls from customer ada are waiting for accounts/ada",
+      'Step "download" of accounts/load has been running for 17m, normally 4s: 1 call; 1 call to accounts is blocked by it',
     ],
   );
   await rig.after(1);
@@ -201,7 +204,7 @@ test("a problem that comes and goes is sent once, a short absence of handlers an
   const rule = { concurrency: 0, description: "gateway is down", disabled: false };
   const changes = [{ pattern: "handler:naps/*", rule, expectedVersion: -1 }];
   await rig.past.engine.propose({ kind: "change-limit-rules", changes });
-  assert.match((await rig.after(0)).headline, /^naps is paused since /);
+  assert.match((await rig.after(0)).headline, /^naps has been paused since /);
   for (let round = 0; round < 6; round++) {
     rig.problems = round % 2 === 0 ? [{ code: "backup-failed", message: `try ${round}` }] : [];
     await rig.after(1.5);

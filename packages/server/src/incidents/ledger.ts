@@ -1,106 +1,169 @@
 /**
- * Turns the findings of one look after another into incidents with a beginning and an end, and says what people have to be told.
+ * Turns the findings of successive checks into incidents with a beginning and an end, and decides which events to announce.
  *
- * A finding is shown at once, and counts when it has lasted a minute: from then on it is a document of the engine, which a restart and
- * another leader find. It is shown as healed as soon as it is missing, but only after five quiet minutes is it over: if it comes back
- * before, it is the same incident, and nobody is told anything. While it lasts, its severity only rises.
+ * A finding is shown immediately. After a minute it is announced and stored, so that it survives a restart or a change of leader. It is
+ * shown as resolved as soon as a check no longer finds it, but is closed only after five more minutes: if it returns before then, it is
+ * the same incident and nothing is announced. The severity of an open incident only rises.
+ *
+ * A finding with `requiresAcknowledgement` is stored and announced immediately, and an acknowledgement closes it. Until then its
+ * detector repeats it in every check.
  */
 
 import { hashText, type DocumentChange, type Tables } from "@holdfast/engine";
-import { DAY, INCIDENT_SEVERITIES, MINUTE, type Incident, type IncidentSeverity } from "@holdfast/protocol";
+import { DAY, HoldfastError, MINUTE, type AcknowledgeRequest, type Incident } from "@holdfast/protocol";
 
 import { iso } from "../base/shown-time.ts";
 import { documentsUnder } from "../engine/documents.ts";
-import { type Finding } from "./finding.ts";
+import { mergeFindings, rank, worstFirst, type Finding, type Known } from "./finding.ts";
+import { ENTRY_DOCUMENT, ENTRY_PREFIX, entryChange, entryRemoval, type Entry } from "./ledger-entry.ts";
 
 const COUNTS_AFTER_MS = MINUTE;
 const NOTE_COUNTS_AFTER_MS = 5 * MINUTE;
 const QUIET_MS = 5 * MINUTE;
 /** An incident that grows is stored again after this time. */
 const STORED_FOR_MS = 5 * MINUTE;
-/** Incidents that are not over. Notes get only half of the places. */
-const LASTING_MAX = 200;
+/** A new finding is ignored when this many incidents are not closed. Minor ones therefore never keep out a worse one. */
+const LASTING_MAX = { note: 100, ticket: 200, page: 400 };
 const OVER_MAX = 100;
 const OVER_KEPT_MS = 30 * DAY;
-const PREFIX = "incidents/";
+/** An acknowledged incident has become worse when its calls have grown by this factor, and at least by this number. */
+const WORSE_FACTOR = 5;
+const WORSE_CALLS_MIN = 10;
 
-/** Stored as JSON. */
-type Entry = {
-  readonly id: string;
-  readonly seenAt: number;
-  since: number;
-  severity: IncidentSeverity;
-  /** When it got this severity. */
-  risenAt: number;
-  /** The finding with the most calls. */
-  worst: Finding;
-  /** The severity with which it counts, and when it was stored last. Absent before it counts. */
-  counted?: IncidentSeverity;
-  storedAt?: number;
-  healedAt?: number | undefined;
-  isOver?: true;
+export type News = {
+  readonly event: "began" | "worsened" | "acknowledged" | "unacknowledged" | "healed";
+  /** Numbers the events of one incident from 1. The same kind of event can occur more than once. */
+  readonly sequence: number;
+  readonly incident: Incident;
 };
-
-export type News = { readonly event: "began" | "worsened" | "healed"; readonly incident: Incident };
-export type Update = { readonly news: readonly News[]; readonly changes: readonly DocumentChange[] };
+/** The caller stores the changes in the same record as the alerts for the news. */
+export type Update = { readonly news: News[]; readonly changes: DocumentChange[] };
+/** Call `apply` when `change` is durable, with no update in between. */
+export type PendingChange = { readonly change: DocumentChange; readonly apply: () => void };
 
 export class Ledger {
-  /** By identity. */
+  /** Errors of the documents that could not be read. Those documents are left unchanged. */
+  readonly unreadable: HoldfastError[] = [];
+  /** The incidents that are not closed, by identity. */
   readonly #lasting = new Map<string, Entry>();
-  /** What the last look found, by identity. */
-  #found: ReadonlyMap<string, Finding> = new Map();
-  /** The last to heal first. */
+  /** The findings of the last check, by identity. */
+  #found = new Map<string, Finding>();
+  /** Closed incidents, most recently resolved first. */
   #over: Entry[] = [];
-  readonly #grown = new Set<Entry>();
+  readonly #grown = new WeakSet<Entry>();
   readonly #startedAt: number;
 
   constructor(tables: Tables, now: number) {
     this.#startedAt = now;
-    for (const { text } of documentsUnder(tables, PREFIX, 2 * (LASTING_MAX + OVER_MAX))) {
-      const entry = JSON.parse(text) as Entry;
-      if (entry.isOver === true) this.#over.push(entry);
+    for (const { key, text } of documentsUnder(tables, ENTRY_PREFIX, 2 * (LASTING_MAX.page + OVER_MAX))) {
+      const entry = ENTRY_DOCUMENT.tryRead(key, text);
+      if (entry instanceof HoldfastError) this.unreadable.push(entry);
+      else if (entry.isOver === true) this.#over.push(entry);
       else this.#lasting.set(entry.worst.identity, entry);
     }
     this.#over.sort(lastHealedFirst);
   }
 
-  /** Since when those last that are not over, by identity. */
-  known(): ReadonlyMap<string, number> {
-    return new Map(Array.from(this.#lasting, ([identity, { since }]) => [identity, since]));
+  /** The incidents that are not closed, by identity. */
+  known(): ReadonlyMap<string, Known> {
+    return new Map(
+      Array.from(this.#lasting, ([identity, { since, worst, acknowledgement }]) => {
+        const acknowledged = acknowledgement === undefined ? {} : { acknowledgedAt: acknowledgement.at };
+        return [identity, { since, finding: this.#found.get(identity) ?? worst, ...acknowledged }];
+      }),
+    );
   }
 
-  /** The caller stores the changes, in one record with what it sends. */
-  update(findings: readonly Finding[], now: number): Update {
-    const [news, changes] = [[] as News[], [] as DocumentChange[]];
+  /** When an incident with this identity was last closed; 0 if none is kept. */
+  closedAt(identity: string): number {
+    return this.#over.find(({ worst }) => worst.identity === identity)?.healedAt ?? 0;
+  }
+
+  update(all: readonly Finding[], now: number): Update {
+    const update: Update = { news: [], changes: [] };
+    const findings = mergeFindings(all);
     this.#found = new Map(findings.map((finding) => [finding.identity, finding]));
     for (const finding of findings.toSorted(worstFirst)) this.#see(finding, now);
     for (const [identity, entry] of this.#lasting) {
       const before = { ...entry };
       const isFound = this.#found.has(identity);
-      // It had lasted before it was first seen, as after a start. Who has just mended it finds it among the healed; nobody is told.
+      // The trouble was already old when it was first seen, as after a start. Record it as resolved without an alert.
       if (!isFound && entry.severity !== "note" && entry.seenAt - entry.since >= COUNTS_AFTER_MS)
         entry.counted ??= "note";
-      if (!isFound && (entry.counted === undefined || this.#hasBecomeWorse(entry))) {
+      if (!isFound && (entry.counted === undefined || this.#hasBecomeFailing(entry))) {
         this.#lasting.delete(identity);
-        if (entry.counted !== undefined) changes.push({ key: PREFIX + entry.id, text: undefined });
+        if (entry.storedAt !== undefined) update.changes.push(entryRemoval(entry));
         continue;
       }
-      const event = isFound ? this.#goOn(entry, now) : this.#heal(entry, now);
-      if (event !== undefined && entry.counted !== "note" && entry.worst.isUnsent !== true)
-        news.push({ event, incident: this.#incidentOf(entry) });
-      const isStale = this.#grown.has(entry) && now - (entry.storedAt ?? now) >= STORED_FOR_MS;
-      if (
-        entry.counted === undefined ||
-        (event === undefined && before.healedAt === entry.healedAt && !isStale)
-      )
-        continue;
-      entry.storedAt = now;
-      this.#grown.delete(entry);
-      changes.push({ key: PREFIX + entry.id, text: JSON.stringify(entry) });
+      const event = isFound ? this.#continue(entry, now) : this.#resolve(entry, now);
+      if (event !== undefined) this.#announce(update, event, entry);
+      const storedForMs = entry.worst.requiresAcknowledgement === true ? 0 : STORED_FOR_MS;
+      const isChanged =
+        event !== undefined ||
+        before.healedAt !== entry.healedAt ||
+        before.acknowledgement !== entry.acknowledgement ||
+        (this.#grown.has(entry) && now - (entry.storedAt ?? now) >= storedForMs);
+      if (isChanged && (entry.counted ?? entry.storedAt) !== undefined) this.#store(update, entry, now);
     }
-    for (const entry of this.#grown)
-      if (this.#lasting.get(entry.worst.identity) !== entry) this.#grown.delete(entry);
-    return { news, changes: [...changes, ...this.#forgetOld(now)] };
+    update.changes.push(...this.#forgetOld(now));
+    return update;
+  }
+
+  /**
+   * Announces changed acknowledgements, and closes the incidents that required one. This is separate from storing an acknowledgement,
+   * so it also runs before every check: the process may have died in between.
+   */
+  followAcknowledgements(now: number): Update {
+    const update: Update = { news: [], changes: [] };
+    for (const entry of this.#lasting.values()) {
+      const { acknowledgement, isAcknowledgementSent = false, counted = "note", worst } = entry;
+      const isAcknowledged = acknowledgement !== undefined;
+      if (isAcknowledged && worst.requiresAcknowledgement === true) {
+        entry.healedAt = acknowledgement.at;
+        this.#close(entry);
+        this.#announce(update, "healed", entry);
+      } else if (isAcknowledged !== isAcknowledgementSent && counted !== "note") {
+        entry.isAcknowledgementSent = isAcknowledged;
+        this.#announce(update, isAcknowledged ? "acknowledged" : "unacknowledged", entry);
+      } else continue;
+      this.#store(update, entry, now);
+    }
+    return update;
+  }
+
+  /** Undefined if there is nothing to change. Without `request`, the acknowledgement is removed. */
+  prepareAcknowledgement(
+    id: string,
+    request: (AcknowledgeRequest & { readonly by?: string }) | undefined,
+    now: number,
+  ): PendingChange | undefined {
+    const entry = this.#entry(id);
+    const { severity, calls, healedAt, requiresAcknowledgement: isClosedByIt } = this.#incidentOf(entry);
+    const changed = (reason: string): HoldfastError => new HoldfastError("incident-changed", { id, reason });
+    const isAcknowledged = entry.acknowledgement !== undefined;
+    if (request === undefined ? !isAcknowledged : isAcknowledged && healedAt !== undefined) return undefined;
+    if (healedAt !== undefined && !(isAcknowledged && isClosedByIt)) throw changed("is already resolved");
+    const newer = entry.isOver === true ? this.#lasting.get(entry.worst.identity) : undefined;
+    if (newer !== undefined) throw changed(`cannot be reopened while the newer incident ${newer.id} is open`);
+    const { calls: seen = calls, ...given } = request ?? {};
+    if (isClosedByIt && calls > seen) throw changed(`has grown from ${seen} to ${calls} calls`);
+    const next: Entry = {
+      ...entry,
+      acknowledgement: request && { ...given, at: now, severity, calls },
+      storedAt: now,
+      ...(entry.isOver === true ? { isOver: undefined, healedAt: undefined, counted: undefined } : {}),
+    };
+    const apply = (): void => {
+      if (entry.isOver === true) this.#found.delete(entry.worst.identity);
+      this.#over = this.#over.filter((one) => one !== entry);
+      this.#lasting.set(next.worst.identity, next);
+    };
+    return { change: entryChange(next), apply };
+  }
+
+  /** Throws `incident-not-found`. */
+  get(id: string): Incident {
+    return this.#incidentOf(this.#entry(id));
   }
 
   open(): Incident[] {
@@ -110,10 +173,10 @@ export class Ledger {
 
   healed(): Incident[] {
     const quiet = [...this.#lasting.values()].filter(({ healedAt }) => healedAt !== undefined);
-    return [...quiet.toSorted(lastHealedFirst), ...this.#over].map((entry) => this.#incidentOf(entry));
+    return [...quiet, ...this.#over].toSorted(lastHealedFirst).map((entry) => this.#incidentOf(entry));
   }
 
-  /** Those that count and are not over, with the severity that was told. */
+  /** The incidents that have been announced and are not closed, with the announced severity. */
   counting(): Incident[] {
     return [...this.#lasting.values()]
       .flatMap((entry) =>
@@ -129,12 +192,18 @@ export class Ledger {
     return this.counting().filter(({ id, severity }) => severity !== "note" && !unsent.has(id));
   }
 
+  #entry(id: string): Entry {
+    const entry = [...this.#lasting.values(), ...this.#over].find((one) => one.id === id);
+    if (entry === undefined) throw new HoldfastError("incident-not-found", { id });
+    return entry;
+  }
+
   #see(finding: Finding, now: number): void {
-    const { identity, since, graceMs = 0 } = finding;
+    const { identity, since, graceMs = 0, requiresAcknowledgement } = finding;
     let entry = this.#lasting.get(identity);
     if (entry === undefined) {
-      if (this.#lasting.size >= (finding.severity === "note" ? LASTING_MAX / 2 : LASTING_MAX)) return;
-      const id = `inc_${hashText(`${identity} ${now}`).toString(36)}`;
+      if (this.#lasting.size >= LASTING_MAX[requiresAcknowledgement ? "page" : finding.severity]) return;
+      const id = `inc_${hashText(`${identity} ${now} ${this.#over[0]?.id}`).toString(36)}`;
       entry = { id, seenAt: now, since, severity: "note", risenAt: now, worst: finding };
       this.#lasting.set(identity, entry);
     }
@@ -147,64 +216,88 @@ export class Ledger {
     }
   }
 
-  #goOn(entry: Entry, now: number): News["event"] | undefined {
-    // A severity counts only when it has lasted without a break.
+  #continue(entry: Entry, now: number): News["event"] | undefined {
+    // A severity is announced only when it has lasted without a break.
     if (entry.healedAt !== undefined) entry.risenAt = now;
     entry.healedAt = undefined;
     const { counted, severity, risenAt, worst } = entry;
-    const waitMs = severity !== "note" ? COUNTS_AFTER_MS : worst.kind === "pause" ? 0 : NOTE_COUNTS_AFTER_MS;
-    if (counted === severity || now - risenAt < waitMs) return undefined;
+    const hasWorsened = isWorseThanAcknowledged(entry, this.#found.get(worst.identity) ?? worst);
+    if (hasWorsened) Object.assign(entry, { acknowledgement: undefined, isAcknowledgementSent: false });
+    if (counted === severity) return hasWorsened ? "worsened" : undefined;
+    if (now - risenAt < announcedAfterMs(entry)) return undefined;
     entry.counted = severity;
     return counted === "ticket" ? "worsened" : "began";
   }
 
-  #heal(entry: Entry, now: number): News["event"] | undefined {
+  #resolve(entry: Entry, now: number): News["event"] | undefined {
     entry.healedAt ??= now;
-    // A server that has just started does not know yet who is away.
+    // A server that has just started does not know yet which deployments are unreachable.
     if (now - Math.max(entry.healedAt, this.#startedAt) < QUIET_MS) return undefined;
-    entry.isOver = true;
-    this.#lasting.delete(entry.worst.identity);
-    this.#over.unshift(entry);
+    this.#close(entry);
     return "healed";
   }
 
-  /** The first calls that fail are a few poisoned ones. They have not healed when it turns out that all fail. */
-  #hasBecomeWorse({ worst: { kind, service, handler }, counted }: Entry): boolean {
+  #close(entry: Entry): void {
+    entry.isOver = true;
+    this.#lasting.delete(entry.worst.identity);
+    this.#over.unshift(entry);
+  }
+
+  #announce({ news }: Update, event: News["event"], entry: Entry): void {
+    if ((entry.counted ?? "note") === "note" || entry.worst.isUnsent === true) return;
+    entry.events = (entry.events ?? 0) + 1;
+    news.push({ event, sequence: entry.events, incident: this.#incidentOf(entry) });
+  }
+
+  #store({ changes }: Update, entry: Entry, now: number): void {
+    entry.storedAt = now;
+    this.#grown.delete(entry);
+    changes.push(entryChange(entry));
+  }
+
+  /** The first failures of an outage look like a few poisoned calls. That note is replaced, not resolved, when all calls turn out to fail. */
+  #hasBecomeFailing({ worst: { kind, service, handler }, counted }: Entry): boolean {
     if (kind !== "poisoned" || counted !== "note") return false;
     return [...this.#found.values()].some(
       (one) => one.kind === "failing" && one.service === service && one.handler === handler,
     );
   }
 
-  /** Notes go first, so that many small things do not push out what matters. */
+  /** Notes are dropped first. Incidents that an acknowledgement closed are dropped last, because `closedAt` needs them. */
   #forgetOld(now: number): DocumentChange[] {
     const young = this.#over.filter(({ healedAt = now }) => now - healedAt < OVER_KEPT_MS);
-    const isNote = ({ counted }: Entry): number => Number(counted === "note");
-    const kept = new Set(young.toSorted((a, b) => isNote(a) - isNote(b)).slice(0, OVER_MAX));
+    const order = ({ counted, worst }: Entry): number =>
+      worst.requiresAcknowledgement === true ? -1 : Number(counted === "note");
+    const kept = new Set(young.toSorted((a, b) => order(a) - order(b)).slice(0, OVER_MAX));
     const old = this.#over.filter((entry) => !kept.has(entry));
     this.#over = this.#over.filter((entry) => kept.has(entry));
-    return old.map(({ id }) => ({ key: PREFIX + id, text: undefined }));
+    return old.map(entryRemoval);
   }
 
-  #incidentOf({ id, since, severity, worst, healedAt }: Entry): Incident {
+  #incidentOf({ id, since, severity, worst, healedAt, acknowledgement }: Entry): Incident {
     const finding = healedAt === undefined ? (this.#found.get(worst.identity) ?? worst) : worst;
-    const { identity: _identity, graceMs: _grace, isUnsent: _isUnsent, ...told } = finding;
-    const incident = { id, ...told, severity, since: iso(since) };
+    const { identity: _identity, graceMs: _grace, isUnsent: _isUnsent, state: _state, ...shown } = finding;
+    let incident: Incident = { id, ...shown, severity, since: iso(since) };
+    if (acknowledgement !== undefined) {
+      const { severity: _severity, calls: _calls, at, ...who } = acknowledgement;
+      incident = { ...incident, acknowledged: { at: iso(at), ...who } };
+    }
     if (healedAt === undefined) return incident;
     const { outlook: _outlook, ...past } = incident;
     return { ...past, healedAt: iso(healedAt), actions: [] };
   }
 }
 
-function rank(severity: IncidentSeverity): number {
-  return INCIDENT_SEVERITIES.indexOf(severity);
+function announcedAfterMs({ severity, worst }: Entry): number {
+  if (worst.requiresAcknowledgement === true) return 0;
+  if (severity !== "note") return COUNTS_AFTER_MS;
+  return worst.kind === "pause" ? 0 : NOTE_COUNTS_AFTER_MS;
 }
 
-function worstFirst(
-  a: Pick<Incident, "severity" | "calls">,
-  b: Pick<Incident, "severity" | "calls">,
-): number {
-  return rank(a.severity) - rank(b.severity) || b.calls - a.calls;
+function isWorseThanAcknowledged({ acknowledgement: then, severity }: Entry, { calls }: Finding): boolean {
+  if (then === undefined) return false;
+  if (rank(severity) < rank(then.severity)) return true;
+  return calls >= Math.max(WORSE_FACTOR * then.calls, then.calls + WORSE_CALLS_MIN);
 }
 
 function lastHealedFirst(a: Entry, b: Entry): number {

@@ -1,6 +1,6 @@
 /** Turns the events of incidents into alerts. */
 
-import { incidentTimes, type Incident } from "@holdfast/protocol";
+import { acknowledgementText, incidentTimes, type Incident } from "@holdfast/protocol";
 
 import type { Alert } from "../alerts/alert.ts";
 import { pageOf } from "./finding.ts";
@@ -10,20 +10,31 @@ export function addressOf(consoleUrl: string, { id }: Incident): string {
   return `${consoleUrl.replace(/\/+$/, "")}/#${pageOf(["incidents", id])}`;
 }
 
-export function alertOf({ event, incident }: News, consoleUrl: string): Alert {
+export function alertOf({ event, sequence, incident }: News, consoleUrl: string): Alert {
   const { id, kind, severity, service, handler, key, receiver, since, healedAt, calls } = incident;
   const fields = { kind, severity, service, handler, key, receiver, calls, since, healedAt };
   const url = addressOf(consoleUrl, incident);
-  return { id: `${id}-${event}`, event, incident: id, ...fields, url, lines: linesOf(event, incident) };
+  const alertId = sequence === 1 ? `${id}-${event}` : `${id}-${event}-${sequence}`;
+  return { id: alertId, event, incident: id, ...fields, url, lines: linesOf(event, incident) };
 }
 
 /** The alerts that tell a new receiver the current state of an open incident. */
 export function currentAlertsOf(incident: Incident, consoleUrl: string): [Alert, ...Alert[]] {
-  return [alertOf({ event: "began", incident }, consoleUrl)];
+  const current = (event: News["event"]): Alert => alertOf({ event, sequence: 1, incident }, consoleUrl);
+  return incident.acknowledged === undefined
+    ? [current("began")]
+    : [current("began"), current("acknowledged")];
 }
 
 function linesOf(event: News["event"], incident: Incident): string[] {
-  const { severity, title, impact, cause, outlook } = incident;
+  const { severity, title, impact, cause, outlook, acknowledged } = incident;
+  if (event === "unacknowledged") return [`No longer acknowledged: ${inUtc(title)}`];
+  const isClosed = event === "healed" && incident.requiresAcknowledgement === true;
+  if (acknowledged !== undefined && (isClosed || event === "acknowledged"))
+    return [
+      `${isClosed ? "Closed" : "Acknowledged"}: ${inUtc(title)}`,
+      inUtc(acknowledgementText(acknowledged)),
+    ];
   if (event === "healed") return [`Resolved: ${inUtc(title)}`, `It lasted ${inUtc(incidentTimes(incident))}`];
   const headline = `${severity === "page" ? "Urgent" : "Can wait"}: ${inUtc(title)}`;
   return [headline, impact, cause, outlook && inUtc(outlook)].flatMap((line) => (line ? [line] : []));

@@ -1,20 +1,13 @@
-/** Finds steps that run far longer than they usually do. */
+/** Finds steps that have been running far longer than normal, and have not finished. */
 
-import { HOUR, MINUTE, formatDuration, type HistorySeries } from "@holdfast/protocol";
+import { HOUR, MINUTE, formatDuration, isUndoName } from "@holdfast/protocol";
 
 import { stepSeriesName } from "../history/engine-history.ts";
 import { meanOf } from "../history/trends.ts";
-import {
-  cancelAction,
-  describeAction,
-  nameOf,
-  pageOf,
-  short,
-  type Finding,
-  type Handler,
-} from "./finding.ts";
+import { cancelAction, describeAction } from "./actions.ts";
+import { nameOf, pageOf, short, type Finding, type Handler } from "./finding.ts";
 import type { Seen, Survey } from "./survey.ts";
-import type { Usual } from "./usual.ts";
+import { seriesOf, type Usual } from "./usual.ts";
 
 /** A step is slow after this many times its usual duration, but not before the first time; without a usual one, after the second. */
 const FACTOR = 10;
@@ -47,26 +40,19 @@ export async function findSlowSteps(survey: Survey, usual: Usual): Promise<Findi
         running.push({ ...survey.see(row), step: step.detail, since: step.since + rested });
     }
     for (const [name, calls] of Map.groupBy(running, ({ step }) => stepSeriesName(step))) {
+      const of = { ...handler, step: name };
       const usualMs =
-        meanIn(await usual.week(now), handler, name) ?? meanIn(await usual.recent(now), handler, name);
-      const slowMs = usualMs === undefined ? SLOW_MS_WITHOUT_PAST : Math.max(SLOW_MS_MIN, FACTOR * usualMs);
+        meanOf(seriesOf(await usual.week(now), "step", of)) ??
+        meanOf(seriesOf(await usual.recent(now), "step", of));
+      // Undo steps run too rarely to have a normal duration.
+      const withoutPastMs = isUndoName(name) ? SLOW_MS_MIN : SLOW_MS_WITHOUT_PAST;
+      const slowMs = usualMs === undefined ? withoutPastMs : Math.max(SLOW_MS_MIN, FACTOR * usualMs);
       const slow = calls.filter(({ since }) => now - since >= slowMs).toSorted((a, b) => a.since - b.since);
       const [longest] = slow;
       if (longest !== undefined) findings.push(await findingOf(survey, handler, longest, slow, usualMs));
     }
   }
   return findings;
-}
-
-function meanIn(
-  series: readonly HistorySeries[],
-  { service, handler }: Handler,
-  step: string,
-): number | undefined {
-  return meanOf(
-    series.find((one) => one.step === step && one.service === service && one.handler === handler)?.points ??
-      [],
-  );
 }
 
 async function findingOf(
@@ -78,21 +64,24 @@ async function findingOf(
 ): Promise<Finding> {
   const { who, behind, queued: _queued, ...hit } = await survey.hit(slow, { ...of, status: "running" });
   const { id, step, since } = longest;
-  const usually = usualMs === undefined ? "" : `, usually ${formatDuration(usualMs, 1)}`;
+  const usually = usualMs === undefined ? "" : `, normally ${formatDuration(usualMs, 1)}`;
   return {
     identity: `slow-step ${nameOf(of)} ${stepSeriesName(step)}`,
     kind: "slow-step",
     severity: slow.length >= MANY ? "page" : "ticket",
     ...of,
     since,
-    title: `The step "${short(step)}" of ${nameOf(of)} runs for ${formatDuration(survey.now - since, 2)}${usually}`,
+    title: `Step "${short(step)}" of ${nameOf(of)} has been running for ${formatDuration(survey.now - since, 2)}${usually}`,
     impact: who + behind,
-    outlook: "It runs until it returns, or until a time-out of the step or the handler ends it",
+    outlook: "The step runs until it returns, or until a timeout of the step or the handler ends it",
     ...hit,
     ...(slow.length === 1 ? { page: pageOf(["invocations", id]) } : {}),
     actions: [
-      describeAction("Look at it", id),
-      cancelAction(slow.length === 1 ? "Cancel it" : "Cancel the longest", id),
+      describeAction(slow.length === 1 ? "Inspect it" : "Inspect the longest", id),
+      // If many calls hang, the cause is not in one of them. An undo step must be allowed to finish.
+      ...(slow.length === 1 && !isUndoName(step)
+        ? [cancelAction("Cancel the call and undo its steps", id)]
+        : []),
     ],
   };
 }

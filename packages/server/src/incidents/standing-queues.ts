@@ -1,4 +1,4 @@
-/** Finds keys whose queue stands, with the real cause, and deadlocks. A queue behind another finding belongs to that one. */
+/** Finds deadlocks, and keys whose queue is blocked by one holder. A queue that another finding blocks belongs to that finding. */
 
 import { objectKeyOf, splitObjectKey } from "@holdfast/engine";
 import {
@@ -13,11 +13,12 @@ import {
 
 import { blockedByHolder } from "../admin/invocations/blocking-chain.ts";
 import { firstInQueue, storedQueues } from "../admin/objects.ts";
-import { cancelAction, describeAction, openAction, pageOf, short, type Finding } from "./finding.ts";
+import { cancelAction, describeAction, openAction, optionWords } from "./actions.ts";
+import { pageOf, short, type Finding } from "./finding.ts";
 import { tagsOf, whose, type Survey } from "./survey.ts";
 
-/** A queue stands when its first has waited this long for the same holder. */
-const STANDS_MS = 15 * MINUTE;
+/** A queue is blocked when its first call has waited this long for the same holder. */
+export const BLOCKED_MS: number = 15 * MINUTE;
 /** A holder that has had its key for less than this is not asked what it waits for. */
 const HELD_MS_MIN = 2_000;
 /** Keys that one look reads, the oldest of the queued invocations that add theirs, and holders whose chain it follows. */
@@ -48,8 +49,9 @@ export async function findStandingQueues(survey: Survey, others: readonly Findin
         others.some((one) => one.service === cause.service && one.handler === cause.handler));
     if (blocked.circleFrom !== undefined) {
       const found = await deadlock(survey, queue, blocked);
+      survey.explained.add(queue.holder);
       if (!findings.has(found.identity)) findings.set(found.identity, found);
-    } else if (!isExplained && survey.now - queue.since >= STANDS_MS) {
+    } else if (!isExplained && survey.now - queue.since >= BLOCKED_MS) {
       const found = await standing(survey, queue, blocked, cause);
       findings.set(found.identity, found);
     }
@@ -72,7 +74,7 @@ async function suspects(survey: Survey): Promise<readonly Queue[]> {
     if (row === undefined) continue;
     const heldSince = row.startedAt === 0 ? row.modifiedAt : row.startedAt;
     const mayBeRing = [...row.open.values()].some(({ kind }) => kind === "call" || kind === "attach");
-    if (now - heldSince < (mayBeRing ? HELD_MS_MIN : STANDS_MS)) continue;
+    if (now - heldSince < (mayBeRing ? HELD_MS_MIN : BLOCKED_MS)) continue;
     const [first] = await firstInQueue(engine, object, 1);
     if (first !== undefined)
       queues.push({ object, holder, length, since: Math.max(heldSince, first.createdAt, first.scheduledAt) });
@@ -92,7 +94,7 @@ async function aboutQueue(survey: Survey, { object, length, since }: Queue, { te
     service,
     key: short(key),
     since,
-    impact: `${counted(length, "call")}${whose(tags, length > QUEUED_READ)} ${length === 1 ? "waits" : "wait"} for ${service}/${short(key)}`,
+    impact: `${counted(length, "call")}${whose(tags, length > QUEUED_READ)} ${length === 1 ? "is" : "are"} waiting for ${service}/${short(key)}`,
     cause: short(text.replaceAll("`", "")),
     calls: length,
     tags,
@@ -113,15 +115,15 @@ async function deadlock(survey: Survey, queue: Queue, blocked: BlockedBy): Promi
     kind: "deadlock",
     severity: "ticket",
     ...(await aboutQueue(survey, queue, blocked)),
-    title: `${short(who)} ${names.length === 1 ? "waits for itself" : "wait for each other"}`,
-    outlook: "They wait until one of them is cancelled, and so does every new call of these keys",
+    title: `Deadlock: ${short(who)} ${names.length === 1 ? "is waiting for itself" : "are waiting for each other"}`,
+    outlook: "These calls and all new calls to their keys wait until one of them is cancelled",
     actions: victim === undefined ? [] : [cancelAction("Cancel one", victim.id)],
   };
 }
 
-const BEHIND: Readonly<Record<string, string>> = {
-  decision: "a decision that nobody has made",
-  signal: "a signal that has not come",
+const BLOCKERS: Readonly<Record<string, string>> = {
+  decision: "an unresolved promise or awakeable",
+  signal: "a wait for a signal",
   timer: "a sleep",
   limit: "a limit",
 };
@@ -136,28 +138,38 @@ async function standing(
   const reason = cause.reason?.kind ?? "running";
   const until = cause.waitingFor?.find((wait) => wait.until !== undefined)?.until;
   // A step that takes longer than usual is a finding of its own.
-  const goesOn = reason === "timer" || reason === "limit" || reason === "running";
-  const withoutEnd = goesOn
-    ? "The queue goes on when that is over"
-    : "Nothing ends the wait by itself, and every new call of this key queues up";
+  const endsAnyway = reason === "timer" || reason === "limit" || reason === "running";
+  const withoutEnd = endsAnyway
+    ? "The queue continues when that has finished"
+    : "The wait has no time limit, and every new call to this key joins the queue";
   return {
     identity: `queue ${queue.object}`,
     kind: "queue",
-    severity: goesOn ? "note" : "ticket",
+    severity: endsAnyway ? "note" : "ticket",
     ...about,
-    title: `The queue of ${about.service}/${about.key} stands since ${sentenceTime(queue.since)}, behind ${BEHIND[reason] ?? short(cause.target)}`,
-    outlook:
-      until === undefined ? withoutEnd : `The wait ends by itself at ${sentenceTime(Date.parse(until))}`,
-    actions: [...waysOut(cause), cancelAction("Cancel the holder", queue.holder)],
+    title: `Queue ${about.service}/${about.key} has been blocked since ${sentenceTime(queue.since)} by ${BLOCKERS[reason] ?? short(cause.target)}`,
+    outlook: until === undefined ? withoutEnd : `The wait ends at ${sentenceTime(Date.parse(until))}`,
+    actions: [
+      ...actionsFor(cause),
+      // Cancelling discards the holder's work, which is not justified if its wait ends anyway.
+      ...(endsAnyway || until !== undefined
+        ? []
+        : [cancelAction("Cancel the holder and undo its steps", queue.holder)]),
+    ],
   };
 }
 
-function waysOut({ id, service, key, waitingFor = [] }: InvocationSummary): IncidentAction[] {
+function actionsFor({ id, service, key, scope, waitingFor = [] }: InvocationSummary): IncidentAction[] {
+  const inspect = describeAction("Inspect the cause", id);
   const wait = waitingFor.find(({ kind }) => kind === "awakeable" || kind === "promise");
-  if (wait === undefined) return [describeAction("Look at the cause", id)];
-  const what = wait.awakeableId === undefined ? [`${service}/${key}`, wait.name ?? ""] : [wait.awakeableId];
-  return [
-    describeAction("See what is asked", id),
-    openAction("Decide", pageOf(["invocations", id]), "promises", "resolve", ...what, "VALUE"),
+  if (wait === undefined) return [inspect];
+  const { awakeableId, name = "" } = wait;
+  const promise = [
+    ...optionWords({ scope }),
+    ...(name.startsWith("-") ? ["--"] : []),
+    `${service}/${key}`,
+    name,
   ];
+  const words = ["promises", "resolve", ...(awakeableId === undefined ? promise : [awakeableId]), "VALUE"];
+  return [inspect, openAction("Resolve it (replace VALUE with JSON)", pageOf(["invocations", id]), ...words)];
 }

@@ -1,24 +1,24 @@
-/** Findings that need no invocation: the server's own problems, a disk that fills up, and pauses. */
+/** Findings about the server itself: its problems, and a disk that is filling up. */
 
-import { DAY, counted, formatDuration, sentenceTime, shownPattern } from "@holdfast/protocol";
+import { DAY, formatDuration, sentenceTime } from "@holdfast/protocol";
 
 import { identityOf, type Problem } from "../admin/problems.ts";
-import { openAction, pageOf, short, type Finding } from "./finding.ts";
+import { openAction } from "./actions.ts";
+import { pageOf, short, type Finding } from "./finding.ts";
 import type { Survey } from "./survey.ts";
 import type { Usual } from "./usual.ts";
 
-/** Problems that `unserved-calls.ts` tells, with who is hit. */
+/** `unserved-calls.ts` reports these problems, with their impact. */
 const OF_CALLS = new Set(["deployment-unavailable", "version-unserved"]);
 const NOTICED_BY_CALLERS = new Set(["degraded", "failed", "outbox-unreachable"]);
 /** A disk is an incident this long before it is full, and stays one unless it then lasts for the second time. */
 const FULL_IN_MS = 7 * DAY;
 const RELIEVED_MS = 10 * DAY;
-const PAUSES_MAX = 20;
 
 const HEALTH = {
   calls: 0,
   tags: [],
-  actions: [openAction("See the server's health", pageOf(["health"]), "health")],
+  actions: [openAction("Show the server's health", pageOf(["health"]), "health")],
 };
 
 export function findProblems({ now }: Survey, problems: readonly Problem[]): Finding[] {
@@ -48,52 +48,8 @@ export async function findFillingDisk({ now, known }: Survey, usual: Usual): Pro
       severity: leftMs < DAY ? "page" : "ticket",
       since: now,
       title: `The disk will be full in about ${formatDuration(leftMs, 1)}`,
-      outlook: `At the rate of the last days, new calls are refused from ${sentenceTime(emptyAt)} on. Free some space, or shorten retention.journal`,
+      outlook: `At the recent rate, the server starts rejecting new calls at ${sentenceTime(emptyAt)}. Free some space, or shorten retention.journal`,
       ...HEALTH,
     },
   ];
-}
-
-export function findPauses(survey: Survey): Finding[] {
-  const paused = [...survey.engine.tables.limitRules.values()].filter(
-    ({ concurrency, disabled }) => concurrency === 0 && !disabled,
-  );
-  return paused.slice(0, PAUSES_MAX).map(({ pattern, description, modifiedAt, refuse }) => {
-    const name = shownPattern(pattern);
-    const isScope = name === pattern;
-    const [service = "", handler, ofKey] = name.split("/");
-    // The store does not count by scope or key.
-    const calls =
-      isScope || ofKey !== undefined
-        ? 0
-        : survey.count(
-            (group) =>
-              group.status === "ready" &&
-              group.service === service &&
-              (handler === "*" || group.handler === handler),
-          );
-    const what = isScope ? `The scope ${name}` : handler === "*" ? service : name;
-    return {
-      identity: `pause ${pattern}`,
-      kind: "pause",
-      severity: "note",
-      ...(isScope ? {} : { service }),
-      since: modifiedAt,
-      title: `${short(what)} is paused since ${sentenceTime(modifiedAt)}`,
-      ...(calls === 0 ? {} : { impact: counted(calls, "call waits", "calls wait") }),
-      ...(description === "" ? {} : { cause: short(description) }),
-      outlook: `${refuse === true ? "Callers get 503" : "Calls queue up"} until someone ends the pause`,
-      calls,
-      tags: [],
-      actions: [
-        openAction(
-          "End the pause",
-          pageOf(["limits"]),
-          "services",
-          "resume",
-          ...(isScope ? ["--scope", name] : [what]),
-        ),
-      ],
-    };
-  });
 }

@@ -1,6 +1,6 @@
 /**
- * One look at the invocations. It asks the store as the last checkpoint left it, in the store's thread, and then reads a bounded number
- * of rows as they are now, between other work. So it forces no checkpoint, and sees a new invocation some seconds late.
+ * One check of the invocations. It searches the store as of the last checkpoint, in the store's thread, and then reads a bounded number
+ * of current rows between other work. It forces no checkpoint, so it sees a new invocation a few seconds late.
  */
 
 import { objectKeyOf, type Invocation } from "@holdfast/engine";
@@ -12,10 +12,10 @@ import {
   type HitTag,
   type Tags,
 } from "@holdfast/protocol";
-import type { InvocationConditions, InvocationCount } from "@holdfast/storage";
+import type { InvocationCount, SearchQuery } from "@holdfast/storage";
 
 import type { Engine } from "../engine/engine.ts";
-import { nameOf, pageOf, type Finding, type Handler } from "./finding.ts";
+import { nameOf, pageOf, type Finding, type Handler, type Known } from "./finding.ts";
 
 /** Rows that one search reads: its share of the first number, within the other two. */
 const ROWS_SHARED = 2_000;
@@ -43,9 +43,9 @@ export type Seen = {
 };
 
 export type Hit = Pick<Finding, "calls" | "tags" | "page"> & {
-  /** "90 calls of 20 customers" */
+  /** "90 calls from 20 customers" */
   readonly who: string;
-  /** "; 90 of orders wait behind them", or "". */
+  /** "; 90 calls to orders are blocked by them", or "". */
   readonly behind: string;
   /** Those among them that wait for a key. */
   readonly queued: number;
@@ -55,13 +55,13 @@ export class Survey {
   readonly engine: Engine;
   readonly now: number;
   readonly groups: readonly InvocationCount[];
-  /** Since when the incidents last that are known, by identity. */
-  readonly known: ReadonlyMap<string, number>;
+  /** The incidents that are not closed, by identity. */
+  readonly known: ReadonlyMap<string, Known>;
   /** Invocations that belong to a finding, and are no reason for another. */
   readonly explained: Set<string> = new Set();
   #callersLeft = CALLERS_MAX;
 
-  constructor(engine: Engine, known: ReadonlyMap<string, number>) {
+  constructor(engine: Engine, known: ReadonlyMap<string, Known>) {
     this.engine = engine;
     this.known = known;
     this.now = engine.now();
@@ -84,7 +84,7 @@ export class Survey {
 
   /** A row may have changed so that it no longer meets the conditions. */
   async *rows(
-    conditions: InvocationConditions,
+    conditions: Omit<SearchQuery, "order" | "limit">,
     limit: number = ROWS_MAX,
     order: "oldest" | "newest" = "oldest",
   ): AsyncGenerator<Row, void, void> {
@@ -107,8 +107,8 @@ export class Survey {
   }
 
   /**
-   * Who is hit by what stops these, with all that wait behind them. `list` is the query of the page that lists them, and `unread` the
-   * number of further ones.
+   * The impact of these invocations being stopped, including the calls that they block. `list` is the query of the page that lists
+   * them, and `unread` is the number of further ones.
    */
   async hit(own: readonly Seen[], list: Readonly<Record<string, string>>, unread = 0): Promise<Hit> {
     for (const { id } of own) this.explained.add(id);
@@ -132,7 +132,7 @@ export class Survey {
       behind:
         behind === 0
           ? ""
-          : `; ${atLeast}${counted(behind, "call")} of ${services}${waiting.size > SERVICES_SHOWN ? " and others" : ""} ${behind === 1 ? "waits" : "wait"} behind ${them}`,
+          : `; ${atLeast}${counted(behind, "call")} to ${services}${waiting.size > SERVICES_SHOWN ? " and others" : ""} ${behind === 1 ? "is" : "are"} blocked by ${them}`,
       queued: behind - callers.length,
     };
   }
@@ -160,12 +160,18 @@ export function isOf(handler: Handler): (group: Handler) => boolean {
   return (group) => nameOf(group) === nameOf(handler);
 }
 
-/** " of 20 customers", " of customer ada", or "". */
+/** "customer ada". Prefers a tag that names people. */
+export function tenantTag(tags: Tags | undefined): string | undefined {
+  const entries = Object.entries(tags ?? {});
+  return (entries.find(([name]) => OF_PEOPLE.test(name)) ?? entries[0])?.join(" ");
+}
+
+/** " from 20 customers", " from customer ada", or "". */
 export function whose([tag]: readonly HitTag[], isPart: boolean): string {
   if (tag === undefined) return "";
-  if (tag.distinct === 1 && !isPart) return ` of ${tag.name} ${tag.values[0]?.value}`;
+  if (tag.distinct === 1 && !isPart) return ` from ${tag.name} ${tag.values[0]?.value}`;
   const many = tag.name.replace(/(?<![aeiou])y$/, "ie").replace(/s?$/, "s");
-  return ` of ${isPart ? "at least " : ""}${counted(tag.distinct, tag.name, many)}`;
+  return ` from ${isPart ? "at least " : ""}${counted(tag.distinct, tag.name, many)}`;
 }
 
 export function tagsOf(

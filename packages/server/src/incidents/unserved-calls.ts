@@ -11,7 +11,8 @@ import {
 } from "@holdfast/protocol";
 
 import { isSilent } from "../admin/deployments/deployment-reach.ts";
-import { nameOf, openAction, pageOf, resumeAction, short, type Finding } from "./finding.ts";
+import { moveAction, openAction } from "./actions.ts";
+import { nameOf, pageOf, short, type Finding } from "./finding.ts";
 import type { Row, Seen, Survey } from "./survey.ts";
 
 /** A planned restart of handlers takes less than this. */
@@ -31,7 +32,7 @@ export type Unserved = { readonly away: ReadonlySet<string>; readonly report: Ch
 
 type Read = { readonly seen: readonly Seen[]; readonly due: number; readonly firstStart: number };
 
-const LIST = openAction("See the deployments", pageOf(["services"]), "deployments", "unserved");
+const LIST = openAction("List the unserved calls", pageOf(["services"]), "deployments", "unserved");
 
 export class UnservedCalls {
   /** By deployment. */
@@ -66,12 +67,13 @@ export class UnservedCalls {
         service,
         handler,
         since: survey.now,
-        title: `Nobody serves the code that calls of ${nameOf(group)} need`,
+        title: `No deployment serves the code that calls to ${nameOf(group)} need`,
         impact: who + behind,
         cause: short([reason, detail, edit].filter(Boolean).join(". ")),
         outlook: outlookOf(firstStart),
         ...hit,
-        actions: [LIST, ...(due > 0 ? [resumeAction("move", { service, handler })] : [])],
+        // The check has already replayed these calls against the newest code. Its report has the command that applies to them.
+        actions: [LIST],
       });
     }
     return findings;
@@ -145,10 +147,19 @@ async function switchedOff(
   const services = short([...new Set(seen.map((one) => one.service))].join(", "));
   const refusal = engine.health().deploymentRefusals?.get(id);
   const actions: IncidentAction[] = [
-    openAction("See the deployment", pageOf(["services"]), "deployments", "describe", id),
+    openAction("Inspect the deployment", pageOf(["services"]), "deployments", "describe", id),
     ...(url.startsWith(IN_PROCESS_SCHEME)
       ? []
-      : [openAction("Change the address", pageOf(["services"]), "deployments", "move", id, "URL")]),
+      : [
+          openAction(
+            "Change its address (replace URL)",
+            pageOf(["services"]),
+            "deployments",
+            "move",
+            id,
+            "URL",
+          ),
+        ]),
   ];
   return {
     identity: `unserved ${id}`,
@@ -160,21 +171,21 @@ async function switchedOff(
     ...(live > 0 ? { graceMs: RESTART_MS } : {}),
     title:
       live > 0
-        ? `The handlers of ${services} do not answer`
-        : `Delayed sends wait for ${services}, whose handlers do not answer`,
+        ? `The handlers of ${services} are unreachable`
+        : `Delayed calls are waiting for ${services}, whose handlers are unreachable`,
     impact: who + behind,
     cause: short(
       refusal ??
-        `Nothing answers at ${withShownAddresses(url)} (${id}). Start their process, or change the address`,
+        `Nothing responds at ${withShownAddresses(url)} (${id}). Start the handlers' process, or change the deployment's address`,
     ),
     outlook: outlookOf(firstStart),
     ...hit,
-    actions: current.length === 0 ? [resumeAction("move", { deployment: id }), ...actions] : actions,
+    actions: current.length === 0 ? [moveAction({ deployment: id }), ...actions] : actions,
   };
 }
 
 function outlookOf(firstStart: number): string {
   const first =
-    firstStart === Infinity ? "" : `The first that was found is due at ${sentenceTime(firstStart)}. `;
-  return `${first}They wait until their code is served, and nothing is lost`;
+    firstStart === Infinity ? "" : `The earliest call found is due at ${sentenceTime(firstStart)}. `;
+  return `${first}The calls wait until their code is served. Nothing is lost`;
 }

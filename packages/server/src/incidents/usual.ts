@@ -1,6 +1,13 @@
-/** What is usual, from the history. Each reading is kept for a time, so that a look seldom reads any. */
+/** Reads what is normal from the history. Readings are cached, so most checks do not read it. */
 
-import { DAY, HOUR, MINUTE, type HistorySeries, type SeriesKind } from "@holdfast/protocol";
+import {
+  DAY,
+  HOUR,
+  MINUTE,
+  type HistoryPoint,
+  type HistorySeries,
+  type SeriesKind,
+} from "@holdfast/protocol";
 
 import type { EngineHistory } from "../history/engine-history.ts";
 
@@ -33,4 +40,14 @@ export class Usual {
     this.#kept.set(lastMs, { until: now + keptMs, series });
     return series;
   }
+}
+
+export function seriesOf(
+  all: readonly HistorySeries[],
+  kind: SeriesKind,
+  { service, handler, step }: { readonly service: string; readonly handler: string; readonly step?: string },
+): readonly HistoryPoint[] {
+  const isMeant = (one: HistorySeries): boolean =>
+    one.kind === kind && one.service === service && one.handler === handler && one.step === step;
+  return all.find(isMeant)?.points ?? [];
 }

@@ -7,7 +7,9 @@ import type { FoldWatcher, Invocation, InvocationStatus, Target } from "@holdfas
 import { KILLED, MessageType, type Result, type SdkMessage } from "@holdfast/protocol";
 import type { InvocationCount } from "@holdfast/storage";
 
+import { FailedUndos } from "./failed-undos.ts";
 import { Histogram, WAIT_BOUNDS_MS } from "./histogram.ts";
+import { addLatest } from "./latest-durations.ts";
 import { sample, type Sample } from "./sample.ts";
 
 /** Handlers with numbers of their own. Further ones are counted together, so that the page stays short. */
@@ -24,6 +26,8 @@ export type StepTime = {
   readonly step: string;
   count: number;
   ms: number;
+  /** The most recent durations, ms. */
+  readonly latest: number[];
 };
 
 const CANCELLED = /^cancell?ed$/i;
@@ -46,6 +50,10 @@ export class HandlerMeter {
   };
   accepted = 0;
   readonly ended = { succeeded: 0, failed: 0, cancelled: 0, killed: 0 };
+  /** Calls that expired in a queue. They are also counted as failed. */
+  expired = 0;
+  /** Running times of the most recent calls that succeeded in one attempt, ms. The history takes them. */
+  readonly latest: number[] = [];
   readonly durations: Histogram = new Histogram(WAIT_BOUNDS_MS);
   readonly attempts: Record<AttemptOutcome, number> = {
     completed: 0,
@@ -78,6 +86,7 @@ export class HandlerMeter {
 }
 
 export class HandlerMeters implements FoldWatcher {
+  readonly failedUndos: FailedUndos = new FailedUndos();
   readonly #meters = new Map<string, Map<string, HandlerMeter>>();
   readonly #other = new HandlerMeter(OTHER, OTHER);
   readonly #suspensions: Record<EventKind, number> = {
@@ -129,9 +138,14 @@ export class HandlerMeters implements FoldWatcher {
     const meter = this.of(row.target);
     meter.byStatus[row.status] -= 1;
     meter.byStatus[status] += 1;
+    // Recovery repeats these too, because the process may have died before it stored the incident.
+    if (row.result?.kind === "failure") this.failedUndos.note(row);
     if (!this.#isLive) return;
     if (status === "completed") {
       if (row.result !== undefined) meter.ended[outcomeOf(row.result)] += 1;
+      if (hasExpired(row)) meter.expired += 1;
+      if (row.attempt === 1 && row.result?.kind !== "failure")
+        addLatest(meter.latest, row.completedAt - row.startedAt);
       // One that is killed before it was due has not waited. Sums of histograms must not decrease.
       meter.durations.add(Math.max(0, row.completedAt - acceptedAt(row)));
     } else if (status === "suspended") this.#suspensions[eventOf(row)] += 1;
@@ -144,7 +158,9 @@ export class HandlerMeters implements FoldWatcher {
     if (time !== undefined) {
       time.count += 1;
       time.ms += ms;
-    } else if (stepTimes.size < STEP_NAMES_MAX) stepTimes.set(step, { service, handler, step, count: 1, ms });
+      addLatest(time.latest, ms);
+    } else if (stepTimes.size < STEP_NAMES_MAX)
+      stepTimes.set(step, { service, handler, step, count: 1, ms, latest: [ms] });
   }
 
   /** The durations of steps since the last call. */
@@ -199,6 +215,12 @@ function samplesOf(meter: HandlerMeter): Sample[] {
 /** Time from which an invocation waits: a scheduled one only from when it is due. */
 export function acceptedAt({ createdAt, scheduledAt }: Readonly<Invocation>): number {
   return Math.max(createdAt, scheduledAt);
+}
+
+/** True if the call waited in a queue until its `expireAfter`. With `expireAfter: 0`, a call is rejected by design and never waits. */
+export function hasExpired({ result, attempt, extras }: Readonly<Invocation>): boolean {
+  if (result?.kind !== "failure" || attempt > 0 || extras?.queueing?.expireAfterMs === 0) return false;
+  return result.failure.metadata?.some(([, value]) => value === "queue-expired") === true;
 }
 
 /** What a debounce or a singleton has ended has not failed. */

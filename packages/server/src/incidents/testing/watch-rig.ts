@@ -74,6 +74,15 @@ export class WatchRig {
     });
   }
 
+  /** Stops the engine for this long, and starts it again. */
+  async outage(ms: number, name: string, services): Promise<void> {
+    await this.#stop();
+    await this.past.close();
+    const end = this.past.clock.now() + ms;
+    while (this.past.clock.step(end));
+    await this.release(name, services);
+  }
+
   /** Moves the clock, and looks. */
   async after(minutes: number) {
     await this.past.advanceTo(this.past.clock.now() + minutes * 60_000);
@@ -84,6 +93,32 @@ export class WatchRig {
     await this.watch.report();
     await this.past.advanceTo(this.past.clock.now() + 6_001);
     return await this.watch.report();
+  }
+
+  /** Returns "kind severity" of each open incident after the time has passed. */
+  async kindsAfter(minutes: number): Promise<string[]> {
+    return (await this.after(minutes)).open.map(({ kind, severity }) => `${kind} ${severity}`);
+  }
+
+  acknowledge(id: string, request = {}) {
+    return this.watch.setAcknowledgement(id, request, () => []);
+  }
+
+  unacknowledge(id: string) {
+    return this.watch.setAcknowledgement(id, undefined, () => []);
+  }
+
+  /** A step function that takes this long on the test clock. */
+  takes(ms: number): Promise<void> {
+    return new Promise((done) => void this.past.clock.after(ms, done));
+  }
+
+  async setRule(pattern: string, limits): Promise<void> {
+    const rule = { description: "", disabled: false, ...limits };
+    await this.past.engine.propose({
+      kind: "change-limit-rules",
+      changes: [{ pattern, rule, expectedVersion: -1 }],
+    });
   }
 
   /** "began failing page", once this many have arrived. */

@@ -1,0 +1,54 @@
+/** Prints one incident. */
+import {
+  acknowledgementText,
+  incidentTimes,
+  needsAttention,
+  shownLine,
+  withClockTimes,
+  type Incident,
+} from "@holdfast/protocol";
+
+import type { ArgumentSpec } from "../../command.ts";
+import type { Output } from "../../output/output.ts";
+
+export const ID_ARGUMENT: ArgumentSpec = { name: "id", help: "the id of the incident: inc_…" };
+
+export function sentence(text: string, out: Output): string {
+  return shownLine(withClockTimes(text, out.now));
+}
+
+/** `isComplete`: also list the invocations that need manual repair. */
+export function showIncident(incident: Incident, out: Output, isComplete = false): void {
+  const { id, severity, title, impact, tags, cause, outlook, actions, acknowledged, healedAt } = incident;
+  const { invocations = [], schedules = [], calls } = incident;
+  const state = healedAt !== undefined ? "Resolved: " : severity === "page" ? "Urgent: " : "";
+  const seen = incident.requiresAcknowledgement === true ? ` --calls ${calls}` : "";
+  const isOpen = healedAt === undefined && needsAttention(incident);
+  out.heading(state + sentence(title, out));
+  const lines = [
+    ["Incident", `${id}, ${withClockTimes(incidentTimes(incident), out.now)}`],
+    ["Status", acknowledged && withClockTimes(acknowledgementText(acknowledged), out.now)],
+    ["Impact", impact],
+    ...tags.map(({ name, distinct, values }) => {
+      const more = distinct > values.length ? `, and ${distinct - values.length} more` : "";
+      return [name, values.map(({ value, count }) => `${value} (${count})`).join(", ") + more];
+    }),
+    ["Schedules", schedules.length > 1 ? schedules.join(", ") : undefined],
+    ["Cause", cause],
+    ["If you do nothing", outlook && withClockTimes(outlook, out.now)],
+    ...actions.map(({ label, command }) => [label, command]),
+    [
+      "List the calls",
+      invocations.length > 1 && !isComplete ? `holdfast incidents describe ${id}` : undefined,
+    ],
+    [
+      seen === "" ? "Acknowledge" : "Close it when it is repaired",
+      isOpen ? `holdfast incidents acknowledge ${id}${seen}` : undefined,
+    ],
+  ];
+  for (const [name, text] of lines)
+    if (text !== undefined) out.print(`  ${out.paint("dim", shownLine(`${name}:`))} ${shownLine(text)}`);
+  if (!isComplete || invocations.length === 0) return;
+  out.heading(invocations.length < calls ? `The first ${invocations.length} of ${calls} calls` : "Calls");
+  for (const invocation of invocations) out.print(`  ${shownLine(invocation)}`);
+}

@@ -1,0 +1,49 @@
+import { incidentTimes, needsAttention, shownLine } from "@holdfast/protocol";
+
+import { connectionOptions, defineCommand, type Command } from "../../command.ts";
+import { ExitCode } from "../../exit-code.ts";
+import { connectTo } from "../../shared/connect-to.ts";
+import { sentence, showIncident } from "./incident-view.ts";
+
+const RESOLVED_SHOWN = 5;
+
+export const list: Command = defineCommand({
+  description:
+    "Shows the same incidents as the console's overview, worst first, with times in this machine's zone. The exit code is 1 if an " +
+    "incident needs attention, and 0 if all open incidents are acknowledged or have low priority.",
+  args: [],
+  options: {
+    all: { type: "boolean", help: "also show low-priority incidents in full, and all resolved ones" },
+    ...connectionOptions,
+  },
+  examples: [
+    { line: "holdfast incidents list", help: "what needs attention now?" },
+    { line: "holdfast incidents list --all", help: "what happened last night?" },
+  ],
+  async run({ options, out, environment }) {
+    const report = await connectTo(options, environment).admin.incidents();
+    const { headline, open, healed } = report;
+    const isAll = options.all === true;
+    out.result(report, () => {
+      out.print(sentence(headline, out));
+      const { full = [], small = [] } = Object.groupBy(open, ({ severity }) =>
+        isAll || severity !== "note" ? "full" : "small",
+      );
+      for (const incident of full) showIncident(incident, out);
+      if (small.length > 0) out.heading("Low priority");
+      for (const { title, impact, cause } of small)
+        out.print(
+          `  ${[sentence(title, out), impact, cause].flatMap((part) => (part ? [shownLine(part)] : [])).join(" · ")}`,
+        );
+      if (healed.length > 0) out.heading("Resolved");
+      for (const incident of isAll ? healed : healed.slice(0, RESOLVED_SHOWN)) {
+        const { id, title, impact, requiresAcknowledgement, acknowledged } = incident;
+        const closed = requiresAcknowledgement && acknowledged && "closed by an acknowledgement";
+        out.print(
+          `  ${sentence([incidentTimes(incident), title, impact, closed, id].filter(Boolean).join(" · "), out)}`,
+        );
+      }
+    });
+    return open.some(needsAttention) ? ExitCode.failed : ExitCode.ok;
+  },
+});

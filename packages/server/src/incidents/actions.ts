@@ -1,0 +1,73 @@
+/**
+ * The actions that incidents suggest. An action never selects invocations outside its incident, and never starts a completed
+ * invocation or an occurrence again: only a person can know whether repeating its side effects is safe.
+ */
+
+import type { IncidentAction } from "@holdfast/protocol";
+
+import { command, nameOf, pageOf, type Handler } from "./finding.ts";
+
+/** The command line would read a separate value that begins with "-" as another option. */
+export function optionWords(options: Readonly<Record<string, string | undefined>>): string[] {
+  return Object.entries(options).flatMap(([name, value]) => {
+    if (value === undefined) return [];
+    return value.startsWith("-") ? [`--${name}=${value}`] : [`--${name}`, value];
+  });
+}
+
+export function openAction(label: string, page: string, ...words: readonly string[]): IncidentAction {
+  return { kind: "open", label, page, command: command(...words) };
+}
+
+export function describeAction(label: string, id: string): IncidentAction {
+  return openAction(label, pageOf(["invocations", id]), "invocations", "describe", id);
+}
+
+/** `filter` has only the filters whose option has the same name. */
+export function listAction(label: string, filter: Readonly<Record<string, string>>): IncidentAction {
+  return openAction(label, pageOf(["invocations"], filter), "invocations", "list", ...optionWords(filter));
+}
+
+export const RULES_ACTION: IncidentAction = openAction("List the rules", pageOf(["limits"]), "rules", "list");
+
+export type Selection =
+  | { readonly ids: readonly string[] }
+  | (Handler & { readonly failureGroup?: string })
+  | { readonly deployment: string };
+
+const BULK = {
+  retry: { verb: "resume", status: ["backing-off"] },
+  resume: { verb: "resume", status: ["paused"] },
+  // `move` replays each journal first, and leaves incompatible invocations where they are.
+  move: { verb: "move", status: ["backing-off", "suspended", "paused"] },
+} as const;
+
+export function bulkAction(kind: keyof typeof BULK, label: string, selection: Selection): IncidentAction {
+  const { verb, status } = BULK[kind];
+  const filter = { ...selection, status };
+  if ("ids" in selection)
+    return { kind, label, filter, command: command("invocations", verb, ...selection.ids) };
+  const { failureGroup, ...options }: Readonly<Record<string, string | undefined>> = selection;
+  const words = optionWords({ ...options, "failure-group": failureGroup, status: status.join() });
+  return { kind, label, filter, command: command("invocations", verb, ...words) };
+}
+
+export function moveAction(selection: Selection): IncidentAction {
+  return bulkAction("move", "Move compatible calls to the newest code", selection);
+}
+
+export function cancelAction(label: string, id: string): IncidentAction {
+  return { kind: "cancel", label, filter: { ids: [id] }, command: command("invocations", "cancel", id) };
+}
+
+export function pauseAction({ service, handler }: Handler): IncidentAction {
+  const name = nameOf({ service, handler });
+  return {
+    kind: "pause",
+    service,
+    handler,
+    label: `Pause ${name}`,
+    page: pageOf(["services", service]),
+    command: command("services", "pause", name, "--because", "calls are failing"),
+  };
+}

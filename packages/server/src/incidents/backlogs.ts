@@ -1,0 +1,179 @@
+/** Finds queues that move, but so slowly that calls wait a long time, and tenants that are starved by another tenant's backlog. */
+
+import { limitWaitOf, objectKeyOf, pausesOf, type Target } from "@holdfast/engine";
+import { counted, formatDuration, MINUTE, sentenceTime, type IncidentSeverity } from "@holdfast/protocol";
+
+import { limitWaitText } from "../engine/limit-wait.ts";
+import { describeAction, openAction, RULES_ACTION } from "./actions.ts";
+import { mostCommon, pageOf, short, worstOf, type Finding } from "./finding.ts";
+import { BLOCKED_MS } from "./standing-queues.ts";
+import { tagsOf, tenantTag, whose, type Seen, type Survey } from "./survey.ts";
+import type { Waiting } from "./waiting-calls.ts";
+
+const NOTABLE_MS = 5 * MINUTE;
+const LONG_MS = 15 * MINUTE;
+/** The dominant tenant is determined from this many of the oldest waiting calls, and of the running calls. */
+const FRONT = 20;
+/** Starved calls whose start is estimated. */
+const ESTIMATES_MAX = 10;
+const STATUSES = ["ready", "queued"];
+
+type Call = Seen & { readonly target: Target };
+type Starvation = {
+  /** "scope acme", "customer ada" or "key ada". */
+  readonly tenant: string;
+  readonly victims: readonly [Waiting, ...Waiting[]];
+  readonly severity: IncidentSeverity;
+};
+
+export async function findBacklogs(survey: Survey, waiting: readonly Waiting[]): Promise<Finding[]> {
+  const findings = findAttemptLimit(survey);
+  const delayed: Waiting[] = [];
+  for (const call of waiting) {
+    await survey.engine.pause();
+    if (survey.now - call.since >= MINUTE && !hasOtherCause(survey, call)) delayed.push(call);
+  }
+  for (const [service, calls] of Map.groupBy(delayed, (call) => call.service)) {
+    const [oldest] = calls;
+    const starvation = await findStarvation(survey, service, calls);
+    if (oldest !== undefined && (starvation !== undefined || survey.now - oldest.since >= NOTABLE_MS))
+      findings.push(findingOf(survey, oldest, calls, starvation));
+  }
+  return findings;
+}
+
+/** Pauses, and queues behind a holder that does not finish, are separate incidents. */
+function hasOtherCause({ engine: { tables }, explained, now }: Survey, call: Waiting): boolean {
+  if (call.pause !== undefined || explained.has(call.id)) return true;
+  if (call.status === "ready") return false;
+  const holder = tables.invocations.get(tables.objects.get(objectKeyOf(call.target))?.holder ?? "");
+  if (holder === undefined || explained.has(holder.id)) return true;
+  return pausesOf(tables, holder.target).length > 0 || now - (holder.startedAt || now) >= BLOCKED_MS;
+}
+
+function tenantOf({ target: { scope, limitKey, key }, tags }: Call): string {
+  if (scope !== undefined) return limitKey === undefined ? `scope ${scope}` : `scope ${scope}/${limitKey}`;
+  return tenantTag(tags) ?? (key === "" ? "" : `key ${key}`);
+}
+
+/** A tenant starves others if it has most of the calls at the front, and tenants with far fewer calls wait for the same rule or key. */
+async function findStarvation(
+  survey: Survey,
+  service: string,
+  calls: readonly Waiting[],
+): Promise<Starvation | undefined> {
+  const { engine, now } = survey;
+  const front: Call[] = calls.slice(0, FRONT);
+  for await (const row of survey.rows({ service, status: ["running"] }, FRONT))
+    if (row.status === "running") front.push({ ...survey.see(row), target: row.target });
+  const dominant = mostCommon(front, tenantOf);
+  const [lead] = dominant;
+  if (lead === undefined || tenantOf(lead) === "" || 2 * dominant.length < front.length) return undefined;
+  const tenant = tenantOf(lead);
+  const byTenant = Map.groupBy(calls, tenantOf);
+  const size = Math.max(dominant.length, byTenant.get(tenant)?.length ?? 0);
+  const waitOf = ({ id }: Waiting) => {
+    const row = engine.tables.invocations.get(id);
+    return row?.status === "ready" ? limitWaitOf(engine.tables, row, now) : undefined;
+  };
+  const sharesQueue = (call: Waiting): boolean => {
+    if (call.status === "queued") return objectKeyOf(call.target) === objectKeyOf(lead.target);
+    const wait = waitOf(call);
+    if (wait === undefined) return false;
+    if (wait.scope !== undefined) return wait.scope === lead.target.scope;
+    return wait.rule.pattern.endsWith(`:${service}/*`) || call.target.handler === lead.target.handler;
+  };
+  const victims: Waiting[] = [];
+  for (const [name, own] of byTenant) {
+    await engine.pause();
+    if (name !== tenant && 2 * own.length <= size && own[0] !== undefined && sharesQueue(own[0]))
+      victims.push(...own);
+  }
+  const [longest, ...others] = victims.toSorted((a, b) => a.since - b.since);
+  if (longest === undefined) return undefined;
+  const willWaitLong = victims
+    .slice(0, ESTIMATES_MAX)
+    .some((call) => (waitOf(call)?.startAt ?? now) - call.since >= LONG_MS);
+  const waitedMs = now - longest.since;
+  const severity = waitedMs >= LONG_MS ? "page" : waitedMs >= NOTABLE_MS || willWaitLong ? "ticket" : "note";
+  return { tenant: short(tenant), victims: [longest, ...others], severity };
+}
+
+function findingOf(
+  survey: Survey,
+  oldest: Waiting,
+  calls: readonly Waiting[],
+  starvation: Starvation | undefined,
+): Finding {
+  const { engine, now } = survey;
+  const { service } = oldest;
+  const example = starvation?.victims[0] ?? oldest;
+  const list = { service, status: STATUSES.join() };
+  const total = survey.count((group) => group.service === service && STATUSES.includes(group.status));
+  const isSample = calls.length < total;
+  const affected = starvation?.victims ?? calls;
+  const tags = tagsOf(affected, list);
+  const row = engine.tables.invocations.get(example.id);
+  const wait = row?.status === "ready" ? limitWaitText(engine.tables, row, now) : undefined;
+  const reason =
+    wait?.detail ?? `the lock of ${service}/${example.target.key}, which runs one call at a time`;
+  const waited = formatDuration(now - example.since, 2);
+  const start = wait?.until === undefined ? "" : `That call starts at ${sentenceTime(wait.until)} or later. `;
+  return {
+    identity: `backlog ${service}`,
+    kind: "backlog",
+    severity: worstOf(starvation?.severity ?? "note", now - oldest.since >= LONG_MS ? "ticket" : "note"),
+    service,
+    since: oldest.since,
+    title:
+      starvation === undefined
+        ? `Calls to ${service} have been waiting to start for up to ${waited}`
+        : `A backlog from ${starvation.tenant} is delaying other calls to ${service} by up to ${waited}`,
+    impact: `${isSample ? "At least " : ""}${counted(affected.length, "call")}${whose(tags, isSample)} ${affected.length === 1 ? "is" : "are"} delayed; ${counted(total, "call")} to ${service} ${total === 1 ? "is" : "are"} waiting in total`,
+    cause: short(`The longest-delayed call is waiting for ${reason}`),
+    outlook: start + adviceOf(example, starvation),
+    calls: Math.max(total, calls.length),
+    tags,
+    page: pageOf(["invocations"], list),
+    actions: [
+      describeAction("Inspect the longest wait", example.id),
+      ...(wait === undefined ? [] : [RULES_ACTION]),
+    ],
+  };
+}
+
+function adviceOf({ status, target }: Waiting, starvation: Starvation | undefined): string {
+  if (status === "queued")
+    return "The queue shrinks only while the key completes calls faster than they arrive";
+  if (starvation === undefined)
+    return "The calls start as the rule allows. Raise the limit if that is too slow";
+  return target.scope === undefined
+    ? "Calls without a scope start in arrival order. Give each tenant a scope, so that tenants are served round-robin"
+    : `Other tenants keep waiting until the backlog is gone. Add a concurrency rule for ${starvation.tenant} to leave them capacity`;
+}
+
+/** Attempts beyond `session.attemptsMax` have the status "running", although no handler has received them. */
+function findAttemptLimit({ engine, now }: Survey): Finding[] {
+  const { waitingAttempts = 0, runningAttempts } = engine.health();
+  if (waitingAttempts === 0) return [];
+  const count = ["invocations", "count", "--status", "running"];
+  return [
+    {
+      identity: "attempt-limit",
+      kind: "backlog",
+      severity: "ticket",
+      graceMs: NOTABLE_MS,
+      since: now,
+      title: "Calls are waiting because the server is running its maximum number of attempts",
+      impact: `${counted(waitingAttempts, "call")} cannot start`,
+      cause: `${counted(runningAttempts, "attempt is", "attempts are")} running, which is the limit session.attemptsMax`,
+      outlook:
+        "Calls to all services wait. Add a concurrency rule for the busiest handler, or raise the limit",
+      calls: waitingAttempts,
+      tags: [],
+      actions: [
+        openAction("Count the running calls", pageOf(["invocations"], { status: "running" }), ...count),
+      ],
+    },
+  ];
+}

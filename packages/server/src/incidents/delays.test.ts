@@ -1,0 +1,130 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { handler, object, service, TerminalError } from "@holdfast/sdk";
+
+import { WatchRig } from "./testing/watch-rig.ts";
+
+const tags = (customer: string) => ({ customer });
+const repeat = (count: number, send: (n: number) => Promise<unknown>) =>
+  Promise.all(Array.from({ length: count }, (_, n) => send(n)));
+const mail = service("mail", { send: handler({ tags }, async () => {}) });
+const ONE_A_MINUTE = { rate: { limit: 1, periodMs: 60_000, burst: 1 } };
+
+test("a tenant whose backlog delays the others is named, and pages when they have waited 15 minutes", async (t) => {
+  const rig = await WatchRig.start(t, [mail]);
+  await rig.setRule("handler:mail/*", ONE_A_MINUTE);
+  await repeat(130, () => rig.past.client.send(mail.send, "big"));
+  await rig.after(0);
+  await repeat(3, (n) => rig.past.client.send(mail.send, `small${n}`));
+  const [{ severity, title, tags: affected }] = (await rig.after(1)).open;
+  assert.match(
+    `${severity}: ${title}`,
+    /^ticket: A backlog from customer big is delaying other calls to mail/,
+  );
+  assert.deepEqual(affected[0].values.map(({ value }) => value).toSorted(), ["small0", "small1", "small2"]);
+  assert.deepEqual(await rig.kindsAfter(15), ["backlog page"]);
+});
+
+test("with scopes, the same backlog starves nobody: it is a note, and a ticket after 15 minutes", async (t) => {
+  const rig = await WatchRig.start(t, [mail]);
+  await rig.setRule("handler:mail/*", ONE_A_MINUTE);
+  await repeat(25, () => rig.past.client.send(mail.send, "big", { scope: "big" }));
+  await rig.past.client.send(mail.send, "small", { scope: "small" });
+  assert.deepEqual(await rig.kindsAfter(3), []);
+  assert.deepEqual(await rig.kindsAfter(3), ["backlog note"]);
+  const [{ severity, title }] = (await rig.after(10)).open;
+  assert.match(`${severity}: ${title}`, /^ticket: Calls to mail have been waiting to start for up to 1\dm/);
+  assert.deepEqual(await rig.kindsAfter(10), []);
+});
+
+test("a key whose queue moves too slowly is a backlog", async (t) => {
+  const ledger = object("ledger", { post: (ctx) => ctx.sleep("1m") });
+  const rig = await WatchRig.start(t, [ledger]);
+  await repeat(20, () => rig.past.client.send(ledger.post, "main"));
+  const { open } = await rig.after(16);
+  assert.deepEqual(
+    open.map(({ kind, severity }) => `${kind} ${severity}`),
+    ["backlog ticket"],
+  );
+  assert.match(open[0].cause, /the lock of ledger\/main/);
+});
+
+for (const pattern of ["handler:mail/*", "acme"]) {
+  test(`the pause of ${pattern} becomes a ticket when it has held a call for an hour`, async (t) => {
+    const rig = await WatchRig.start(t, [mail]);
+    await rig.setRule(pattern, { concurrency: 0 });
+    assert.deepEqual(await rig.kindsAfter(90), ["pause note"]);
+    await rig.past.client.send(mail.send, "ada", { scope: "acme" });
+    assert.deepEqual(await rig.kindsAfter(30), ["pause note"]);
+    assert.deepEqual(await rig.kindsAfter(31), ["pause ticket"]);
+  });
+}
+
+test("calls that expire in a queue are an incident, and a pause is not suggested", async (t) => {
+  const rig = await WatchRig.start(t, [mail]);
+  await rig.setRule("handler:mail/*", ONE_A_MINUTE);
+  await repeat(12, () => rig.past.client.send(mail.send, "ada", { expireAfter: "150s" }));
+  const [{ title, actions }] = (await rig.after(4)).open;
+  assert.match(title, /^Calls to mail\/send have been expiring before they start/);
+  assert.deepEqual(
+    actions.map(({ kind }) => kind),
+    ["open", "open"],
+  );
+});
+
+test("an outage stays a page when a few calls of one customer are also being retried, and does not resolve without a success", async (t) => {
+  let isDown = true;
+  const retry = { attempts: 4, initial: "1m", max: "1m", whenExhausted: "kill" };
+  const charge = handler({ tags, retry }, async (_ctx, customer: string) => {
+    if (isDown) throw customer === "ada" ? new Error("timeout") : new TerminalError("declined");
+  });
+  const billing = service("billing", { charge });
+  const rig = await WatchRig.start(t, [billing]);
+  await repeat(50, (n) => rig.past.client.send(billing.charge, `c${n}`));
+  await repeat(3, () => rig.past.client.send(billing.charge, "ada"));
+  rig.watch.close();
+  await rig.past.advanceTo(rig.past.clock.now() + 90_000);
+  await rig.release("first", [billing]);
+  await rig.past.client.send(billing.charge, "bo");
+  const { open } = await rig.after(0);
+  assert.deepEqual(
+    open.map(({ severity, calls }) => [severity, calls >= 53]),
+    [["page", true]],
+  );
+  await rig.after(10);
+  assert.deepEqual(await rig.kindsAfter(8 * 60), ["failing page"]);
+  isDown = false;
+  await rig.past.client.send(billing.charge, "bo");
+  assert.deepEqual(await rig.kindsAfter(1), []);
+});
+
+test("a step that becomes 100 times slower is one incident, also after a restart; one slow execution is none", async (t) => {
+  const search = service("search", { index: (ctx, ms: number) => ctx.run("write", () => rig.takes(ms)) });
+  const pages = service("pages", { save: (ctx, ms: number) => ctx.call(search.index, ms) });
+  const rig = await WatchRig.start(t, [search, pages]);
+  const save = (count: number, ms: number) => repeat(count, () => rig.past.client.send(pages.save, ms));
+  await save(20, 30);
+  await rig.after(0);
+  await save(1, 9_000);
+  assert.deepEqual(await rig.kindsAfter(0.2), []);
+  await save(6, 3_000);
+  const titles = async (minutes: number) => (await rig.after(minutes)).open.map(({ title }) => title);
+  const expected = ['Step "write" of search/index has slowed down: it takes 3s, normally 30ms'];
+  assert.deepEqual(await titles(0.2), expected);
+  await rig.after(2);
+  await rig.release("first", [search, pages]);
+  assert.deepEqual(await titles(10), expected);
+  await save(9, 40);
+  assert.deepEqual(await titles(0.2), []);
+});
+
+test("a handler without steps that slows down with a release is compared with the stored history", async (t) => {
+  const reports = (ms: number) => service("reports", { build: () => rig.takes(ms) });
+  const rig = await WatchRig.start(t, [reports(20)]);
+  await repeat(10, () => rig.past.client.send(reports(0).build));
+  await rig.after(11);
+  await rig.release("second", [reports(2_000)]);
+  await repeat(5, () => rig.past.client.send(reports(0).build));
+  assert.equal((await rig.after(0.2)).headline, "reports/build has slowed down: it takes 2s, normally 20ms");
+});

@@ -1,0 +1,139 @@
+/**
+ * Finds invocations that ended with a step not undone, such as a refund that the bank rejected. Nothing retries those steps, so the
+ * incident accumulates until a person acknowledges it.
+ *
+ * The engine collects these invocations in memory as they complete. After a start, the store is searched once for those that an earlier
+ * process did not report. The cursor is stored in the same record as the incident, so no invocation is reported twice.
+ */
+
+import type { DocumentChange } from "@holdfast/engine";
+import { counted, HoldfastError, type HitTag } from "@holdfast/protocol";
+
+import { shape, StoredDocument } from "../base/stored-document.ts";
+import { documentText } from "../engine/documents.ts";
+import type { Engine } from "../engine/engine.ts";
+import { FAILED_UNDOS_MAX, NOT_UNDONE, type HandlerUndos } from "../metrics/failed-undos.ts";
+import { describeAction } from "./actions.ts";
+import { nameOf, pageOf, short, type Finding } from "./finding.ts";
+import { tagsOf, type Survey } from "./survey.ts";
+
+const CURSOR_KEY = "incident-cursors/failed-undos";
+const IDENTITY_PREFIX = "failed-undo ";
+/** From this many invocations on, the incident is urgent. */
+const MANY = 10;
+const TAG_VALUES_MAX = 20;
+
+/** The completion time of the newest invocation that was reported, and the ids of all that completed at that time. */
+type Cursor = { readonly at: number; readonly ids: readonly string[] };
+
+const CURSOR_DOCUMENT = new StoredDocument<Cursor>({
+  name: "cursor of failed undo steps",
+  shape: shape.object<Cursor>({ at: shape.number, ids: shape.array(shape.string) }),
+});
+
+export class FailedUndoWatch {
+  /** If the cursor cannot be read, it is left unchanged, and every start reports the retained invocations again. */
+  readonly unreadable: HoldfastError[] = [];
+  readonly #engine: Engine;
+  #cursor: Cursor = { at: 0, ids: [] };
+  #hasSearched = false;
+
+  constructor(engine: Engine) {
+    this.#engine = engine;
+    const text = documentText(engine.tables, CURSOR_KEY);
+    const stored = text === undefined ? this.#cursor : CURSOR_DOCUMENT.tryRead(CURSOR_KEY, text);
+    if (stored instanceof HoldfastError) this.unreadable.push(stored);
+    else this.#cursor = stored;
+  }
+
+  async searchStoreOnce(survey: Survey): Promise<void> {
+    if (this.#hasSearched) return;
+    for (const [handler] of survey.handlers(({ result }) => result === "failure")) {
+      const conditions = { ...handler, result: "failure", containing: [NOT_UNDONE] };
+      for await (const row of survey.rows(conditions, FAILED_UNDOS_MAX, "newest"))
+        if (this.#isNew(row.id, row.completedAt)) this.#engine.meters.failedUndos.note(row);
+    }
+    this.#hasSearched = true;
+  }
+
+  /** The caller must pass the findings to the ledger and store the changes before it awaits anything. */
+  take({ known }: Survey): { readonly findings: Finding[]; readonly changes: DocumentChange[] } {
+    const open = [...known].filter(([identity]) => identity.startsWith(IDENTITY_PREFIX));
+    const findings = new Map(open.map(([identity, { finding }]) => [identity, finding]));
+    const added = this.#engine.meters.failedUndos
+      .take()
+      .filter(({ lastAt }) => lastAt >= this.#cursor.at)
+      .map((undos) => ({ ...undos, listed: undos.listed.filter(({ id, at }) => this.#isNew(id, at)) }))
+      .filter(({ listed, unlisted }) => listed.length + unlisted > 0);
+    for (const undos of added) {
+      const identity = IDENTITY_PREFIX + nameOf(undos);
+      findings.set(identity, findingOf(identity, undos, findings.get(identity)));
+    }
+    return { findings: [...findings.values()], changes: this.#advance(added) };
+  }
+
+  #isNew(id: string, at: number): boolean {
+    return at > this.#cursor.at || (at === this.#cursor.at && !this.#cursor.ids.includes(id));
+  }
+
+  #advance(added: readonly HandlerUndos[]): DocumentChange[] {
+    if (added.length === 0) return [];
+    const at = Math.max(...added.map(({ lastAt }) => lastAt));
+    const ids = added.flatMap(({ listed }) => listed.flatMap((one) => (one.at === at ? [one.id] : [])));
+    this.#cursor = { at, ids: at === this.#cursor.at ? [...this.#cursor.ids, ...ids] : ids };
+    return this.unreadable.length > 0 ? [] : [{ key: CURSOR_KEY, text: CURSOR_DOCUMENT.write(this.#cursor) }];
+  }
+}
+
+function findingOf(identity: string, undos: HandlerUndos, before: Finding | undefined): Finding {
+  const { service, handler, unlisted, lastAt } = undos;
+  const listed = undos.listed.toSorted((a, b) => a.at - b.at);
+  const calls = (before?.calls ?? 0) + listed.length + unlisted;
+  const invocations = [...(before?.invocations ?? []), ...listed.map(({ id }) => id)].slice(
+    0,
+    FAILED_UNDOS_MAX,
+  );
+  const failures = { service, handler, result: "failure" };
+  const [first] = invocations;
+  return {
+    identity,
+    kind: "undo",
+    severity: calls >= MANY ? "page" : "ticket",
+    requiresAcknowledgement: true,
+    service,
+    handler,
+    since: before?.since ?? listed[0]?.at ?? lastAt,
+    title: `An undo step of ${nameOf(undos)} failed permanently`,
+    impact: `${counted(calls, "call")} ended with a step that was not undone`,
+    cause: short(listed.at(-1)?.cause ?? before?.cause ?? ""),
+    outlook:
+      "Nothing retries the undo. Reverse the step manually for each call, then acknowledge this incident",
+    calls,
+    invocations,
+    tags: addTags(before?.tags ?? [], tagsOf(listed, failures)),
+    ...(calls === 1 && first !== undefined ? { page: pageOf(["invocations", first]) } : {}),
+    actions:
+      first === undefined ? [] : [describeAction(calls === 1 ? "Inspect it" : "Inspect the first", first)],
+  };
+}
+
+/** Only the most frequent values are kept, so `distinct` is a lower bound once there are more. */
+function addTags(before: readonly HitTag[], added: readonly HitTag[]): HitTag[] {
+  return Array.from(
+    Map.groupBy([...before, ...added], ({ name }) => name),
+    ([name, tags]) => {
+      const byValue = Map.groupBy(
+        tags.flatMap(({ values }) => values),
+        ({ value }) => value,
+      );
+      const values = Array.from(byValue.values(), (same) =>
+        same.reduce((sum, one) => ({ ...sum, count: sum.count + one.count })),
+      );
+      return {
+        name,
+        distinct: Math.max(values.length, ...tags.map(({ distinct }) => distinct)),
+        values: values.toSorted((a, b) => b.count - a.count).slice(0, TAG_VALUES_MAX),
+      };
+    },
+  );
+}

@@ -1,0 +1,108 @@
+/** The stored form of an incident: one document for each. */
+
+import type { DocumentChange } from "@holdfast/engine";
+import { INCIDENT_KINDS, INCIDENT_SEVERITIES, type IncidentSeverity } from "@holdfast/protocol";
+
+import { shape, StoredDocument } from "../base/stored-document.ts";
+import type { DetectorState, Finding, MissedRange } from "./finding.ts";
+
+export const ENTRY_PREFIX = "incidents/";
+
+export type Acknowledgement = {
+  readonly at: number;
+  readonly by?: string;
+  readonly note?: string;
+  /** The incident as it was when it was acknowledged. */
+  readonly severity: IncidentSeverity;
+  readonly calls: number;
+};
+
+export type Entry = {
+  readonly id: string;
+  readonly seenAt: number;
+  since: number;
+  severity: IncidentSeverity;
+  /** When the incident reached this severity. */
+  risenAt: number;
+  /** The finding with the most calls. */
+  worst: Finding;
+  /** The severity that has lasted long enough to be announced. */
+  counted?: IncidentSeverity | undefined;
+  storedAt?: number;
+  healedAt?: number | undefined;
+  /** The incident is closed: the same finding starts a new one. */
+  isOver?: true | undefined;
+  acknowledgement?: Acknowledgement | undefined;
+  /** The last event about the acknowledgement was "acknowledged". */
+  isAcknowledgementSent?: boolean;
+  /** Number of events so far. */
+  events?: number;
+};
+
+const { array, boolean, number, object, oneOf, opaque, optional, string } = shape;
+const severity = oneOf(...INCIDENT_SEVERITIES);
+const [text, flag] = [optional(string), optional(oneOf(true))];
+
+const state = object<DetectorState>({
+  baselineMs: optional(number),
+  missed: optional(
+    array(
+      object<MissedRange>({ schedule: string, first: number, last: number, count: number, isMore: boolean }),
+    ),
+  ),
+  isFinal: flag,
+});
+
+const finding = object<Finding>({
+  identity: string,
+  kind: oneOf(...INCIDENT_KINDS),
+  severity,
+  service: text,
+  handler: text,
+  key: text,
+  receiver: text,
+  since: number,
+  title: string,
+  impact: text,
+  cause: text,
+  outlook: text,
+  calls: number,
+  invocations: optional(array(string)),
+  schedules: optional(array(string)),
+  tags: array(opaque()),
+  page: text,
+  actions: array(opaque()),
+  requiresAcknowledgement: flag,
+  graceMs: optional(number),
+  isUnsent: flag,
+  state: optional(state),
+});
+
+export const ENTRY_DOCUMENT: StoredDocument<Entry> = new StoredDocument({
+  name: "incident",
+  shape: object<Entry>({
+    id: string,
+    seenAt: number,
+    since: number,
+    severity,
+    risenAt: number,
+    worst: finding,
+    counted: optional(severity),
+    storedAt: optional(number),
+    healedAt: optional(number),
+    isOver: flag,
+    acknowledgement: optional(
+      object<Acknowledgement>({ at: number, by: text, note: text, severity, calls: number }),
+    ),
+    isAcknowledgementSent: optional(boolean),
+    events: optional(number),
+  }),
+});
+
+export function entryChange(entry: Entry): DocumentChange {
+  return { key: ENTRY_PREFIX + entry.id, text: ENTRY_DOCUMENT.write(entry) };
+}
+
+export function entryRemoval({ id }: Entry): DocumentChange {
+  return { key: ENTRY_PREFIX + id, text: undefined };
+}

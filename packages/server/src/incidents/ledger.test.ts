@@ -1,0 +1,125 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+
+import { INCIDENT_SEVERITIES, MINUTE } from "@holdfast/protocol";
+import { service } from "@holdfast/sdk";
+import { seededRandom } from "@holdfast/testkit";
+
+import { documentText } from "../engine/documents.ts";
+import { mergeFindings, rank, type Finding } from "./finding.ts";
+import { Ledger } from "./ledger.ts";
+import { START, WatchRig } from "./testing/watch-rig.ts";
+
+const SERVICES = [service("idle", { go: async () => {} })];
+const emptyLedger = () => new Ledger({ documents: { scan: () => [] } }, 0);
+
+function finding(fields: Partial<Finding>): Finding {
+  const base = { identity: "a", kind: "failing", severity: "ticket", since: 0, title: "", calls: 3 };
+  return { ...base, tags: [], actions: [], ...fields };
+}
+
+/** One check, as the watch runs it. Returns the events. */
+function check(ledger: Ledger, minutes: number, ...findings: Finding[]): string[] {
+  const now = minutes * MINUTE;
+  const updates = [ledger.update(findings, now), ledger.followAcknowledgements(now)];
+  return updates.flatMap(({ news }) => news.map(({ event, sequence }) => `${sequence} ${event}`));
+}
+
+test("adding a finding never lowers the severity of an incident or delays it, in any order", () => {
+  const random = seededRandom(Number(process.env["HOLDFAST_SEED"] ?? 1));
+  const below = (limit: number) => Math.floor(random() * limit);
+  for (let round = 0; round < 500; round++) {
+    const findings = Array.from({ length: 1 + below(6) }, () =>
+      finding({
+        identity: `id ${below(3)}`,
+        severity: INCIDENT_SEVERITIES[below(3)],
+        calls: below(100),
+        since: below(1_000),
+        ...(below(4) === 0 ? { graceMs: 2 * MINUTE } : {}),
+        ...(below(4) === 0 ? { isUnsent: true } : {}),
+      }),
+    );
+    for (const merged of mergeFindings(findings)) {
+      const parts = findings.filter(({ identity }) => identity === merged.identity);
+      assert.equal(rank(merged.severity), Math.min(...parts.map(({ severity }) => rank(severity))));
+      assert.equal(merged.since, Math.min(...parts.map(({ since }) => since)));
+      assert.equal(
+        merged.calls,
+        parts.reduce((sum, { calls }) => sum + calls, 0),
+      );
+    }
+    const outcome = (some: Finding[]) => {
+      const ledger = emptyLedger();
+      const alerts = [1, 2].flatMap((minutes) => check(ledger, minutes, ...some)).length;
+      return { alerts, worst: rank(ledger.open()[0].severity) };
+    };
+    const together = outcome(findings);
+    for (const alone of findings.map((one) => outcome([one])))
+      assert.ok(together.worst <= alone.worst && together.alerts >= alone.alerts, JSON.stringify(findings));
+  }
+});
+
+test("many tickets do not keep out a page", () => {
+  const ledger = emptyLedger();
+  const tickets = Array.from({ length: 500 }, (_, n) => finding({ identity: `ticket ${n}` }));
+  check(ledger, 0, ...tickets);
+  check(ledger, 1, ...tickets, finding({ severity: "page" }));
+  assert.equal(ledger.open()[0].severity, "page");
+});
+
+test("an acknowledged incident needs attention again when its severity rises or it grows fivefold", () => {
+  const ledger = emptyLedger();
+  const acknowledge = (request) => ledger.prepareAcknowledgement(ledger.open()[0].id, request, 0).apply();
+  check(ledger, 0, finding({}));
+  acknowledge({ by: "ada" });
+  assert.deepEqual(check(ledger, 1, finding({})), ["1 began", "2 acknowledged"]);
+  assert.deepEqual(check(ledger, 2, finding({ calls: 14 })), []);
+  assert.equal(ledger.open()[0].acknowledged.by, "ada");
+  assert.deepEqual(check(ledger, 3, finding({ calls: 15 })), ["3 worsened"]);
+  assert.equal(ledger.open()[0].acknowledged, undefined);
+
+  acknowledge({});
+  assert.deepEqual(check(ledger, 4, finding({})), ["4 acknowledged"]);
+  acknowledge(undefined);
+  assert.deepEqual(check(ledger, 5, finding({})), ["5 unacknowledged"]);
+  acknowledge({});
+  check(ledger, 6, finding({}));
+  check(ledger, 7, finding({ severity: "page" }));
+  assert.equal(ledger.open()[0].acknowledged, undefined);
+  assert.deepEqual(check(ledger, 8, finding({ severity: "page" })), ["7 worsened"]);
+
+  const [{ id }] = ledger.open();
+  check(ledger, 9);
+  assert.throws(() => ledger.prepareAcknowledgement(id, {}, 0), { code: "incident-changed" });
+  assert.throws(() => ledger.prepareAcknowledgement("inc_x", {}, 0), { code: "incident-not-found" });
+});
+
+test("incidents that release 0.1.0 stored are read, and an unreadable one is reported and left unchanged", async (t) => {
+  const stored = JSON.parse(readFileSync(new URL("fixtures/ledger-1.json", import.meta.url), "utf8"));
+  const newer = '{"version":2}';
+  const rig = await WatchRig.start(t, SERVICES);
+  await rig.past.advanceTo(START + 40 * MINUTE);
+  const documents = Object.entries({ ...stored, "incidents/inc_newer": newer }).map(([key, text]) => ({
+    key,
+    text,
+  }));
+  await rig.past.engine.propose({ kind: "keep-documents" }, documents);
+
+  const ledger = new Ledger(rig.past.engine.tables, rig.past.clock.now());
+  const summary = ({ kind, severity, calls, actions }) => [kind, severity, calls, actions.length];
+  assert.deepEqual(ledger.open().map(summary), [
+    ["failing", "page", 3, 3],
+    ["queue", "ticket", 1, 3],
+  ]);
+  assert.deepEqual(ledger.healed().map(summary), [["server", "ticket", 0, 0]]);
+
+  await rig.release("first", SERVICES);
+  await rig.after(0);
+  const { open, healed } = await rig.after(6);
+  assert.match(open[0].cause, /inc_newer.*version 2/);
+  assert.deepEqual(healed.map(({ id }) => `incidents/${id}`).toSorted(), Object.keys(stored));
+  assert.equal(documentText(rig.past.engine.tables, "incidents/inc_newer"), newer);
+  for (const { id } of ledger.open())
+    assert.equal(JSON.parse(documentText(rig.past.engine.tables, `incidents/${id}`)).version, 1);
+});

@@ -1,0 +1,72 @@
+/** Finds paused services, handlers, keys and scopes. A pause is planned, until it has held calls for so long that it may be forgotten. */
+
+import type { LimitRule } from "@holdfast/engine";
+import { counted, DAY, HOUR, sentenceTime, shownPattern } from "@holdfast/protocol";
+
+import { openAction, optionWords } from "./actions.ts";
+import { pageOf, short, worstFirst, type Finding } from "./finding.ts";
+import { tagsOf, type Survey } from "./survey.ts";
+import type { Waiting } from "./waiting-calls.ts";
+
+const PAUSES_MAX = 20;
+/** A pause needs attention when it has held a call for the first time, or has rejected calls for the second. */
+const HELD_MS = HOUR;
+const REJECTED_MS = DAY;
+
+export function findPauses(survey: Survey, waiting: readonly Waiting[]): Finding[] {
+  const held = Map.groupBy(waiting, ({ pause }) => pause);
+  return [...survey.engine.tables.limitRules.values()]
+    .filter(({ concurrency, disabled }) => concurrency === 0 && !disabled)
+    .toSorted(
+      (a, b) => Number(held.has(b.pattern)) - Number(held.has(a.pattern)) || a.modifiedAt - b.modifiedAt,
+    )
+    .slice(0, PAUSES_MAX)
+    .map((rule) => findingOf(survey, rule, held.get(rule.pattern) ?? []))
+    .toSorted(worstFirst);
+}
+
+function findingOf(survey: Survey, rule: LimitRule, held: readonly Waiting[]): Finding {
+  const { pattern, description, modifiedAt, refuse } = rule;
+  const { now } = survey;
+  const name = shownPattern(pattern);
+  const isScope = name === pattern;
+  const [service = "", handler, ofKey] = name.split("/");
+  // The store does not count by scope or key, so those have only the sample.
+  const isCounted = !isScope && ofKey === undefined;
+  const stored = survey.count(
+    (group) =>
+      isCounted &&
+      group.status === "ready" &&
+      group.service === service &&
+      (handler === "*" || group.handler === handler),
+  );
+  const calls = Math.max(stored, held.length);
+  const isForgotten =
+    now - Math.max(modifiedAt, held[0]?.since ?? now) >= HELD_MS ||
+    (refuse === true && now - modifiedAt >= REJECTED_MS);
+  const target = handler === "*" && !isScope ? service : name;
+  return {
+    identity: `pause ${pattern}`,
+    kind: "pause",
+    severity: isForgotten ? "ticket" : "note",
+    ...(isScope ? {} : { service }),
+    since: modifiedAt,
+    title: `${isScope ? "Scope " : ""}${short(target)} has been paused since ${sentenceTime(modifiedAt)}`,
+    ...(calls === 0
+      ? {}
+      : { impact: `${isCounted ? "" : "At least "}${counted(calls, "call is", "calls are")} waiting` }),
+    ...(description === "" ? {} : { cause: short(description) }),
+    outlook: `${refuse === true ? "Callers receive 503" : "Calls are queued"} until you end the pause`,
+    calls,
+    tags: tagsOf(held, { status: "ready,queued" }),
+    actions: [
+      openAction(
+        "End the pause",
+        pageOf(["limits"]),
+        "services",
+        "resume",
+        ...(isScope ? optionWords({ scope: name }) : [target]),
+      ),
+    ],
+  };
+}

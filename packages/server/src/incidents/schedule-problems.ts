@@ -1,0 +1,270 @@
+/** Decides whether one schedule has stopped doing its work, and why. */
+
+import {
+  pausesOf,
+  settingsOfSchedule,
+  type ScheduleEntryRow,
+  type ScheduleRow,
+  type Tables,
+} from "@holdfast/engine";
+import {
+  counted,
+  DAY,
+  formatDuration,
+  MINUTE,
+  sentenceTime,
+  type IncidentAction,
+  type IncidentSeverity,
+} from "@holdfast/protocol";
+
+import { describeAction, openAction } from "./actions.ts";
+import { nameOf, pageOf } from "./finding.ts";
+
+/** A schedule with at least this interval is an incident after one failed run. Others are after this many in a row. */
+export const INFREQUENT_MS = 15 * MINUTE;
+const REPEATED = 3;
+/** A run blocks its schedule after this multiple of its normal duration, but not before the first time; without a past, after the second. */
+const BLOCKING_FACTOR = 3;
+const BLOCKING_MS_MIN = 2 * MINUTE;
+const BLOCKING_MS_WITHOUT_PAST = 5 * MINUTE;
+/** A pause that is older than this may have been forgotten. */
+const FORGOTTEN_MS = DAY;
+/** Restarts of a failed run that are followed to find out whether it succeeded later. */
+const RESTARTS_MAX = 5;
+
+type Entry = Readonly<ScheduleEntryRow>;
+
+export type Schedule = {
+  readonly tables: Tables;
+  readonly now: number;
+  readonly row: Readonly<ScheduleRow>;
+  /** The newest entries, newest first. */
+  readonly history: readonly Entry[];
+  /** The mean duration of the handler's calls. */
+  readonly normalMs: () => Promise<number | undefined>;
+};
+
+export type ScheduleProblem = {
+  readonly type: keyof typeof PREDICATES;
+  readonly severity: IncidentSeverity;
+  readonly since: number;
+  /** Occurrences that have been lost or held up. */
+  readonly occurrences: number;
+  readonly cause?: string | undefined;
+  readonly outlook: string;
+  readonly actions?: readonly IncidentAction[];
+};
+
+/** Completes a title that begins with one schedule, or with several. */
+export const PREDICATES = {
+  "no-handler": ["cannot run: its handler is not registered", "cannot run: their handler is not registered"],
+  rejected: ["could not start its last run", "could not start their last runs"],
+  unreadable: [
+    "has stopped: its occurrences cannot be computed",
+    "have stopped: their occurrences cannot be computed",
+  ],
+  undeclared: [
+    "has stopped: the code no longer declares it",
+    "have stopped: the code no longer declares them",
+  ],
+  "paused-on-failure": ["was paused because a run failed", "were paused because runs failed"],
+  paused: ["is paused", "are paused"],
+  blocked: ["is blocked by a run that has not finished", "are blocked by runs that have not finished"],
+  overrun: ["ends each run before it finishes", "end each run before it finishes"],
+  failed: ["failed in its last run", "failed in their last runs"],
+} as const;
+
+export async function problemOf(schedule: Schedule): Promise<ScheduleProblem | undefined> {
+  const { ended, paused } = schedule.row;
+  if (ended?.why === "undeclared") return undeclared(schedule);
+  if (ended?.why === "unreadable") return unreadable(schedule);
+  if (ended !== undefined) return failed(schedule);
+  if (paused !== undefined) return pausedProblem(schedule, paused);
+  return rejected(schedule) ?? (await blocked(schedule)) ?? overrun(schedule) ?? failed(schedule);
+}
+
+export function scheduleAction(
+  label: string,
+  verb: string,
+  name: string,
+  ...more: readonly string[]
+): IncidentAction {
+  return openAction(label, pageOf(["schedules", name]), "schedules", verb, name, ...more);
+}
+
+function countOf(entries: readonly Entry[]): number {
+  return entries.reduce((total, { several }) => total + (several?.count ?? 1), 0);
+}
+
+function unreadable({ row, history }: Schedule): ScheduleProblem {
+  return {
+    type: "unreadable",
+    severity: "ticket",
+    since: history[0]?.at ?? row.modifiedAt,
+    occurrences: 1,
+    cause: row.ended?.detail,
+    outlook:
+      "Nothing runs until you change the schedule's timing, or resume it on a server that knows its time zone",
+  };
+}
+
+/** A schedule that was paused first, or that a release replaced by a renamed one, was removed on purpose. */
+function undeclared({ tables, row }: Schedule): ScheduleProblem | undefined {
+  if (row.paused !== undefined || row.counts.ran === 0) return undefined;
+  const since = row.absences?.at(-1)?.from ?? row.modifiedAt;
+  const own = settingsOfSchedule(row);
+  const timingOf = ({ cron, every }: Pick<typeof own, "cron" | "every">): string =>
+    JSON.stringify([cron, every]);
+  const present = Array.from(tables.schedules.declared(), (other) => ({
+    ...other,
+    settings: settingsOfSchedule(other),
+  }));
+  // The replacement may itself have been deleted since.
+  for (const { name, createdAt, absences, settings } of [
+    ...present,
+    ...tables.schedules.deletedProfiles(0),
+  ]) {
+    const startedThen = createdAt === since || absences?.some(({ until }) => until === since) === true;
+    const isSimilar = nameOf(settings) === nameOf(own) || timingOf(settings) === timingOf(own);
+    if (name !== row.name && startedThen && isSimilar) return undefined;
+  }
+  return {
+    type: "undeclared",
+    severity: "ticket",
+    since,
+    occurrences: 0,
+    outlook:
+      "Nothing runs until a release declares the schedule again. If you removed it on purpose, delete the schedule",
+  };
+}
+
+function pausedProblem({ row, history, now }: Schedule, reason: string): ScheduleProblem {
+  const isSkipped = ({ why, at }: Entry): boolean => why === "paused" && at >= (row.resumedAt ?? 0);
+  const occurrences = countOf(history.filter(isSkipped));
+  // The reason of an automatic pause begins with the id of the run.
+  const run = history.find(
+    ({ id, result }) => result === "failed" && id !== undefined && reason.startsWith(id),
+  )?.id;
+  const isForgotten = occurrences > 0 && row.counts.ran > 0 && now - row.modifiedAt >= FORGOTTEN_MS;
+  return {
+    type: run === undefined ? "paused" : "paused-on-failure",
+    severity: run !== undefined || isForgotten ? "ticket" : "note",
+    since: row.modifiedAt,
+    occurrences,
+    cause: reason === "" ? undefined : reason,
+    outlook: "Every occurrence is skipped until you resume the schedule",
+    actions:
+      run === undefined
+        ? [scheduleAction("Resume the schedule", "resume", row.name)]
+        : [
+            describeAction("Inspect the failed run", run),
+            scheduleAction("Resume the schedule after the cause is fixed", "resume", row.name),
+          ],
+  };
+}
+
+function rejected({ tables, row, history, now }: Schedule): ScheduleProblem | undefined {
+  const settings = settingsOfSchedule(row);
+  const last = history[0]?.why === "refused" ? history[0] : undefined;
+  const common = {
+    severity: "ticket",
+    since: last?.due ?? now,
+    occurrences: last === undefined ? 0 : countOf([last]),
+  } as const;
+  if (tables.service(settings.service)?.handlers.has(settings.handler) !== true) {
+    const outlook =
+      "Every occurrence is missed until you register the handler, or replace or delete the schedule";
+    return { type: "no-handler", ...common, cause: `No deployment serves ${nameOf(settings)}`, outlook };
+  }
+  if (last === undefined) return undefined;
+  const outlook =
+    "Further occurrences are missed unless the cause has been fixed. The next run that starts resolves this incident";
+  return { type: "rejected", ...common, cause: last.detail, outlook };
+}
+
+async function blocked({
+  tables,
+  row,
+  history,
+  now,
+  normalMs,
+}: Schedule): Promise<ScheduleProblem | undefined> {
+  const run = tables.invocations.get(row.running[0]?.id ?? "");
+  if (run === undefined || pausesOf(tables, run.target).length > 0) return undefined;
+  const skipped = history.filter(
+    ({ why, at }) => (why === "overlap" || why === "backlog") && at >= run.createdAt,
+  );
+  // Occurrences that were already waiting when the run started are a backlog that is being worked off.
+  const waiting = row.waiting.filter(({ due }) => due > run.createdAt);
+  const occurrences = countOf(skipped) + waiting.length;
+  if (occurrences === 0) return undefined;
+  const ageMs = now - run.createdAt;
+  const normal = await normalMs();
+  const limitMs =
+    normal === undefined ? BLOCKING_MS_WITHOUT_PAST : Math.max(BLOCKING_MS_MIN, BLOCKING_FACTOR * normal);
+  if (run.status !== "paused" && ageMs < limitMs) return undefined;
+  const normally =
+    normal === undefined ? "" : `; runs normally take ${formatDuration(Math.round(normal), 1)}`;
+  return {
+    type: "blocked",
+    severity: "ticket",
+    since: run.createdAt,
+    occurrences,
+    cause: `Run ${run.id} started ${formatDuration(ageMs, 2)} ago and is ${run.status}${normally}`,
+    outlook: `Occurrences ${skipped.length > 0 ? "are skipped" : "wait"} until that run finishes or is cancelled`,
+    actions: [describeAction("Inspect the run", run.id)],
+  };
+}
+
+function overrun({ row, history }: Schedule): ScheduleProblem | undefined {
+  const { overlap } = settingsOfSchedule(row);
+  const runs = history.filter(({ result }) => result !== undefined).slice(0, REPEATED);
+  if (overlap !== "cancel" && overlap !== "kill") return undefined;
+  if (runs.length < REPEATED || runs.some(({ result }) => result !== "cancelled")) return undefined;
+  return {
+    type: "overrun",
+    severity: "ticket",
+    since: runs.at(-1)?.at ?? row.modifiedAt,
+    occurrences: runs.length,
+    cause: `The last ${REPEATED} runs did not complete. With the overlap policy "${overlap}", each occurrence ends the previous run`,
+    outlook: "No run completes while runs take longer than the interval",
+  };
+}
+
+function failed({ tables, row, history }: Schedule): ScheduleProblem | undefined {
+  const runs = history.filter(({ result }) => result === "failed" || result === "succeeded");
+  const firstSuccess = runs.findIndex(({ result }) => result === "succeeded");
+  // An operator who starts a run or a backfill sees its outcome.
+  const failures = (firstSuccess < 0 ? runs : runs.slice(0, firstSuccess)).filter(
+    ({ by }) => by === undefined,
+  );
+  const [last] = failures;
+  if (last?.id === undefined || wasRepeatedSuccessfully(tables, last.id)) return undefined;
+  const newestDue = history[0]?.several?.last ?? history[0]?.due ?? last.due;
+  const isInfrequent =
+    (row.next?.due ?? Infinity) - Math.max(last.due, history[0]?.by === undefined ? newestDue : 0) >=
+    INFREQUENT_MS;
+  if (!isInfrequent && failures.length < REPEATED) return undefined;
+  const result = tables.invocations.get(last.id)?.result;
+  const which = failures.length === 1 ? "The last run" : `The last ${counted(failures.length, "run")}`;
+  const next =
+    row.next === undefined
+      ? "The schedule has no further occurrence"
+      : `The next occurrence is at ${sentenceTime(row.next.due)}`;
+  return {
+    type: "failed",
+    severity: "ticket",
+    since: failures.at(-1)?.at ?? last.at,
+    occurrences: failures.length,
+    cause: `${which} failed${result?.kind === "failure" ? `: ${result.failure.message}` : ""}`,
+    outlook: `A failed run is not retried. ${next}`,
+    actions: result === undefined ? [] : [describeAction("Inspect the failed run", last.id)],
+  };
+}
+
+function wasRepeatedSuccessfully({ invocations }: Tables, id: string): boolean {
+  let run = invocations.get(id);
+  for (let restarts = 0; run?.result?.kind === "failure" && restarts < RESTARTS_MAX; restarts++)
+    run = invocations.get(run.events.findLast(({ kind }) => kind === "restarted")?.code ?? "");
+  return run?.result !== undefined && run.result.kind !== "failure";
+}

@@ -1,0 +1,130 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { DAY } from "@holdfast/protocol";
+import { handler, service, TerminalError } from "@holdfast/sdk";
+
+import { ScheduleDesk } from "../admin/schedules/schedule-desk.ts";
+import { WatchRig } from "./testing/watch-rig.ts";
+
+/** The test clock starts at 09:00. */
+const DAILY = { cron: "5 9 * * *" };
+const ok = async () => {};
+const jobs = (schedule, run = ok, name = "payout") =>
+  service("jobs", { [name]: handler(schedule === undefined ? {} : { schedule }, run) });
+const desk = (rig: WatchRig) => new ScheduleDesk(rig.past.engine);
+const titlesAfter = async (rig: WatchRig, minutes: number) =>
+  (await rig.after(minutes)).open.map(({ severity, title }) => `${severity}: ${title}`);
+const failsIf = (isBroken: () => boolean) => async () => {
+  if (isBroken()) throw new TerminalError("the bank rejects the file");
+};
+
+test("one failed run of a daily schedule is a ticket until a run succeeds", async (t) => {
+  let isBroken = true;
+  const rig = await WatchRig.start(t, [
+    jobs(
+      DAILY,
+      failsIf(() => isBroken),
+    ),
+  ]);
+  const [{ title, cause }] = (await rig.after(6)).open;
+  assert.deepEqual(
+    [title, cause],
+    ["Schedule jobs/payout failed in its last run", "The last run failed: the bank rejects the file"],
+  );
+  isBroken = false;
+  assert.deepEqual(await rig.kindsAfter(12 * 60), ["schedule ticket"]);
+  assert.deepEqual(await rig.kindsAfter(12 * 60), []);
+});
+
+test("a frequent schedule may fail once, skip behind a run of normal length, and miss a short outage", async (t) => {
+  let runs = 0;
+  const run = async (ctx) => {
+    await ctx.sleep("150s");
+    await ctx.run(
+      "work",
+      failsIf(() => (runs += 1) === 2),
+    );
+  };
+  const services = [jobs({ every: "1m" }, run)];
+  const rig = await WatchRig.start(t, services);
+  for (let round = 0; round < 10; round++) assert.deepEqual(await rig.kindsAfter(1), []);
+  await rig.outage(300_000, "first", services);
+  await rig.after(4);
+  const { skipped, missed } = (await desk(rig).get("jobs/payout")).counts;
+  assert.ok(skipped > 0 && missed > 0);
+  assert.deepEqual(await rig.kindsAfter(1), []);
+});
+
+test("a pause after a failure is a ticket, and an operator's pause becomes one only after a day", async (t) => {
+  let isBroken = true;
+  const rig = await WatchRig.start(t, [
+    jobs(
+      { ...DAILY, pauseOnFailure: true },
+      failsIf(() => isBroken),
+    ),
+  ]);
+  assert.deepEqual(await titlesAfter(rig, 6), [
+    "ticket: Schedule jobs/payout was paused because a run failed",
+  ]);
+  isBroken = false;
+  await desk(rig).resume("jobs/payout", {});
+  await desk(rig).run("jobs/payout", {});
+  assert.deepEqual(await rig.kindsAfter(1), []);
+  await desk(rig).pause("jobs/payout", { reason: "audit" });
+  assert.deepEqual(await rig.kindsAfter(60), ["schedule note"]);
+  assert.deepEqual(await rig.kindsAfter(24 * 60), ["schedule ticket"]);
+});
+
+for (const [overlap, title] of [
+  ["skip", "is blocked by a run that has not finished"],
+  ["queue", "is blocked by a run that has not finished"],
+  ["kill", "ends each run before it finishes"],
+]) {
+  test(`a run that never finishes stops a schedule with overlap "${overlap}"`, async (t) => {
+    const rig = await WatchRig.start(t, [jobs({ every: "1m", overlap }, (ctx) => ctx.awakeable().promise)]);
+    assert.deepEqual(await titlesAfter(rig, 8), [`ticket: Schedule jobs/payout ${title}`]);
+  });
+}
+
+test("schedules whose handler is gone are one incident before their next occurrence, among many others", async (t) => {
+  const rig = await WatchRig.start(t, [service("jobs", { payout: ok, other: ok })]);
+  const create = (name: string, target: string) =>
+    desk(rig).create({ name, service: "jobs", handler: target, cron: "0 2 * * *" });
+  await Promise.all(Array.from({ length: 1_050 }, (_, n) => create(`a${n}`, "other")));
+  await Promise.all([create("y", "payout"), create("z", "payout")]);
+  await rig.release("second", [service("jobs", { other: ok })]);
+  const expected = [
+    "ticket: At least 2 schedules of jobs/payout cannot run: their handler is not registered",
+  ];
+  assert.deepEqual(await titlesAfter(rig, 0), expected);
+  assert.deepEqual(await titlesAfter(rig, 0), expected);
+});
+
+test("a declared schedule that a release drops is a ticket, and a renamed one is not", async (t) => {
+  const rig = await WatchRig.start(t, [jobs(DAILY)]);
+  await rig.after(6);
+  await rig.release("second", [jobs(DAILY, ok, "renamed")]);
+  assert.deepEqual(await rig.kindsAfter(24 * 60), []);
+  await rig.release("third", [jobs(undefined, ok, "renamed")]);
+  assert.deepEqual(await titlesAfter(rig, 1), [
+    "ticket: Schedule jobs/renamed has stopped: the code no longer declares it",
+  ]);
+  await desk(rig).delete("jobs/renamed");
+  assert.deepEqual(await rig.kindsAfter(0), []);
+});
+
+for (const ending of ["backfilled", "acknowledged"]) {
+  test(`missed occurrences stay an incident until they are ${ending}`, async (t) => {
+    const services = [jobs({ cron: "@monthly" })];
+    const rig = await WatchRig.start(t, services);
+    await rig.outage(85 * DAY, "first", services);
+    await rig.after(0);
+    await rig.outage(12 * DAY, "first", services);
+    const [{ id, impact }] = (await rig.after(0)).open;
+    assert.equal(impact, "2 occurrences did not run");
+    if (ending === "acknowledged") await rig.acknowledge(id);
+    else await desk(rig).backfill("jobs/payout", { from: "2030-02-01", to: "2030-03-01" });
+    assert.deepEqual(await rig.kindsAfter(1), []);
+  });
+}

@@ -1,0 +1,119 @@
+/** Reads the open calls of one handler that are failing or paused. */
+
+import {
+  failureGroupOf,
+  failureSeen,
+  newestFailure,
+  openSteps,
+  type InvocationEvent,
+  type Tables,
+} from "@holdfast/engine";
+import { isUndoName, MINUTE } from "@holdfast/protocol";
+import { failingSince } from "@holdfast/storage";
+
+import { failingIdentity, short, type Handler } from "./finding.ts";
+import { isOf, type Row, type Seen, type Survey } from "./survey.ts";
+
+/** A call that has been failing for less than this may have met only a transient error. */
+export const LASTING_MS: number = MINUTE;
+export const STOPPED: readonly string[] = ["backing-off", "paused"];
+/** The mean of the random factor that the engine applies to each retry delay. */
+const SPREAD = 7 / 6;
+
+export type Stopped = Seen & {
+  readonly since: number;
+  /** The id of its failure group. */
+  readonly group: string;
+  readonly cause: string;
+  readonly deployment: string;
+  /** Differs from `deployment` after a rollback, until the call has been retried. */
+  readonly failedOn: string;
+  /** `code`: that of the error, or "paused" if an operator paused the call. */
+  readonly pause: { readonly at: number; readonly code: string } | undefined;
+  readonly isUndoing: boolean;
+  readonly end: RetriesEnd | undefined;
+};
+type RetriesEnd = { readonly at: number; readonly how: "pause" | "kill" };
+/** Paused by an operator, without a failure. */
+export type Held = Seen & { readonly since: number };
+
+type StoppedCalls = {
+  readonly failing: readonly Stopped[];
+  readonly held: readonly Held[];
+  /** Further stopped calls, beyond the limit. */
+  readonly unread: number;
+};
+
+export async function readStopped(
+  survey: Survey,
+  handler: Handler,
+  limit: number,
+  away: ReadonlySet<string>,
+): Promise<StoppedCalls> {
+  const { tables } = survey.engine;
+  const [failing, held] = [new Map<string, Stopped>(), new Map<string, Held>()];
+  const stored = (status: readonly string[]): number =>
+    survey.count(
+      (group) => isOf(handler)(group) && status.includes(group.status) && !away.has(group.deployment),
+    );
+  const searches = [STOPPED, ["running"], ...(survey.known.has(failingIdentity(handler)) ? [["ready"]] : [])];
+  for (const status of searches.filter((each) => stored(each) > 0)) {
+    const age = status === STOPPED ? {} : { createdBefore: survey.now - LASTING_MS / 2 };
+    for await (const row of survey.rows({ ...handler, status, ...age }, limit)) {
+      if (row.status === "completed" || survey.explained.has(row.id) || away.has(row.deployment ?? ""))
+        continue;
+      const pause =
+        row.status === "paused" ? row.events.findLast(({ kind }) => kind === "paused") : undefined;
+      const stopped = stoppedOf(survey, tables, row, pause);
+      if (stopped !== undefined) failing.set(row.id, stopped);
+      else if (pause !== undefined) held.set(row.id, { ...survey.see(row), since: pause.at });
+    }
+  }
+  return {
+    failing: [...failing.values()],
+    held: [...held.values()],
+    unread: Math.max(0, stored(STOPPED) - limit),
+  };
+}
+
+function stoppedOf(
+  survey: Survey,
+  tables: Tables,
+  row: Row,
+  pause: InvocationEvent | undefined,
+): Stopped | undefined {
+  const seen = failureSeen(row, () => tables.journalFromEnd(row));
+  // The deployment was unreachable, and is reachable again.
+  if (seen === undefined || newestFailure(row)?.code === "deployment-unavailable") return undefined;
+  const steps = [...row.open.values()].filter(({ failures }) => failures > 0);
+  return {
+    ...survey.see(row),
+    since: steps.reduce((first, { since }) => Math.min(first, since), Math.min(seen.at, failingSince(row))),
+    group: failureGroupOf(row, seen),
+    cause: short(seen.where === "" ? seen.message : `${seen.where}: ${seen.message}`),
+    deployment: row.deployment ?? "",
+    failedOn: (STOPPED.includes(row.status) ? row.deployment : row.recordedOn || row.deployment) ?? "",
+    pause: pause && { at: pause.at, code: pause.code },
+    isUndoing: openSteps(row).some(isUndoName),
+    end: pause === undefined ? retriesEnd(tables, row, survey.now) : undefined,
+  };
+}
+
+/** Undefined if a step's own retry policy applies instead of the handler's. */
+function retriesEnd(
+  tables: Tables,
+  { deployment, target, retryCount, nextRetryAt }: Row,
+  now: number,
+): RetriesEnd | undefined {
+  if (retryCount === 0) return undefined;
+  const policy = tables.handlerSettings(deployment, target.service, target.handler).retryPolicy;
+  let at = Math.max(now, nextRetryAt);
+  for (let failures = retryCount + 1, wait = 0; failures < policy.maxAttempts; failures++) {
+    const next = Math.min(policy.maxIntervalMs, policy.initialIntervalMs * policy.factor ** (failures - 1));
+    const isLast = next === wait || failures > retryCount + 100;
+    wait = next;
+    at += SPREAD * wait * (isLast ? policy.maxAttempts - failures : 1);
+    if (isLast) break;
+  }
+  return { at, how: policy.onMaxAttempts };
+}

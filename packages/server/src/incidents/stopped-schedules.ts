@@ -1,0 +1,168 @@
+/**
+ * Finds schedules that have stopped doing their work. Schedules of one handler with the same problem are one incident.
+ *
+ * Each check reads a bounded number of schedules, continuing where the last one stopped, and all that had a problem before.
+ */
+
+import { settingsOfSchedule, type ScheduleRow } from "@holdfast/engine";
+import { counted, DAY, MINUTE } from "@holdfast/protocol";
+
+import { meanOf } from "../history/trends.ts";
+import {
+  failingIdentity,
+  nameOf,
+  pageOf,
+  rank,
+  short,
+  type Finding,
+  type Handler,
+  type MissedRange,
+} from "./finding.ts";
+import { missedFinding, missedIdentity, missedRanges, SCHEDULES_SHOWN } from "./missed-occurrences.ts";
+import {
+  PREDICATES,
+  problemOf,
+  scheduleAction,
+  type Schedule,
+  type ScheduleProblem,
+} from "./schedule-problems.ts";
+import type { Survey } from "./survey.ts";
+import { seriesOf, type Usual } from "./usual.ts";
+
+const SCANNED_MAX = 1_000;
+const TROUBLED_MAX = 1_000;
+/** History entries that are read of a schedule; more while runs that catch up may be pushing a missed entry back. */
+const ENTRIES = 10;
+const ENTRIES_AFTER_MISS = 50;
+const AFTER_MISS_MS = 15 * MINUTE;
+/** Something that happened earlier than this to a schedule does not open a new incident, for example after an upgrade. */
+const NEWS_MS = 7 * DAY;
+
+type Troubled = ScheduleProblem & { readonly name: string; readonly of: Handler; readonly identity: string };
+
+export class StoppedSchedules {
+  /** The last schedule that was scanned. */
+  #cursor: string | undefined;
+  #troubled: readonly string[] = [];
+
+  /** `others`: the findings about invocations. `closedAt`: see `Ledger`. */
+  async find(
+    survey: Survey,
+    usual: Usual,
+    others: readonly Finding[],
+    closedAt: (identity: string) => number,
+  ): Promise<Finding[]> {
+    const { engine, known, now } = survey;
+    const { tables } = engine;
+    const troubled: Troubled[] = [];
+    const missed = new Map<string, { readonly of: Handler; readonly ranges: MissedRange[] }>();
+    for (const [identity, { finding }] of known) {
+      const { service = "", handler = "", state } = finding;
+      if (state?.missed !== undefined)
+        missed.set(identity, { of: { service, handler }, ranges: [...state.missed] });
+    }
+    for (const name of await this.#names(survey)) {
+      await engine.pause();
+      const row = tables.schedules.get(name);
+      if (row === undefined) continue;
+      const { service, handler } = settingsOfSchedule(row);
+      const of = { service, handler };
+      const schedule = scheduleOf(survey, usual, row, of);
+      const problem = await problemOf(schedule);
+      const identity = `schedule ${problem?.type} ${nameOf(of)}`;
+      const isOld = row.ended !== undefined && now - (problem?.since ?? now) > NEWS_MS;
+      const isReported =
+        problem?.type === "failed" && others.some((one) => one.identity === failingIdentity(of));
+      if (problem !== undefined && (known.has(identity) || (!isOld && !isReported)))
+        troubled.push({ ...problem, name, of, identity });
+      // A backfill makes sense only once runs can start again.
+      if (
+        row.counts.lastMissedAt === 0 ||
+        problem?.type === "no-handler" ||
+        problem?.type === "rejected" ||
+        row.ended !== undefined
+      )
+        continue;
+      const group = missed.get(missedIdentity(of)) ?? { of, ranges: [] };
+      group.ranges.push(...missedRanges(schedule, Math.max(closedAt(missedIdentity(of)), now - NEWS_MS)));
+      missed.set(missedIdentity(of), group);
+    }
+    troubled.sort((a, b) => rank(a.severity) - rank(b.severity) || a.since - b.since);
+    this.#troubled = troubled.slice(0, TROUBLED_MAX).map(({ name }) => name);
+    const isPart = tables.schedules.totals.schedules > SCANNED_MAX;
+    return [
+      ...[...Map.groupBy(troubled, ({ identity }) => identity).values()].flatMap((group) =>
+        findingOf(group, isPart),
+      ),
+      ...[...missed.values()].flatMap(({ of, ranges }) => missedFinding(tables, of, ranges, now) ?? []),
+    ];
+  }
+
+  async #names({ engine, known }: Survey): Promise<ReadonlySet<string>> {
+    const names = new Set([
+      ...this.#troubled,
+      ...[...known.values()].flatMap(({ finding }) => finding.schedules ?? []),
+    ]);
+    const after = this.#cursor;
+    this.#cursor = undefined;
+    let scanned = 0;
+    for (const { name } of engine.tables.schedules.all("", after)) {
+      if (scanned++ === SCANNED_MAX) return names;
+      names.add(name);
+      this.#cursor = name;
+      await engine.pause();
+    }
+    this.#cursor = undefined;
+    return names;
+  }
+}
+
+function scheduleOf(
+  { engine: { tables }, now }: Survey,
+  usual: Usual,
+  row: Readonly<ScheduleRow>,
+  of: Handler,
+): Schedule {
+  const entries = now - row.counts.lastMissedAt < AFTER_MISS_MS ? ENTRIES_AFTER_MISS : ENTRIES;
+  const normalMs = async (): Promise<number | undefined> =>
+    meanOf(seriesOf(await usual.week(now), "duration", of), 1) ??
+    meanOf(seriesOf(await usual.recent(now), "duration", of), 1);
+  return { tables, now, row, history: tables.schedules.history(row, entries), normalMs };
+}
+
+/** The first schedule of the group is the worst. The cause and the actions are about that one. */
+function findingOf(group: readonly Troubled[], isPart: boolean): Finding[] {
+  const [first] = group;
+  if (first === undefined) return [];
+  const { identity, type, severity, of, name, cause, outlook, actions = [] } = first;
+  const [one, several] = PREDICATES[type];
+  const isOne = group.length === 1;
+  const calls = group.reduce((total, { occurrences }) => total + occurrences, 0);
+  return [
+    {
+      identity,
+      kind: "schedule",
+      severity,
+      ...of,
+      since: Math.min(...group.map(({ since }) => since)),
+      title: isOne
+        ? `Schedule ${name} ${one}`
+        : `${isPart ? "At least " : ""}${group.length} schedules of ${nameOf(of)} ${several}`,
+      ...(calls === 0
+        ? {}
+        : {
+            impact: `${counted(calls, "occurrence")} of ${nameOf(of)} ${calls === 1 ? "is" : "are"} affected`,
+          }),
+      ...(cause === undefined ? {} : { cause: short(isOne ? cause : `${name}: ${cause}`) }),
+      outlook,
+      calls: Math.max(calls, group.length),
+      schedules: group.slice(0, SCHEDULES_SHOWN).map((each) => each.name),
+      tags: [],
+      page: pageOf(isOne ? ["schedules", name] : ["schedules"]),
+      actions: [
+        scheduleAction(isOne ? "Inspect the schedule" : `Inspect ${name}`, "describe", name),
+        ...actions,
+      ],
+    },
+  ];
+}

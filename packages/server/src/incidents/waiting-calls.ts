@@ -1,0 +1,51 @@
+/** Reads a sample of the calls that are due but have not been able to start, because of a rule, a pause or the lock of a key. */
+
+import { pausesOf, type Target } from "@holdfast/engine";
+import { MINUTE } from "@holdfast/protocol";
+
+import { acceptedAt } from "../metrics/handler-meters.ts";
+import { isOf, type Seen, type Survey } from "./survey.ts";
+
+/** Rows of one search. */
+const ROWS_MAX = 100;
+/**
+ * The oldest calls show who caused a backlog, and the newest ones show who is stuck behind it. The newest calls of each of these ages
+ * are read, because the severity depends on how long they have waited.
+ */
+const AGES_MS = [MINUTE, 5 * MINUTE, 15 * MINUTE] as const;
+
+export type Waiting = Seen & {
+  readonly target: Target;
+  readonly status: "ready" | "queued";
+  readonly since: number;
+  /** The pattern of the pause that applies to the call. */
+  readonly pause: string | undefined;
+};
+
+/** Longest wait first. */
+export async function readWaitingCalls(survey: Survey): Promise<readonly Waiting[]> {
+  const { engine, now } = survey;
+  const waiting = new Map<string, Waiting>();
+  for (const status of ["ready", "queued"] as const) {
+    for (const [handler, share] of survey.handlers((group) => group.status === status)) {
+      const limit = Math.min(ROWS_MAX, share);
+      const search = (ageMs: number, order: "oldest" | "newest") =>
+        survey.rows({ ...handler, status: [status], createdBefore: now - ageMs }, limit, order);
+      const hasMore = survey.count((group) => isOf(handler)(group) && group.status === status) > limit;
+      const searches = [
+        search(MINUTE, "oldest"),
+        ...(hasMore ? AGES_MS.map((ms) => search(ms, "newest")) : []),
+      ];
+      for (const rows of searches) {
+        for await (const row of rows) {
+          if (row.status !== status) continue;
+          const { target, breaks } = row;
+          const since = breaks.findLast(({ to }) => to === 0)?.from ?? acceptedAt(row);
+          const pause = pausesOf(engine.tables, target)[0]?.pattern;
+          waiting.set(row.id, { ...survey.see(row), target, status, since, pause });
+        }
+      }
+    }
+  }
+  return [...waiting.values()].toSorted((a, b) => a.since - b.since);
+}

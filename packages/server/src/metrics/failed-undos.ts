@@ -1,0 +1,60 @@
+/** Collects the invocations that ended with a step not undone. Retention may remove such an invocation before anything searches for it. */
+
+import { newestFailure, type Invocation } from "@holdfast/engine";
+import { isUndoName, shortText, UNDO_PREFIX, type Tags } from "@holdfast/protocol";
+
+/** The SDK lists the failed undo steps under this key in the metadata of the invocation's failure. */
+export const NOT_UNDONE = "holdfast.not-undone";
+/** Per handler, between two calls of `take`. Further ones are only counted. */
+export const FAILED_UNDOS_MAX = 200;
+const CAUSE_LENGTH_MAX = 400;
+
+export type FailedUndo = {
+  readonly id: string;
+  readonly at: number;
+  /** "STEP: ERROR", one line for each step. */
+  readonly cause: string;
+  readonly tags: Tags | undefined;
+};
+
+export type HandlerUndos = {
+  readonly service: string;
+  readonly handler: string;
+  readonly listed: FailedUndo[];
+  unlisted: number;
+  lastAt: number;
+};
+
+export class FailedUndos {
+  #byHandler = new Map<string, HandlerUndos>();
+
+  /** Ignores an invocation without a failed undo step, and one that is already listed. */
+  note(row: Readonly<Invocation>): void {
+    const cause = causeOf(row);
+    if (cause === undefined) return;
+    const { id, completedAt: at, extras, target } = row;
+    const { service, handler } = target;
+    const key = `${service}/${handler}`;
+    const undos = this.#byHandler.get(key) ?? { service, handler, listed: [], unlisted: 0, lastAt: 0 };
+    this.#byHandler.set(key, undos);
+    if (undos.listed.some((one) => one.id === id)) return;
+    undos.lastAt = Math.max(undos.lastAt, at);
+    if (undos.listed.length >= FAILED_UNDOS_MAX) undos.unlisted += 1;
+    else undos.listed.push({ id, at, cause: shortText(cause, CAUSE_LENGTH_MAX), tags: extras?.tags });
+  }
+
+  take(): readonly HandlerUndos[] {
+    const taken = [...this.#byHandler.values()];
+    this.#byHandler = new Map();
+    return taken;
+  }
+}
+
+function causeOf(row: Readonly<Invocation>): string | undefined {
+  if (row.result?.kind !== "failure") return undefined;
+  const listed = row.result.failure.metadata?.findLast(([key]) => key === NOT_UNDONE)?.[1];
+  if (listed !== undefined) return listed;
+  // An operator or `whenExhausted: "kill"` ended the invocation while an undo step was failing.
+  const { relatedCommandName: step = "", message = "" } = newestFailure(row) ?? {};
+  return isUndoName(step) ? `${step.slice(UNDO_PREFIX.length)}: ${message}` : undefined;
+}

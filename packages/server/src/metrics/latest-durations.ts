@@ -1,0 +1,42 @@
+/** The most recent durations of each handler and step. Unlike a mean, their median is not distorted by one slow call. */
+
+export const LATEST_MAX = 9;
+/** The series that was updated least recently is dropped beyond this number. */
+const SERIES_MAX = 1_000;
+
+type Measured = { readonly service: string; readonly handler: string; readonly step?: string };
+
+export type Durations = Measured & {
+  /** Oldest first, ms. */
+  readonly latest: number[];
+  /** Number and sum of all values that have passed through `latest`. */
+  count: number;
+  sumMs: number;
+};
+
+export function addLatest(latest: number[], ms: number): void {
+  if (latest.push(ms) > LATEST_MAX) latest.shift();
+}
+
+export class LatestDurations {
+  readonly #series = new Map<string, Durations>();
+
+  add(of: Measured, values: readonly number[]): void {
+    if (values.length === 0) return;
+    const key = JSON.stringify([of.service, of.handler, of.step]);
+    const series = this.#series.get(key) ?? { ...of, latest: [], count: 0, sumMs: 0 };
+    for (const ms of values) {
+      addLatest(series.latest, ms);
+      series.count += 1;
+      series.sumMs += ms;
+    }
+    this.#series.delete(key);
+    this.#series.set(key, series);
+    const [oldest = ""] = this.#series.keys();
+    if (this.#series.size > SERIES_MAX) this.#series.delete(oldest);
+  }
+
+  all(): readonly Durations[] {
+    return [...this.#series.values()];
+  }
+}
