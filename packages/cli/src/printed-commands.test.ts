@@ -1,0 +1,75 @@
+/** Checks every `holdfast …` command that the source of any package names against the command table and the command's options. */
+import assert from "node:assert/strict";
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+
+import { commandTable, type CommandEntry } from "./command-table.ts";
+import { globalOptions } from "./command.ts";
+
+const PACKAGES = join(import.meta.dirname, "../..");
+/** A command runs to the end of its string, sentence or clause, or to the next command. */
+const COMMAND = /(?<![\w@/.:-])holdfast ((?:(?!holdfast |[.,;:] |[`"\n|)]).)+)/g;
+/** The console lists the words of a command in an array. */
+const WORD_LIST = /\bcli[:=] ?\{?\[([^\]]+)\]/g;
+
+/** Labels of keys and signatures, and sentences about the package "holdfast". */
+const NOT_A_COMMAND = /^(?:value X|signed request|channel v1|needs Node|there$)/;
+
+/** Joins strings that are concatenated across lines, and replaces interpolations by X. */
+function commandsIn(source: string): string[] {
+  const text = source.replaceAll(/["`] \+\n\s*["`]/g, "").replaceAll(/\$\{(?:[^{}]|\{[^{}]*\})*\}/g, "X");
+  const wordsOf = (list: string) => list.split(",").map((part) => /^\s*"([^"]*)"\s*$/.exec(part)?.[1] ?? "X");
+  return [
+    ...Array.from(text.matchAll(COMMAND), ([, line]) => line),
+    ...Array.from(text.matchAll(WORD_LIST), ([, list]) => wordsOf(list).join(" ")),
+  ];
+}
+
+async function mistakeIn(line: string): Promise<string | undefined> {
+  const words = line.split(/\s+/).map((word) => word.replace(/['.,;:\\]+n?$/, ""));
+  let entries: readonly CommandEntry[] = commandTable;
+  for (const [place, word] of words.entries()) {
+    // A placeholder, or an option of the program itself.
+    if (!/^[a-z]/.test(word) && place === 0) return undefined;
+    const entry = entries.find(({ name }) => name === word) ?? entries.find(({ isDefault }) => isDefault);
+    if (entry === undefined) return /^[a-z]/.test(word) ? `there is no command "${word}"` : undefined;
+    if ("subcommands" in entry) {
+      entries = entry.subcommands;
+      continue;
+    }
+    const known = { ...globalOptions, ...(await entry.load()).options };
+    const named = words.flatMap((each) => /^--([a-z][a-z-]*)(?:=|$)/.exec(each)?.[1] ?? []);
+    const unknown = named.find((name) => !Object.hasOwn(known, name));
+    return unknown === undefined ? undefined : `there is no option --${unknown}`;
+  }
+  return undefined;
+}
+
+test("the check notices a wrong command and a wrong option", async () => {
+  const source =
+    'f("See holdfast invocations failures " +\n  `--service ${name}. Or holdfast invocations retry`); cli: ["rule", x]';
+  assert.deepEqual(await Promise.all(commandsIn(source).map(mistakeIn)), [
+    "there is no option --service",
+    'there is no command "retry"',
+    'there is no command "rule"',
+  ]);
+});
+
+test("every command in the source of the packages exists, with the options that are named", async () => {
+  const files = globSync("*/src/**/*.{ts,tsx}", { cwd: PACKAGES }).filter(
+    (file) => !/\.test\.|\/testing\/|^testkit/.test(file),
+  );
+  const mistakes = [];
+  let checked = 0;
+  for (const file of files) {
+    for (const line of commandsIn(readFileSync(join(PACKAGES, file), "utf8"))) {
+      if (NOT_A_COMMAND.test(line)) continue;
+      checked += 1;
+      const mistake = await mistakeIn(line);
+      if (mistake !== undefined) mistakes.push(`${file}: holdfast ${line}: ${mistake}`);
+    }
+  }
+  assert.deepEqual(mistakes, []);
+  assert.ok(checked > 200, `only ${checked} commands were found`);
+});
