@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 
 import { withCauses } from "@holdfast/protocol";
 
+import { GENERATED_SOURCE } from "../loader/generated-modules.ts";
 import { failedImportOf } from "../loader/module-hooks.ts";
 import type { FileError } from "./messages.ts";
 import { missingPackageHint } from "./missing-package.ts";
@@ -21,7 +22,9 @@ export function fileError(error: unknown, directory: string): FileError {
   return {
     message: withoutUrls(withCauses(head.join("\n").trim(), error), directory),
     places: frames
-      .filter((line) => !/\(?node:/.test(line) && !line.includes(OWN_SOURCES))
+      .filter(
+        (line) => !/\(?node:/.test(line) && !line.includes(OWN_SOURCES) && !line.includes(GENERATED_SOURCE),
+      )
       .slice(0, PLACES_SHOWN)
       .map((line) => withoutUrls(line, directory).trim()),
     ...(hint === undefined ? {} : { hint }),

@@ -1,6 +1,9 @@
 /** ES modules that stand in for files whose named exports Node cannot determine. */
 import type { ExportedNames } from "./compiler.ts";
 
+/** The name of these modules in stack traces. Their lines would otherwise be attributed to the real file. */
+export const GENERATED_SOURCE = "holdfast:generated";
+
 /** Gives an ES module the exports of a file that is compiled to CommonJS. `require` evaluates the file, so it has one instance. */
 export function commonJsFacade(path: string, { names, stars }: ExportedNames): string {
   const file = JSON.stringify(path);
@@ -10,6 +13,7 @@ export function commonJsFacade(path: string, { names, stars }: ExportedNames): s
     `const value = createRequire(${file})(${file});`,
     names.includes("default") ? "export default value.default;" : "export default value;",
     ...namedExports(names),
+    `//# sourceURL=${GENERATED_SOURCE}`,
   ].join("\n");
 }
 
