@@ -1,0 +1,187 @@
+/** Raises every kind of incident, and runs each command that `holdfast incidents` prints for it, split into words by a real shell. */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { test, type TestContext } from "node:test";
+
+import { DAY, INCIDENT_KINDS } from "@holdfast/protocol";
+import { handler, object, service, TerminalError, workflow } from "@holdfast/sdk";
+import { z } from "zod";
+
+import { serveAdmin } from "../../server/src/incidents/testing/rig-admin.ts";
+import { WatchRig } from "../../server/src/incidents/testing/watch-rig.ts";
+import { runHere } from "./testing/run-here.ts";
+
+const AWKWARD = `-it's "$HOME" \`pwd\` * !x ;\\ é`;
+/** These need Restate's SDK or hours of history. They print the same commands as `slow-step` and `server`. */
+const NOT_RAISED = new Set(["deadlock", "disk"]);
+const SCOPE = "-acme";
+const tags = (customer: string) => ({ customer });
+const repeat = (count: number, send: (n: number) => Promise<unknown>) =>
+  Promise.all(Array.from({ length: count }, (_, n) => send(n)));
+const fail = (error: Error) => () => Promise.reject(error);
+
+/** Serves the rig's engine, and returns a function that runs a command line against it as the operator "ada". */
+async function shellOf(t: TestContext, rig: WatchRig) {
+  const { url, token } = await serveAdmin(t, rig);
+  const variables = { HOLDFAST_ADMIN_URL: url, HOLDFAST_TOKEN: token };
+  return async (line: string) => {
+    const script = `holdfast() { printf '%s\\0' "$@"; }; ${line}`;
+    const words = execFileSync("bash", ["-c", script], { encoding: "utf8" }).split("\0").slice(0, -1);
+    // A terminal at which the operator confirms every question.
+    const options = { variables: { ...variables, NO_COLOR: "1" }, isTerminal: true, stdin: "y\n" };
+    return await runHere(words, { ...options, now: () => rig.past.clock.now() });
+  };
+}
+
+function company(rig: () => WatchRig, charged: string[], gateway: { isDown: boolean }) {
+  const patient = { tags, retry: { attempts: 100, initial: "1h", max: "1h" } };
+  const charge = handler(patient, (ctx, customer: string) =>
+    ctx.run("charge", () => assert.ok(!gateway.isDown && charged.push(customer), "the gateway is down")),
+  );
+  const book = async (ctx, error: Error) => {
+    await ctx.run("deposit", () => void charged.push(ctx.invocationId), { undo: fail(error) });
+    throw new TerminalError("no courier");
+  };
+  const stopping = { cron: "5 9 * * *", pauseOnFailure: true };
+  const approval = workflow("approval", { promises: { [AWKWARD]: z.boolean() } }, (ctx) =>
+    ctx.promise(AWKWARD),
+  );
+  return {
+    billing: service("billing", { charge }),
+    push: service("push", { notify: fail(new TerminalError(AWKWARD)) }),
+    shipping: service(
+      "shipping",
+      { retry: { attempts: 1 } },
+      {
+        ship: async (ctx, fails: boolean) => (fails ? fail(new Error(AWKWARD))() : ctx.sleep("30d")),
+      },
+    ),
+    bookings: service("bookings", {
+      rejected: (ctx) => book(ctx, new TerminalError(AWKWARD)),
+      stuck: handler({ retry: patient.retry }, (ctx) => book(ctx, new Error(AWKWARD))),
+    }),
+    jobs: service("jobs", {
+      payout: handler({ schedule: stopping }, fail(new TerminalError(AWKWARD))),
+      report: handler({ schedule: { every: "5m" } }, (ctx) => ctx.awakeable().promise),
+      close: handler({ schedule: { cron: "@monthly" } }, async () => {}),
+    }),
+    accounts: object("accounts", {
+      raise: async (ctx) => {
+        await ctx.call(approval, ctx.key, undefined, { scope: SCOPE });
+        await ctx.sleep("1d");
+      },
+    }),
+    search: service("search", {
+      index: (ctx, ms: number) =>
+        ctx.run("write", ({ signal }) =>
+          Promise.race([rig().takes(ms), new Promise((done) => signal.addEventListener("abort", done))]).then(
+            () => {},
+          ),
+        ),
+    }),
+    mail: service("mail", { send: handler({ tags }, async () => {}) }),
+    reminders: service("reminders", { remind: (ctx) => ctx.sleep("300d") }),
+    approval,
+  };
+}
+
+async function badMorning(t: TestContext, charged: string[], gateway: { isDown: boolean }) {
+  const all = company(() => rig, charged, gateway);
+  const rig: WatchRig = await WatchRig.start(t, [all.reminders]);
+  await rig.past.client.send(all.reminders.remind);
+  await rig.after(0);
+  const old = rig.past.engine.tables.service("reminders").deployment;
+  await rig.release("second", Object.values(all));
+  await rig.outage(85 * DAY, "second", Object.values(all));
+  await repeat(10, () => rig.past.client.send(all.search.index, 20));
+  await rig.after(0);
+  gateway.isDown = true;
+  const { client, engine } = rig.past;
+  await rig.setRule("handler:mail/*", { rate: { limit: 1, periodMs: 60_000, burst: 1 } });
+  await rig.setRule("-held", { concurrency: 0 });
+  await rig.setRule(`handler:accounts/${AWKWARD}2/*`, { concurrency: 0 });
+  await repeat(12, (n) => client.send(all.billing.charge, `${AWKWARD}${n}`));
+  await repeat(25, () => client.send(all.push.notify));
+  await repeat(30, () => client.send(all.mail.send, AWKWARD));
+  await repeat(5, () => client.send(all.search.index, 2_000));
+  await repeat(2, () => client.send(all.accounts.raise, AWKWARD));
+  await repeat(2, () => client.send(all.bookings.rejected));
+  await client.send(all.bookings.stuck);
+  await client.send(all.search.index, DAY);
+  await client.send(all.shipping.ship, true);
+  const { invocationId: held } = await client.send(all.shipping.ship, false);
+  await rig.after(0);
+  await engine.propose({ kind: "pause", id: held });
+  rig.problems = [{ code: "backup-failed", message: AWKWARD }];
+  return { rig, held, old };
+}
+
+test("every command of every kind of incident works, and none repeats a side effect", async (t) => {
+  const charged: string[] = [];
+  const gateway = { isDown: false };
+  const { rig, held, old } = await badMorning(t, charged, gateway);
+  rig.away.add(old);
+  const { open } = await rig.after(17);
+  assert.deepEqual(new Set(open.map(({ kind }) => kind)), new Set(INCIDENT_KINDS).difference(NOT_RAISED));
+  const shell = await shellOf(t, rig);
+  const statusOfHeld = () => rig.past.engine.tables.invocations.get(held).status;
+  const before = charged.length;
+  const printed = new Map();
+  const rejected = [];
+  for (const { id, kind } of open)
+    printed.set(id, [kind, (await shell(`holdfast incidents describe ${id}`)).stdout]);
+  // The paused call comes last, so that any other command that resumes it is noticed.
+  const texts = [...printed.values()].toSorted(
+    ([a], [b]) => Number(a === "paused-runs") - Number(b === "paused-runs"),
+  );
+  for (const [kind, text] of texts) {
+    assert.equal(statusOfHeld(), "paused");
+    const lines = Array.from(text.matchAll(/^ {2}[^:\n]+: (holdfast .*)$/gm), ([, line]) => line);
+    assert.ok(lines.length > 0, text);
+    for (const line of lines) {
+      const { code, stdout, stderr } = await shell(line.replace(/ VALUE$/, " true"));
+      if (code !== 0) rejected.push(`${kind}: ${line}: ${stdout}${stderr}`);
+      await rig.past.advanceTo(rig.past.clock.now());
+    }
+  }
+  assert.deepEqual(rejected, []);
+  assert.notEqual(statusOfHeld(), "paused");
+  gateway.isDown = false;
+  await shell("holdfast services resume billing/charge");
+  await rig.after(1);
+  const again = charged.slice(before);
+  assert.deepEqual([again.length, new Set(again).size], [12, 12]);
+});
+
+test("an acknowledgement names the operator, is audited, and changes the exit code and the health report", async (t) => {
+  const rig = await WatchRig.start(t, [service("idle", { go: async () => {} })]);
+  rig.problems = [{ code: "degraded", message: "the disk is slow" }];
+  await rig.after(0);
+  const [{ id }] = (await rig.after(1)).open;
+  const shell = await shellOf(t, rig);
+  assert.equal((await shell("holdfast incidents")).code, 1);
+  assert.match((await shell("holdfast health")).stdout, /Incidents:? +1 urgent incident\b/);
+
+  const { stdout } = await shell(`holdfast incidents acknowledge ${id} --note 'moving the volume'`);
+  assert.match(stdout, /Acknowledged by ada at .*: moving the volume/);
+  assert.equal((await shell("holdfast incidents")).code, 0);
+  assert.match((await shell("holdfast health")).stdout, /1 acknowledged incident\b/);
+  await shell(`holdfast incidents unacknowledge ${id}`);
+  assert.equal((await shell("holdfast incidents")).code, 1);
+  assert.deepEqual(
+    await rig.sent(3),
+    ["began", "acknowledged", "unacknowledged"].map((event) => `${event} server page`),
+  );
+  const audit = (await shell("holdfast audit --json")).stdout
+    .trim()
+    .split("\n")
+    .map((line) => JSON.parse(line));
+  assert.deepEqual(
+    audit.map(({ name, action, target, reason }) => [name, action, target, reason]),
+    [
+      ["ada", "unacknowledge incident", id, undefined],
+      ["ada", "acknowledge incident", id, "moving the volume"],
+    ],
+  );
+  assert.equal((await shell("holdfast incidents acknowledge inc_unknown")).code, 3);
+});
