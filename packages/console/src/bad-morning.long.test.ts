@@ -275,7 +275,7 @@ describe("the bad morning", IN_BROWSER, () => {
       { timeoutMs: 120_000 },
     );
     assert.match((await worst()).title, /^billing\/charge has been failing since the release of /);
-    await you.button("Resume billing", dialog(you));
+    await you.button("Resume billing/charge", dialog(you));
     await you.button("Close", dialog(you));
 
     const orders = Array.from({ length: UNPAID_ORDERS }, (_, n) => `unpaid-${n}`);
