@@ -69,10 +69,10 @@ test("a step is renamed, one inserted and a schema changed while runs sleep, and
 
   const told = await holdfast(["deployments", "register", newer.url, "--admin-url", rig.server.adminUrl]);
   assert.equal(told.code, 0, told.stderr);
-  assert.match(told.stdout, /2 of 4 go on\./);
-  assert.match(told.stdout, /1 stops at `ship`.*`dispatch`.*\n.*order\/run\n +customer +cy\n/);
-  assert.match(told.stdout, /1 stops.*does not fit the new schema.*\n.*order\/run\n +customer +di\n/);
-  assert.match(told.stdout, /order\/run that go on move to this code[^]*\nRegistered: /);
+  assert.match(told.stdout, /4 open invocations: 2 compatible, 2 incompatible/);
+  assert.match(told.stdout, /1 incompatible at `ship`.*`dispatch`.*\n.*order\/run\n +customer +cy\n/);
+  assert.match(told.stdout, /1 incompatible.*does not fit the new schema.*\n.*order\/run\n +customer +di\n/);
+  assert.match(told.stdout, /order\/run move to this code automatically[^]*\nRegistered: /);
 
   await until(async () => (await openOn(old)) === 2);
   assert.match(await text("deployments", "list"), new RegExp(`${old} +draining +2 `));
@@ -110,7 +110,10 @@ test("runs whose version nobody serves are a problem, a metric and a list, until
   const { invocationId: other } = await rig.client.send(napping().doze);
   await Promise.all([id, other].map(sleeps));
   await using pinned = await served([napping()]);
-  assert.match(await text("deployments", "register", pinned.url), /2 of 2 go on\.[^]*They are pinned/);
+  assert.match(
+    await text("deployments", "register", pinned.url),
+    /2 open invocations: 2 compatible[^]*They are pinned/,
+  );
   await older.close();
   assert.match(
     await text("deployments", "unserved"),

@@ -194,10 +194,7 @@ test("invocations of Restate's SDK stay, unless someone takes them unchecked", a
   await serve(true);
   const { invocationId: id } = await admin().services.send("wages", "pay");
   await reaches(id, "paused");
-  assert.match(
-    await text("services", "roll-back", "wages", ...WHY, "--yes"),
-    /Cannot tell for 1[^]*--unchecked/,
-  );
+  assert.match(await text("services", "roll-back", "wages", ...WHY, "--yes"), /1 unknown[^]*--unchecked/);
   assert.equal((await admin().invocations.get(id)).status, "paused");
   assert.match(
     await text("services", "roll-back", "wages", ...WHY, "--yes", "--unchecked"),

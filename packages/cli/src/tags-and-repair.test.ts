@@ -204,7 +204,7 @@ test("a move takes those that the new code goes on with, and leaves the others w
   const before = await where();
   assert.match(
     (await op.run("invocations", "move", "--tag", "customer=ada", "--dry-run")).stderr,
-    /1 would be refused:\n.*would stop on/,
+    /1 would be refused:\n.*is incompatible with/,
   );
   assert.deepEqual(await where(), before);
   const { done, failed } = JSON.parse(

@@ -90,14 +90,14 @@ export const actionErrors = {
   "move-would-stop": {
     status: 409,
     source: "admin",
-    message: 'Invocation "{invocationId}" would stop on {deploymentId}: {reason}',
-    hint: "It stays where it is. Let it finish there, or deploy code that fits and move it again.",
+    message: 'Invocation "{invocationId}" is incompatible with {deploymentId}: {reason}',
+    hint: "It stays where it is. Let it finish there, or deploy compatible code and move it again.",
   },
   "move-unchecked": {
     status: 409,
     source: "admin",
-    message: 'It is not known whether "{invocationId}" goes on with the code of {deploymentId}: {reason}',
-    hint: "holdfast invocations move <id> --on <deployment> --unchecked moves it all the same.",
+    message: 'It is unknown whether "{invocationId}" is compatible with {deploymentId}: {reason}',
+    hint: "holdfast invocations move <id> --on <deployment> --unchecked moves it anyway.",
   },
   "restart-unsupported": {
     status: 422,

@@ -2,6 +2,7 @@
 
 import { formatInvocationId, parseInvocationId, RAW_INVOCATION_ID_BYTES } from "./ids.ts";
 import { readKeptKeys, writeKeptKeys } from "./kept-keys-codec.ts";
+import { readLookAhead, writeLookAhead } from "./look-ahead-codec.ts";
 import {
   ErrorBehavior,
   MessageType,
@@ -180,6 +181,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
     writeAwaiting(writer, start.awaitedBefore);
     writer.end(mark);
   }
+  if (start.lookAhead !== undefined) writeLookAhead(writer, 142, start.lookAhead);
   if (start.acceptedBy === undefined) return;
   writer.presentString(121, start.acceptedBy.input);
   writer.presentString(122, start.acceptedBy.promises);
@@ -237,6 +239,7 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === 130) start.tags = readNestedTags(reader);
     else if (field === TRIAL_ENTRIES) Object.assign(start, { isTrial: true, knownEntries: reader.uint32() });
     else if (field === 141) start.awaitedBefore = readInnerAwaiting(reader, "Start");
+    else if (field === 142) start.lookAhead = readLookAhead(reader);
     else readStartFlag(reader, start, START_FLAGS.get(field));
   }
   start.invocationId = invocationIdOf(id, start.invocationId);

@@ -63,6 +63,7 @@ export {
   type SetStateCommand,
   type SignalNotification,
   type SleepCommand,
+  type LookAhead,
   type StartMessage,
   type SuspendRequestMessage,
   type SuspensionMessage,
@@ -418,18 +419,26 @@ export {
 } from "./tags.ts";
 export {
   JOURNALS_END,
-  checkHeadline,
-  checkSentence,
   CheckTally,
   type CheckedInvocation,
   type CheckGroup,
   type CheckReport,
   type CheckRequest,
+  isReplacedSchedule,
   type JournalLine,
+  type JournalsOptions,
   TagTally,
 } from "./admin/check.ts";
 export type { ReleaseCause, ReleaseHealth, ReleaseHistory, ReleaseInfo } from "./admin/releases.ts";
 export { ACCEPTS_RELEASE_HEADER, isReleaseName, RELEASE_NAME_RULE, releaseId } from "./release-name.ts";
+export {
+  checkHeadline,
+  checkNotes,
+  checkSentence,
+  hasVerdicts,
+  scheduleSentence,
+  withoutOtherServices,
+} from "./admin/check-text.ts";
 export {
   confirmedFrom,
   rollBackCautions,
@@ -448,9 +457,12 @@ export {
   type SinceName,
   type UnservedCause,
 } from "./admin/versions.ts";
+export { conclude, needsBaseline, waitObjection, type Baseline, baselineOf } from "./baseline.ts";
+export type { Outlook, OutlookFailure } from "./outlook.ts";
 export {
   GOES_ON,
   handlerGone,
+  isUncheckable,
   judge,
   noAnswer,
   verdictIn,

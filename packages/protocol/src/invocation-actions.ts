@@ -401,7 +401,7 @@ const INVOCATION_ACTIONS = {
       unchecked: {
         kind: "flag",
         option: "unchecked",
-        help: "also move those of which the code cannot tell whether they go on, as with Restate's SDKs",
+        help: "also move invocations whose verdict is unknown, as with Restate's SDKs",
       },
     },
     sample: {},

@@ -202,6 +202,15 @@ export type StartMessage = FlowControl & {
   isTrial?: true;
   /** For a trial: what the invocation waits for, if it is suspended. */
   awaitedBefore?: AwaitingSet;
+  lookAhead?: LookAhead;
+};
+
+/** Asks a trial to wake the invocation in simulation, and to continue up to its next step. */
+export type LookAhead = {
+  /** Start of the simulated clock, in milliseconds since the Unix epoch. */
+  readonly now: number;
+  /** The settled promises of the workflow. Absent if they are unknown. */
+  readonly promises?: ReadonlyArray<readonly [name: string, result: Result]>;
 };
 
 /** Short texts that change with a handler's schemas; "" where it has none, or where they are not known. */

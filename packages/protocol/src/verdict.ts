@@ -13,13 +13,18 @@ import {
   type SdkMessage,
   type StartMessage,
 } from "./message.ts";
+import { isOutlook, type Outlook } from "./outlook.ts";
 
 export type Verdict = (Objection | { readonly kind: "goes-on" }) & {
   /** What `ctx.since` has answered in the replay, by name. */
   readonly since?: ReadonlyArray<readonly [name: string, answer: boolean]>;
+  /** What the code does after the journal. Absent if the verdict does not depend on a baseline, and from older SDKs. */
+  readonly outlook?: Outlook;
+  /** The invocation is compatible only because it fails in the same way with its current code. */
+  readonly failsAlready?: true;
 };
 
-/** Why an invocation would stop on the code, or why a replay cannot tell. */
+/** Why an invocation is incompatible with the code ("stops"), or why that is unknown ("cannot-tell"). */
 export type Objection = {
   readonly kind: "stops" | "cannot-tell";
   readonly cause: ObjectionCause;
@@ -29,7 +34,7 @@ export type Objection = {
   readonly place?: string;
   /** E.g. "the new code calls `backup` first". It holds no value of the invocation. */
   readonly reason: string;
-  /** The change that would let the invocation go on, or let a replay tell. */
+  /** The change that would make the invocation compatible, or its verdict known. */
   readonly edit?: string;
   /** What differs in this invocation. It may hold its values. */
   readonly detail?: string;
@@ -53,6 +58,10 @@ export type ObjectionCause =
   /** Only for invocations that wait for a version that nobody serves. */
   | "deployment-removed"
   | "handler-kind"
+  /** The verdict depends on what the current code does, and that code is gone, unreachable or has an older SDK. */
+  | "no-baseline"
+  /** The code reads stored data that the trial did not get. */
+  | "stored-data"
   /** The handler neither ends nor waits for `ctx`. */
   | "hangs"
   /** The codec cannot decode a stored value. */
@@ -85,11 +94,14 @@ export function verdictMessage(verdict: Verdict): ErrorMessage {
 export function verdictIn(message: SdkMessage): Verdict {
   const isVerdict = message.type === MessageType.Error && message.code === VERDICT_CODE;
   const fields = isVerdict ? fieldsOf(message.message) : {};
-  const { kind, cause, reason, since } = fields;
-  const answers = Array.isArray(since) && since.every(isAnswer) ? { since } : {};
+  const { kind, cause, reason, since, outlook } = fields;
+  const answers = {
+    ...(Array.isArray(since) && since.every(isAnswer) ? { since } : {}),
+    ...(isOutlook(outlook) ? { outlook } : {}),
+  };
   if (kind === "goes-on") return { kind, ...answers };
   if ((kind !== "stops" && kind !== "cannot-tell") || typeof cause !== "string" || typeof reason !== "string")
-    return noAnswer("its answer is no verdict");
+    return noAnswer("its response is not a verdict");
   const texts = ["at", "place", "reason", "edit", "detail"].flatMap((name) => {
     const text = fields[name];
     return typeof text === "string" ? [[name, text.slice(0, TEXT_MAX)] as const] : [];
@@ -109,6 +121,11 @@ function fieldsOf(json: string): Readonly<Record<string, unknown>> {
   }
 }
 
+/** True if no check can judge the invocation, however often it is repeated. `--unchecked` moves such invocations in a rollback. */
+export function isUncheckable({ kind, cause }: Objection): boolean {
+  return kind === "cannot-tell" && (cause === "sdk" || cause === "no-baseline" || cause === "other-values");
+}
+
 export function noAnswer(why: string): Objection {
   return { kind: "cannot-tell", cause: "unreachable", reason: "the new code gave no verdict", detail: why };
 }
@@ -119,6 +136,8 @@ export type TrialSubject = {
   readonly handler: string;
   readonly kind: HandlerKind;
   readonly usesRestateSdk: boolean;
+  /** Present if the subject is the next run of a schedule. */
+  readonly schedule?: { readonly name: string; readonly hasKey: boolean; readonly isDeclared: boolean };
 };
 
 /** Undefined if only a trial can tell. */
@@ -127,19 +146,39 @@ export function verdictOfManifest(manifest: EndpointManifest, subject: TrialSubj
   const now = manifest.services
     .find(({ name }) => name === service)
     ?.handlers.find(({ name }) => name === handler);
+  const objection = subject.schedule && scheduleObjection(subject, subject.schedule.hasKey, now?.kind);
+  if (objection !== undefined) return objection;
   if (now === undefined) return handlerGone(subject);
   if (usesRestateSdk || manifest.restate !== undefined) {
     const reason = "Restate's SDKs cannot replay a journal without executing steps";
     const edit = "Register the new code at another address, and keep the old deployment until it has drained";
     return { kind: "cannot-tell", cause: "sdk", reason, edit };
   }
-  if (manifest.judges !== true) {
-    const reason = "the SDK of the new code is too old to judge journals";
-    return { kind: "cannot-tell", cause: "sdk", reason, edit: "Upgrade the package holdfast there" };
-  }
+  if (manifest.judges !== true) return olderSdk("replay journals without executing steps");
   if (now.kind === kind) return undefined;
   const reason = `the handler was of kind "${kind}", and is "${now.kind}" now`;
   return { kind: "cannot-tell", cause: "handler-kind", reason, edit: "Give the changed handler a new name" };
+}
+
+export function olderSdk(ability: string): Objection {
+  const reason = `the SDK of the new code is too old to ${ability}`;
+  return { kind: "cannot-tell", cause: "sdk", reason, edit: "Upgrade the SDK of the new code" };
+}
+
+/** Why the server would reject every run of a schedule. `now`: the kind of its handler in the new code. */
+function scheduleObjection(
+  subject: TrialSubject,
+  hasKey: boolean,
+  now: HandlerKind | undefined,
+): Objection | undefined {
+  const edit = "Keep the handler as it is, or update or delete the schedule";
+  if (now === undefined) return { ...handlerGone(subject), edit };
+  // Each run of a workflow gets a generated key.
+  if (now === "run" || hasKey === (now !== "plain")) return undefined;
+  const reason = hasKey
+    ? "the schedule has a key, and the handler no longer takes one"
+    : "the handler now needs a key, and the schedule has none";
+  return { kind: "stops", cause: "handler-kind", reason, edit };
 }
 
 export function handlerGone({ service, handler }: Pick<TrialSubject, "service" | "handler">): Objection {

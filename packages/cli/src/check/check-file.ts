@@ -1,6 +1,9 @@
 /** Judges journals against a services file. */
 import {
   CheckTally,
+  conclude,
+  isReplacedSchedule,
+  needsBaseline,
   verdictOfManifest,
   type CheckReport,
   type JournalLine,
@@ -8,6 +11,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { Environment } from "../environment.ts";
+import type { Deferred, JournalSource } from "./journals.ts";
 import { JudgeProcess } from "./judge-process.ts";
 
 /** Most journals without a verdict, and most characters of them. Many, because the SDK waits a moment before some verdicts. */
@@ -25,6 +29,9 @@ export class FileCheck {
   #process: JudgeProcess;
   /** Invocations that a lost process had, for the next one. */
   #orphans: JournalLine[] | undefined;
+  /** Collects the lines that need a baseline, while the source can still be asked for one. */
+  #deferred: Deferred[] | undefined;
+  #seen = 0;
   #wake: () => void = () => {};
 
   constructor(file: string, environment: Environment) {
@@ -33,24 +40,43 @@ export class FileCheck {
     this.#process = this.#start();
   }
 
-  async run(journals: AsyncIterable<JournalLine>, onProgress: (count: number) => void): Promise<CheckReport> {
+  /** The current code runs only for the invocations whose verdict depends on it. Those are read and judged a second time. */
+  async run(
+    { lines, withBaselines }: JournalSource,
+    onProgress: (count: number) => void,
+  ): Promise<CheckReport> {
     try {
-      const manifest = await this.#process.manifest;
-      const services = new Set(manifest.services.map(({ name }) => name));
-      let count = 0;
-      for await (const line of journals) {
-        const verdict = verdictOfManifest(manifest, line);
-        if (!services.has(line.service)) this.#tally.addOther(line.service);
-        else if (verdict === undefined) this.#judge(line);
-        else this.#count(line, verdict);
-        onProgress((count += 1));
-        await this.#waitUntil(() => this.#open.size < OPEN_MAX && this.#openLength < OPEN_LENGTH_MAX);
-      }
-      await this.#waitUntil(() => this.#open.size === 0);
+      const deferred: Deferred[] = [];
+      this.#deferred = withBaselines && deferred;
+      await this.#judgeAll(lines, onProgress);
+      this.#deferred = undefined;
+      if (withBaselines !== undefined) await this.#judgeAll(withBaselines(deferred), onProgress);
       return this.#tally.report();
     } finally {
       this.#process.stop();
     }
+  }
+
+  async #judgeAll(lines: AsyncIterable<JournalLine>, onProgress: (count: number) => void): Promise<void> {
+    const manifest = await this.#process.manifest;
+    const services = new Set(manifest.services.map(({ name }) => name));
+    for await (const line of lines) {
+      const verdict = verdictOfManifest(manifest, line);
+      if (!services.has(line.service)) this.#tally.addOther(line);
+      else if (isReplacedSchedule(manifest, line)) continue;
+      else if (verdict === undefined) this.#judge(line);
+      else this.#count(line, verdict);
+      onProgress((this.#seen += 1));
+      await this.#waitUntil(() => this.#open.size < OPEN_MAX && this.#openLength < OPEN_LENGTH_MAX);
+    }
+    await this.#waitUntil(() => this.#open.size === 0);
+  }
+
+  #conclude(line: JournalLine, verdict: Verdict): void {
+    const { id, schedule, baseline } = line;
+    if (this.#deferred !== undefined && needsBaseline(verdict))
+      this.#deferred.push({ id, ...(schedule && { schedule }) });
+    else this.#count(line, conclude(verdict, baseline, schedule !== undefined));
   }
 
   #start(): JudgeProcess {
@@ -59,7 +85,7 @@ export class FileCheck {
         const line = this.#open.get(id);
         this.#open.delete(id);
         this.#openLength -= line?.frames.length ?? 0;
-        if (line !== undefined) this.#count(line, verdict);
+        if (line !== undefined) this.#conclude(line, verdict);
         this.#wake();
       },
       onLost: (id, how) => {

@@ -72,15 +72,15 @@ describe("holdfast check", { concurrency: 2 }, () => {
     assert.equal(code, 1, stdout);
     assert.match(
       stdout,
-      /^1 of 5 goes on\.\n\n3 stop at `migrate` \(services-\d+\.mjs:9\): the new code calls `backup` first\./,
+      /^5 open invocations: 1 compatible, 4 incompatible, 0 unknown\.\n\n3 incompatible at `migrate` \(services-\d+\.mjs:9\): the new code calls `backup` first\./,
     );
     assert.match(stdout, /customer +acme \(2\), bolt\n/);
     assert.match(stdout, /if \(ctx\.since\("backup"\)\)/);
     assert.match(
       stdout,
-      /1 stops: the input of apps\/bill does not fit the new schema\.\n.*\n +customer +dyna\n.*\n +detail +currency/,
+      /1 incompatible: the input of apps\/bill does not fit the new schema\.\n.*\n +customer +dyna\n.*\n +detail +currency/,
     );
-    assert.match(stdout, /No replay can know/);
+    assert.match(stdout, /A check does not cover/);
     assert.ok(!existsSync(EXECUTED));
   });
 
@@ -90,10 +90,10 @@ describe("holdfast check", { concurrency: 2 }, () => {
       "cents: z.number()",
       "cents: z.number(), currency: z.string().optional()",
     ]);
-    assert.match(await text("check", file), /^5 of 5 go on\./);
+    assert.match(await text("check", file), /^5 open invocations: 5 compatible,/);
   });
 
-  it("reads an export, and cannot tell for runs that need a field which it has left out", async () => {
+  it("reads an export, and reports unknown for runs that need a field which it has left out", async () => {
     const exported = files.file("journals.jsonl");
     const written = await json("journals", "export", exported, "--omit", "email,e-mail");
     assert.deepEqual([written.invocations, written.omitted, written.notFound], [5, ["email"], ["e-mail"]]);
@@ -146,12 +146,18 @@ it("needs the codec for encrypted values", async (t) => {
   } finally {
     await endpoint.close();
   }
-  assert.match(await text("check", withKeys), /^1 of 1 goes on\.\n\nNot checked, .*: apps \(5\)\./);
-  const { code, stdout } = await run("check", version(...edits), "--strict", "--service", "vault");
+  assert.match(
+    await text("check", withKeys),
+    /^6 open invocations: 1 compatible, .* 5 not checked\.\n\nNot checked, .*: apps \(5 invocations\)\./,
+  );
+  const { code, stdout } = await run("check", version(...edits), "--service", "vault");
   assert.equal(code, 1);
-  assert.match(stdout, /Cannot tell for 1: their values are encrypted\./);
+  assert.match(stdout, /1 unknown: their values are encrypted\./);
   const [, words] = stdout.match(/ask a running version: holdfast (.*)/);
   const running = await serve({ services: [vault], codec, port: 0 });
   t.after(() => running.close());
-  assert.match(await text(...words.replace("URL", running.url).split(" ")), /1 of 1 goes on\./);
+  assert.match(
+    await text(...words.replace("URL", running.url).split(" ")),
+    /1 open invocation: 1 compatible/,
+  );
 });

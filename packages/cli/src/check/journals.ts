@@ -6,7 +6,7 @@ import { createReadStream, statSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 
-import type { Client } from "@holdfast/client";
+import { HoldfastClientError, type Client } from "@holdfast/client";
 import {
   JOURNALS_END,
   decodeMessage,
@@ -14,6 +14,7 @@ import {
   FrameWriter,
   type InvocationFilter,
   type JournalLine,
+  type JournalsOptions,
   type Message,
 } from "@holdfast/protocol";
 
@@ -22,14 +23,31 @@ import { ExitCode } from "../exit-code.ts";
 
 export const EXPORT_HEAD = { format: "holdfast-journals", version: 1 } as const;
 
+/** An invocation or a schedule whose verdict needs a baseline. */
+export type Deferred = Pick<JournalLine, "id" | "schedule">;
+
+export type JournalSource = {
+  readonly lines: AsyncIterable<JournalLine>;
+  /** Absent if the lines already have their baselines. */
+  readonly withBaselines?: (wanted: readonly Deferred[]) => AsyncIterable<JournalLine>;
+};
+
 const ANY_SIZE = { maxBodyBytes: 2 ** 31 - 1 };
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 export async function* journalsAt(
   client: Client,
   filter: InvocationFilter,
+  options: JournalsOptions = {},
 ): AsyncGenerator<JournalLine, void, void> {
-  const input = Readable.from(await client.admin.invocations.journals(filter));
+  const { invocations } = client.admin;
+  const body = await invocations.journals(filter, { lookAhead: true, ...options }).catch((error: unknown) => {
+    // An older server rejects the options. It sends no stored data, schedules or baselines.
+    if (error instanceof HoldfastClientError && error.code === "request-invalid")
+      return invocations.journals(filter);
+    throw error;
+  });
+  const input = Readable.from(body);
   let cause: unknown;
   try {
     for await (const line of createInterface({ input })) {
@@ -48,7 +66,24 @@ export async function* journalsAt(
   });
 }
 
-/** Throws at once if there is no such file. */
+/** Ids or names in one request. */
+const NAMED_MAX = 1_000;
+
+/** Reads these invocations and schedules again, with their baselines. An invocation that has ended since is left out. */
+export async function* baselinesAt(
+  client: Client,
+  wanted: readonly Deferred[],
+): AsyncGenerator<JournalLine, void, void> {
+  for (let at = 0; at < wanted.length; at += NAMED_MAX) {
+    const some = wanted.slice(at, at + NAMED_MAX);
+    const ids = some.flatMap(({ id, schedule }) => (schedule === undefined ? [id] : []));
+    const schedules = some.flatMap(({ schedule }) => schedule?.name ?? []);
+    if (ids.length > 0) yield* journalsAt(client, { ids }, { baselines: true });
+    if (schedules.length > 0) yield* journalsAt(client, {}, { baselines: true, schedules });
+  }
+}
+
+/** Throws immediately if there is no such file. */
 export function journalsIn(path: string): AsyncGenerator<JournalLine, void, void> {
   const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory();
   if (isDirectory === false) return readExport(path);

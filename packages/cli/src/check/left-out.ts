@@ -1,5 +1,5 @@
 /** Fields that an export leaves out: a mark takes the place of each, and a check notices when the code reads one. */
-import type { Message } from "@holdfast/protocol";
+import type { Message, StartMessage } from "@holdfast/protocol";
 
 import { textOf } from "./journals.ts";
 
@@ -12,7 +12,7 @@ const ERROR_FIELD = "holdfast.field.";
 type Fields = Record<string, unknown>;
 type Pairs = ReadonlyArray<readonly [string, string]>;
 
-/** Leaves the fields with these names out of messages: of values at any depth, of errors and of headers. */
+/** Leaves the fields with these names out of messages: of values at any depth, of errors, of headers and of state. */
 export class Omission {
   /** The names that something has had. */
   readonly found: Set<string> = new Set();
@@ -48,7 +48,13 @@ export class Omission {
         key,
         this.has(key.replace(ERROR_FIELD, "")) ? MARK_TEXT : this.#fromJson(text),
       ]);
-    if (!isRecord(part) || Array.isArray(part)) return part;
+    if (name === "state")
+      return (part as StartMessage["state"]).map(([key, value]) => [
+        key,
+        this.has(key) ? Buffer.from(MARK_TEXT) : this.#fromPart(value),
+      ]);
+    if (Array.isArray(part)) return part.map((item) => this.#fromPart(item));
+    if (!isRecord(part)) return part;
     return Object.fromEntries(Object.entries(part).map(([key, value]) => [key, this.#fromPart(value, key)]));
   }
 

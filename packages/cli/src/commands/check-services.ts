@@ -80,8 +80,10 @@ async function verdictOf(endpoint: HandlerEndpoint, line: JournalLine, hasCodec:
     return { ...NO_KEY, reason: "their values are encrypted" };
   const [start, ...journal] = messagesOf(line);
   const seen = { mark: false };
-  if (quotesMark(bytes)) for (const message of journal) watchMarks(message, () => (seen.mark = true));
-  const verdict = await judge(endpoint, start as StartMessage, journal as JournalMessage[]);
+  if (quotesMark(bytes)) watchMarks([start, ...journal], () => (seen.mark = true));
+  // The journals of an older server have no `lookAhead`, and no stored data for it.
+  const trial = { lookAhead: { now: Date.now() }, ...(start as StartMessage) };
+  const verdict = await judge(endpoint, trial, journal as JournalMessage[]);
   if (seen.mark || (verdict.kind === "stops" && quotesMark(verdict.detail))) return LEFT_OUT;
   // Where the code will run, it may have other keys than here.
   return verdict.kind !== "goes-on" && verdict.cause === "unreadable" ? { ...verdict, ...NO_KEY } : verdict;

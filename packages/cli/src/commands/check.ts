@@ -1,10 +1,10 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 
-import type { JournalLine } from "@holdfast/protocol";
+import type { CheckReport } from "@holdfast/protocol";
 
 import { FileCheck } from "../check/check-file.ts";
-import { journalsAt, journalsIn } from "../check/journals.ts";
+import { baselinesAt, journalsAt, journalsIn, type JournalSource } from "../check/journals.ts";
 import { CliError, usageError } from "../cli-error.ts";
 import { defineCommand, type Command } from "../command.ts";
 import type { Environment } from "../environment.ts";
@@ -17,8 +17,9 @@ const PROGRESS_EVERY = 500;
 
 export const check: Command = defineCommand({
   description:
-    "Replays the journals of all open invocations against the file, and executes no step, call or send. Code outside of steps does run. " +
-    "It ends with 1 if an invocation would stop. For encrypted values, the file exports its codec as `codec`.",
+    "Replays the journals of all open invocations against the file, wakes each in simulation, and continues up to its next step. " +
+    "Schedules are checked too. No step, call or send is executed, but code outside of steps does run. " +
+    "The exit code is 1 if anything is incompatible, or if nothing could be judged. For encrypted values, the file exports its codec as `codec`.",
   args: [{ name: "file", help: "the services file with the new code" }],
   options: {
     against: {
@@ -29,7 +30,7 @@ export const check: Command = defineCommand({
     "admin-url": { type: "string", value: "URL", help: "the same as --against URL" },
     strict: {
       type: "boolean",
-      help: "end with 1 also if it cannot tell for an invocation, or the file lacks its service",
+      help: "also exit with 1 if a verdict is unknown, or if the file lacks the service of an invocation or schedule",
     },
     ...filterOptions,
   },
@@ -57,20 +58,38 @@ export const check: Command = defineCommand({
     });
     out.endProgress();
     out.result(report, () => printCheck(out, report));
-    const isUnsure = report.cannotTell > 0 || Object.keys(report.otherServices).length > 0;
-    return report.stop > 0 || (options.strict && isUnsure) ? ExitCode.failed : ExitCode.ok;
+    if (hasJudgedNothing(report)) out.note("The check fails, because it could judge none of them.");
+    return passes(report, options.strict) ? ExitCode.ok : ExitCode.failed;
   },
 });
+
+function passes(report: CheckReport, isStrict: boolean): boolean {
+  const parts = [report, report.schedules];
+  if (hasJudgedNothing(report) || parts.some(({ incompatible }) => incompatible > 0)) return false;
+  return !isStrict || !parts.some(hasUnjudged);
+}
+
+function hasUnjudged({ unknown, otherServices }: Pick<CheckReport, "unknown" | "otherServices">): boolean {
+  return unknown > 0 || Object.keys(otherServices).length > 0;
+}
+
+/** Schedules decide this only if no invocation is open. */
+function hasJudgedNothing(report: CheckReport): boolean {
+  const part = report.total > 0 || hasUnjudged(report) ? report : report.schedules;
+  return part.compatible + part.incompatible === 0 && hasUnjudged(part);
+}
 
 function journalsOf(
   against: string | undefined,
   options: FilterValues,
   environment: Environment,
-): AsyncIterable<JournalLine> {
+): JournalSource {
   const filter = filterOf(options, environment.now());
-  if (against === undefined || /^https?:\/\//i.test(against))
-    return journalsAt(connectTo({ "admin-url": against, "ingress-url": undefined }, environment), filter);
-  if (Object.keys(filter).length === 0) return journalsIn(resolve(environment.directory, against));
+  if (against === undefined || /^https?:\/\//i.test(against)) {
+    const client = connectTo({ "admin-url": against, "ingress-url": undefined }, environment);
+    return { lines: journalsAt(client, filter), withBaselines: (wanted) => baselinesAt(client, wanted) };
+  }
+  if (Object.keys(filter).length === 0) return { lines: journalsIn(resolve(environment.directory, against)) };
   throw usageError("Filters select invocations of a server, and --against names a file", {
     hint: "Give the filters to holdfast journals export.",
   });

@@ -1,7 +1,10 @@
 /** The report of a check, for people. */
 import {
   checkHeadline,
+  checkNotes,
   checkSentence,
+  counted,
+  scheduleSentence,
   shownLine,
   type CheckGroup,
   type CheckReport,
@@ -16,23 +19,58 @@ const IDS_SHOWN = 3;
 type Lines = Pick<Output, "print" | "paint">;
 
 export function printCheck(out: Output, report: CheckReport): void {
-  const { total, goOn, groups, otherServices } = report;
-  out.print(out.paint(goOn === total ? "green" : "bold", checkHeadline(report)));
+  // The report of an older server has no schedules.
+  const { total, goOn, groups, otherServices, schedules } = report as Omit<CheckReport, "schedules"> &
+    Partial<CheckReport>;
+  const unchecked = [
+    ...Object.entries(otherServices).map(([name, count]) => `${name} (${counted(count, "invocation")})`),
+    ...Object.entries(schedules?.otherServices ?? {}).map(
+      ([name, count]) => `${name} (${counted(count, "schedule")})`,
+    ),
+  ];
+  const findings = schedules?.findings ?? [];
+  const isClean = goOn === total && unchecked.length + findings.length === 0;
+  out.print(out.paint(isClean ? "green" : "bold", checkHeadline(report)));
+  if (unchecked.length > 0) {
+    out.print();
+    out.print(
+      out.paint(
+        "yellow",
+        shownLine(`Not checked, because the new code does not have the service: ${unchecked.join(", ")}.`),
+      ),
+    );
+    out.print(
+      "  If you removed or renamed a service, keep its old code running until it has no invocations or schedules left.",
+    );
+  }
   printGroups(out, groups);
-  const notes = [];
+  printSchedules(out, findings);
+  const notes = checkNotes(report).map((note) => shownLine(note));
   if (report.stop > 0) notes.push("A replay ends at the first difference, so check again after each edit.");
-  const others = Object.entries(otherServices).map(([name, count]) => `${shownLine(name)} (${count})`);
-  if (others.length > 0)
-    notes.push(`Not checked, because the new code does not serve them: ${others.join(", ")}.`);
   if (goOn > 0)
     notes.push(
       out.paint(
         "dim",
-        "No replay can know about steps that are still to come, or code that reads the outside world between steps.",
+        "A check does not cover code after the next step, or code that reads the outside world between steps.",
       ),
     );
   if (notes.length > 0) out.print();
   for (const note of notes) out.print(note);
+}
+
+function printSchedules(out: Lines, findings: CheckReport["schedules"]["findings"]): void {
+  for (const finding of findings.slice(0, GROUPS_SHOWN)) {
+    const { kind, service, handler, detail, edit } = finding;
+    out.print();
+    out.print(out.paint(kind === "stops" ? "red" : "yellow", shownLine(scheduleSentence(finding))));
+    printFields(out, [
+      ["handler", `${service}/${handler}`],
+      ["detail", detail],
+      ["what to do", edit],
+    ]);
+  }
+  if (findings.length > GROUPS_SHOWN)
+    out.print(`\n--json has ${findings.length - GROUPS_SHOWN} more schedules.`);
 }
 
 export function printGroups(out: Lines, groups: readonly CheckGroup[]): void {
@@ -47,7 +85,7 @@ function printGroup(out: Lines, group: CheckGroup): void {
   const ids = invocations
     .slice(0, IDS_SHOWN)
     .map(({ id, key }) => (key === undefined ? id : `${id} (${key})`));
-  const fields: ReadonlyArray<readonly [string, string | undefined]> = [
+  printFields(out, [
     ["handler", `${service}/${handler}`],
     ...tags.map(({ name, distinct, values }) => {
       const shown = values
@@ -57,8 +95,11 @@ function printGroup(out: Lines, group: CheckGroup): void {
     }),
     [count === 1 ? "invocation" : "invocations", listed(ids, count)],
     [count === 1 ? "detail" : "in the first", detail],
-    [kind === "stops" ? "to save them" : "what to do", edit],
-  ];
+    ["what to do", edit],
+  ]);
+}
+
+function printFields(out: Lines, fields: ReadonlyArray<readonly [string, string | undefined]>): void {
   const width = Math.max(...fields.map(([name]) => name.length));
   for (const [name, text] of fields)
     if (text !== undefined)

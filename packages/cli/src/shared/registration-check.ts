@@ -1,9 +1,11 @@
 /** Says what a registration means for open invocations, before it is made. */
 import { HoldfastClientError, type AdminClient, type RegisterDeploymentRequest } from "@holdfast/client";
 import {
+  hasVerdicts,
   mayConcernOpenWork,
   shownLine,
   takeOverSentences,
+  withoutOtherServices,
   type CheckReport,
   type RegisterDeploymentResponse,
 } from "@holdfast/protocol";
@@ -21,10 +23,9 @@ export async function registerChecked(
   const check = mayConcernOpenWork(planned, request.force === true)
     ? await checked(deployments, request, out)
     : undefined;
-  if (check !== undefined && check.total > 0 && !out.isJson) {
+  if (check !== undefined && hasVerdicts(check) && !out.isJson) {
     out.print("The open invocations, replayed against this code:");
-    // Services of other deployments are not touched.
-    printCheck(out, { ...check, otherServices: {} });
+    printCheck(out, withoutOtherServices(check));
     for (const sentence of takeOverSentences(planned, check)) out.print(shownLine(sentence));
     out.print();
   }

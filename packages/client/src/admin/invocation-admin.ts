@@ -10,6 +10,7 @@ import type {
   InvocationCounts,
   InvocationDetail,
   InvocationFilter,
+  JournalsOptions,
   InvocationSort,
   InvocationSummary,
   JournalEntryInfo,
@@ -261,10 +262,13 @@ export class InvocationAdmin implements ActionMethods {
   }
 
   /** The open invocations with their journals, as `holdfast check` reads them: lines of JSON, of which the last is `{"end":true}`. */
-  async journals(filter: InvocationFilter = {}): Promise<ReadableStream<Uint8Array>> {
+  async journals(
+    filter: InvocationFilter = {},
+    options: JournalsOptions = {},
+  ): Promise<ReadableStream<Uint8Array>> {
     const request = {
       method: "POST",
-      body: new TextEncoder().encode(JSON.stringify({ filter })),
+      body: new TextEncoder().encode(JSON.stringify({ filter, ...options })),
       isRepeatable: true,
     };
     const { body } = await this.#transport.send(["journals"], request);

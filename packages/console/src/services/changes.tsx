@@ -1,10 +1,10 @@
-import { checkHeadline } from "@holdfast/protocol";
+import { checkHeadline, checkNotes } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
 import { Name } from "../parts/names.tsx";
 import { StateMark } from "../parts/state-mark.tsx";
 import { ScheduleWarnings } from "../schedules/schedule-warnings.tsx";
-import { CheckGroups } from "./check-groups.tsx";
+import { CheckGroups, ScheduleFindings } from "./check-groups.tsx";
 import type { Trial } from "./trial.ts";
 
 const WORDS = {
@@ -48,8 +48,9 @@ export function Changes({ trial: { changes, objections, open } }: { readonly tri
             The open invocations, replayed against this code: <b>{checkHeadline(open.check)}</b>
           </p>
           <CheckGroups groups={open.check.groups} />
+          <ScheduleFindings findings={open.check.schedules.findings} />
           <p>
-            <bdi>{open.sentences.join(" ")}</bdi>
+            <bdi>{[...checkNotes(open.check), ...open.sentences].join(" ")}</bdi>
           </p>
         </>
       )}

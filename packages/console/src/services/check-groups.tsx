@@ -1,5 +1,5 @@
-/** The invocations that code does not fit, by cause. */
-import { checkSentence, type CheckGroup } from "@holdfast/protocol";
+/** The invocations and schedules that are not known to be compatible with some code. */
+import { checkSentence, scheduleSentence, type CheckGroup, type CheckReport } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
 import { linkTo } from "../frame/place.ts";
@@ -17,6 +17,30 @@ export function CheckGroups({ groups }: { readonly groups: readonly CheckGroup[]
         <Group key={group.invocations[0]?.id} group={group} />
       ))}
       {groups.length > GROUPS_SHOWN && <li>and {shownCount(groups.length - GROUPS_SHOWN)} more causes</li>}
+    </ul>
+  );
+}
+
+export function ScheduleFindings({
+  findings,
+}: Pick<CheckReport["schedules"], "findings">): JSX.Element | null {
+  if (findings.length === 0) return null;
+  return (
+    <ul class="lines">
+      {findings.slice(0, GROUPS_SHOWN).map((finding) => (
+        <li key={finding.name}>
+          <span>
+            {finding.kind === "stops" && <StateMark mark="fail" tone="stop" />}{" "}
+            <bdi>{scheduleSentence(finding)}</bdi>
+          </span>
+          <span class="more">
+            <bdi>{finding.edit}</bdi>
+          </span>
+        </li>
+      ))}
+      {findings.length > GROUPS_SHOWN && (
+        <li>and {shownCount(findings.length - GROUPS_SHOWN)} more schedules</li>
+      )}
     </ul>
   );
 }

@@ -119,7 +119,7 @@ describe("services in the console", IN_BROWSER, () => {
     const form = page.getByRole("form", { name: "Register a deployment" });
     await form.getByLabel("Address of the handlers").fill(second.url);
     await press(form, "See what would change");
-    await form.getByText("1 of 2 goes on.").waitFor();
+    await form.getByText("2 open invocations: 1 compatible, 1 incompatible, 0 unknown.").waitFor();
     await form.getByText("customer: <img src=x").waitFor();
     await press(form, "Register it");
     await page.getByText(/^Registered: dp_1/).waitFor();

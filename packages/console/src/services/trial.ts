@@ -1,8 +1,10 @@
 /** What a registration would change, and what has to be allowed for it. Nothing is changed. */
 import { HoldfastClientError, type AdminClient, type RegisterDeploymentRequest } from "@holdfast/client";
 import {
+  hasVerdicts,
   mayConcernOpenWork,
   takeOverSentences,
+  withoutOtherServices,
   type CheckReport,
   type ServiceChange,
 } from "@holdfast/protocol";
@@ -13,7 +15,7 @@ export type Trial = {
   readonly changes: readonly ServiceChange[];
   /** Why it would be refused without that. */
   readonly objections: readonly string[];
-  /** Whether the open invocations would go on with this code, and what becomes of them. Absent if none is concerned. */
+  /** Whether the open invocations are compatible with this code, and what becomes of them. Absent if none is concerned. */
   readonly open?: { readonly check: CheckReport; readonly sentences: readonly string[] };
 };
 
@@ -26,8 +28,8 @@ export async function tryRegistration(
     const planned = await deployments.register({ ...request, dryRun: true });
     const trial = { request, changes: planned.changes, objections };
     if (!mayConcernOpenWork(planned, request.force === true)) return trial;
-    const check = await deployments.check({ url: request.url });
-    return check.total === 0
+    const check = withoutOtherServices(await deployments.check({ url: request.url }));
+    return !hasVerdicts(check)
       ? trial
       : { ...trial, open: { check, sentences: takeOverSentences(planned, check) } };
   } catch (error) {

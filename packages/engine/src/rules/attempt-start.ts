@@ -41,8 +41,8 @@ export function pin(fold: Fold, row: Invocation, deployment: string | undefined)
 }
 
 /**
- * The Start of a trial: that of the next attempt, on other code. It has no state, because the journal holds what the handler has read.
- * The caller sets `deployment`.
+ * The Start of a trial: that of the next attempt, on other code. The caller sets `deployment`, and adds the state if the trial
+ * looks ahead.
  */
 export function trialStart(
   tables: Tables,

@@ -1,7 +1,9 @@
 /** Bodies of the admin API about checks of new code, and how verdicts become a report. */
 
-import { counted, numberText } from "../counted.ts";
+import type { Baseline } from "../baseline.ts";
 import type { InvocationFilter } from "../invocation-filter.ts";
+import type { EndpointManifest } from "../manifest.ts";
+import { declaredScheduleName } from "../schedules.ts";
 import type { Objection, TrialSubject, Verdict } from "../verdict.ts";
 
 /** `POST /check`. Exactly one of `deployment` and `url`. */
@@ -17,19 +19,47 @@ export type CheckRequest = {
 export type CheckReport = {
   /** Open invocations that were judged: the sum of the next three. */
   readonly total: number;
+  readonly compatible: number;
+  readonly incompatible: number;
+  readonly unknown: number;
+  /** The same three numbers under their earlier names. */
   readonly goOn: number;
   readonly stop: number;
   readonly cannotTell: number;
-  /** Those that stop first, and the largest first. */
+  /** Compatible invocations that were judged only up to a wait whose value is unknown. */
+  readonly upToWait: number;
+  /** Compatible invocations that fail in the same way with their current code. At most 1,000 are listed. */
+  readonly alreadyFailing: { readonly count: number; readonly invocations: readonly CheckedInvocation[] };
+  readonly schedules: ScheduleReport;
+  /** Incompatible groups come first, then larger ones. */
   readonly groups: readonly CheckGroup[];
   /** Numbers of open invocations that were not judged, because the code does not serve their service. By service. */
   readonly otherServices: Readonly<Record<string, number>>;
 };
 
-/** Invocations of one handler with the same objection. Its `detail` is that of the first one. */
-export type CheckGroup = Objection & {
+export type ScheduleReport = {
+  /** Schedules that were judged: the sum of the next three. */
+  readonly total: number;
+  readonly compatible: number;
+  readonly incompatible: number;
+  readonly unknown: number;
+  /** At most 1,000 incompatible schedules, then at most 1,000 unknown ones. */
+  readonly findings: readonly ScheduleFinding[];
+  /** Numbers of schedules that were not judged, because the code does not serve their service. By service. */
+  readonly otherServices: Readonly<Record<string, number>>;
+};
+
+type Finding = Objection & {
+  /** `kind` in the words that users see. */
+  readonly verdict: "incompatible" | "unknown";
   readonly service: string;
   readonly handler: string;
+};
+
+export type ScheduleFinding = Finding & { readonly name: string };
+
+/** Invocations of one handler with the same objection. Its `detail` is that of the first one. */
+export type CheckGroup = Finding & {
   readonly count: number;
   /** At most 1,000. */
   readonly invocations: readonly CheckedInvocation[];
@@ -55,15 +85,35 @@ export type JournalLine = CheckedInvocation &
   TrialSubject & {
     /** Frames of the Start and of the journal's entries, in base64. */
     readonly frames: string;
+    readonly baseline?: Baseline;
   };
+
+/** The body of `POST /journals`, without its filter. */
+export type JournalsOptions = {
+  /** Adds the stored state and promises that a look-ahead needs, and a line for each schedule. */
+  readonly lookAhead?: boolean;
+  /** Replays each journal on its current deployment, and adds the result as `baseline`. */
+  readonly baselines?: boolean;
+  /** Sends only these schedules, and no invocation. */
+  readonly schedules?: readonly string[];
+};
+
+/** True for a declared schedule that ends when this code is registered, because the code no longer declares it. */
+export function isReplacedSchedule(manifest: EndpointManifest, subject: TrialSubject): boolean {
+  const { service, handler, schedule } = subject;
+  if (schedule?.isDeclared !== true) return false;
+  const handlers = manifest.services.find(({ name }) => name === service)?.handlers;
+  const declared = handlers?.find(({ name }) => name === handler)?.schedules ?? [];
+  return !declared.some(({ name }) => declaredScheduleName(service, handler, name) === schedule.name);
+}
 
 export const JOURNALS_END = '{"end":true}';
 
 const LISTED_MAX = 1_000;
 
-type Gathered = Objection & {
-  readonly service: string;
-  readonly handler: string;
+type Subject = Pick<TrialSubject, "service" | "handler" | "schedule">;
+
+type Gathered = Finding & {
   count: number;
   readonly invocations: CheckedInvocation[];
   readonly tags: TagTally;
@@ -71,21 +121,28 @@ type Gathered = Objection & {
 
 /** Gathers verdicts. */
 export class CheckTally {
-  #goOn = 0;
+  #compatible = 0;
+  #upToWait = 0;
+  readonly #alreadyFailing = { count: 0, invocations: [] as CheckedInvocation[] };
   readonly #groups = new Map<string, Gathered>();
   readonly #otherServices = new Map<string, number>();
+  readonly #schedules = new ScheduleTally();
 
-  add(
-    { service, handler }: { service: string; handler: string },
-    invocation: CheckedInvocation,
-    verdict: Verdict,
-  ): void {
-    if (verdict.kind === "goes-on") {
-      this.#goOn += 1;
-      return;
-    }
-    const { since: _since, ...objection } = verdict;
-    const { kind, cause, at = "", place, reason } = objection;
+  add(subject: Subject, invocation: CheckedInvocation, verdict: Verdict): void {
+    if (subject.schedule !== undefined) this.#schedules.add(subject, subject.schedule.name, verdict);
+    else if (verdict.kind === "goes-on") this.#addCompatible(invocation, verdict);
+    else this.#addFinding(invocation, findingOf(subject, verdict));
+  }
+
+  #addCompatible(invocation: CheckedInvocation, { outlook, failsAlready }: Verdict): void {
+    this.#compatible += 1;
+    if (outlook?.isPartial === true) this.#upToWait += 1;
+    if (failsAlready === true && (this.#alreadyFailing.count += 1) <= LISTED_MAX)
+      this.#alreadyFailing.invocations.push(invocation);
+  }
+
+  #addFinding(invocation: CheckedInvocation, finding: Finding): void {
+    const { service, handler, kind, cause, at = "", place, reason } = finding;
     // Steps in a loop often have a number in their name.
     const name = JSON.stringify([
       service,
@@ -96,9 +153,7 @@ export class CheckTally {
       `${at} ${reason}`.replace(/\d+/g, ""),
     ]);
     const group: Gathered = this.#groups.get(name) ?? {
-      ...objection,
-      service,
-      handler,
+      ...finding,
       count: 0,
       invocations: [],
       tags: new TagTally(),
@@ -109,9 +164,9 @@ export class CheckTally {
     group.tags.add(invocation.tags);
   }
 
-  /** Counts an invocation of a service that the code does not serve. */
-  addOther(service: string): void {
-    increased(this.#otherServices, service);
+  /** Counts an invocation or a schedule of a service that the code does not serve. */
+  addOther({ service, schedule }: Subject): void {
+    increased(schedule === undefined ? this.#otherServices : this.#schedules.otherServices, service);
   }
 
   report(): CheckReport {
@@ -120,10 +175,53 @@ export class CheckTally {
     );
     const sum = (wanted: Objection["kind"]): number =>
       groups.reduce((total, { kind, count }) => total + (kind === wanted ? count : 0), 0);
-    const [goOn, stop, cannotTell] = [this.#goOn, sum("stops"), sum("cannot-tell")];
-    const otherServices = Object.fromEntries(this.#otherServices);
-    return { total: goOn + stop + cannotTell, goOn, stop, cannotTell, groups, otherServices };
+    const [compatible, incompatible, unknown] = [this.#compatible, sum("stops"), sum("cannot-tell")];
+    return {
+      total: compatible + incompatible + unknown,
+      compatible,
+      incompatible,
+      unknown,
+      goOn: compatible,
+      stop: incompatible,
+      cannotTell: unknown,
+      upToWait: this.#upToWait,
+      alreadyFailing: { ...this.#alreadyFailing },
+      groups,
+      otherServices: Object.fromEntries(this.#otherServices),
+      schedules: this.#schedules.report(),
+    };
   }
+}
+
+class ScheduleTally {
+  readonly otherServices = new Map<string, number>();
+  readonly #counts = { compatible: 0, incompatible: 0, unknown: 0 };
+  readonly #findings = { incompatible: [] as ScheduleFinding[], unknown: [] as ScheduleFinding[] };
+
+  add(subject: Subject, name: string, verdict: Verdict): void {
+    if (verdict.kind === "goes-on") {
+      this.#counts.compatible += 1;
+      return;
+    }
+    const finding = findingOf(subject, verdict);
+    if ((this.#counts[finding.verdict] += 1) <= LISTED_MAX)
+      this.#findings[finding.verdict].push({ name, ...finding });
+  }
+
+  report(): ScheduleReport {
+    const { compatible, incompatible, unknown } = this.#counts;
+    return {
+      total: compatible + incompatible + unknown,
+      ...this.#counts,
+      findings: [...this.#findings.incompatible, ...this.#findings.unknown],
+      otherServices: Object.fromEntries(this.otherServices),
+    };
+  }
+}
+
+function findingOf({ service, handler }: Subject, verdict: Verdict & Objection): Finding {
+  const { since: _since, outlook: _outlook, ...objection } = verdict;
+  return { verdict: objection.kind === "stops" ? "incompatible" : "unknown", ...objection, service, handler };
 }
 
 function increased(counts: Map<string, number>, name: string): Map<string, number> {
@@ -152,16 +250,4 @@ export class TagTally {
         .slice(0, LISTED_MAX),
     }));
   }
-}
-
-/** E.g. "1,204 of 1,210 go on." */
-export function checkHeadline({ total, goOn }: CheckReport): string {
-  if (total === 0) return "No invocation of these services is open.";
-  return `${numberText(goOn)} of ${numberText(total)} ${goOn === 1 ? "goes" : "go"} on.`;
-}
-
-/** E.g. "6 stop at `migrate` (deploy.ts:41): the new code calls `backup` first." */
-export function checkSentence({ kind, count, at, place, reason }: CheckGroup): string {
-  const what = kind === "stops" ? counted(count, "stops", "stop") : `Cannot tell for ${numberText(count)}`;
-  return `${what}${at === undefined ? "" : ` at ${at}`}${place === undefined ? "" : ` (${place})`}: ${reason}.`;
 }

@@ -2,6 +2,7 @@
 
 import { counted, numberText } from "../counted.ts";
 import { capitalized } from "../shown-text.ts";
+import { isUncheckable } from "../verdict.ts";
 import { type CheckGroup, type TagCounts } from "./check.ts";
 import { sentenceTime, withClockTimes } from "./incidents.ts";
 import { pauseLine, type LimitRuleInfo } from "./limit-rules.ts";
@@ -19,7 +20,7 @@ export type RollBackRequest = {
   readonly from?: string;
   /** Allow handlers to disappear. */
   readonly breaking?: boolean;
-  /** Also move invocations of SDKs that cannot be checked. */
+  /** Also move invocations that cannot be checked, because of their SDK or for lack of a baseline. */
   readonly unchecked?: boolean;
   readonly dryRun?: boolean;
 };
@@ -160,9 +161,9 @@ export function rollBackFailures({ failed: { count, tags, example } }: RollBack)
   return `${counted(count, "invocation has", "invocations have")} failed permanently since the release${whoseText(tags)}.${why}`;
 }
 
-/** Number of those that stay only because their SDK cannot be checked. */
+/** Number of invocations that stay only because no check can judge them. */
 export function uncheckable({ staying }: RollBack): number {
-  return staying.reduce((sum, { cause, count }) => sum + (cause === "sdk" ? count : 0), 0);
+  return staying.reduce((sum, group) => sum + (isUncheckable(group) ? group.count : 0), 0);
 }
 
 /** " (customer: ada, bo and 18 more)" */

@@ -21,7 +21,7 @@ export type SinceName = {
 export function sinceVerdict({ neededBy, cannotTell }: SinceName): string {
   const parts = [
     ...(neededBy > 0 ? [`needed by ${numberText(neededBy)}`] : []),
-    ...(cannotTell > 0 ? [`cannot tell for ${numberText(cannotTell)}`] : []),
+    ...(cannotTell > 0 ? [`unknown for ${numberText(cannotTell)}`] : []),
   ];
   return parts.length === 0 ? "can be deleted" : parts.join(", ");
 }
@@ -43,8 +43,9 @@ export function mayConcernOpenWork({ changes }: RegisterDeploymentResponse, isFo
 /** What becomes of the open invocations that a check has judged, if the registration of this dry run is made. */
 export function takeOverSentences(
   { changes, deployment }: RegisterDeploymentResponse,
-  { stop }: CheckReport,
+  { total, stop }: CheckReport,
 ): readonly string[] {
+  if (total === 0) return [];
   const taking = changes.flatMap(({ service, takingOver = [] }) =>
     takingOver.map((name) => `${service}/${name}`),
   );
@@ -54,16 +55,14 @@ export function takeOverSentences(
     sentences.push(
       `${counted(own, "is", "are")} bound to this address, where there is no other code.` +
         (stop > 0
-          ? " What stops there waits untouched, and goes on when fitting code is registered with force."
+          ? " An invocation whose journal does not match waits until compatible code is registered with force. One for which the code throws a TerminalError fails."
           : ""),
     );
   if (taking.length > 0)
     sentences.push(
-      `Those of ${taking.join(", ")} that go on move to this code by themselves. The rest stay on their deployment: keep it until it has drained.`,
+      `Compatible invocations of ${taking.join(", ")} move to this code automatically. The rest stay on their deployment: keep it until it has drained.`,
     );
   else if (own === 0)
-    sentences.push(
-      "They are pinned, so all stay on their deployment and none stops: keep it until it has drained.",
-    );
+    sentences.push("They are pinned, so all stay on their deployment: keep it until it has drained.");
   return sentences;
 }

@@ -1,17 +1,15 @@
 /** The words for what a trial has found, and for the edit that would save the invocation. */
 import {
-  ErrorBehavior,
-  FIRST_AWAKEABLE_SIGNAL,
   MessageType,
-  type AwaitingSet,
+  UNDO_PREFIX,
   type Command,
-  type ErrorMessage,
   type Objection,
+  type Outlook,
   type Verdict,
 } from "@holdfast/protocol";
 
 import { withoutComments } from "../definition/since-names.ts";
-import { messageOf, userFrameOf } from "../replay/failure.ts";
+import { messageOf } from "../replay/failure.ts";
 import { isSameStep, subject, verb, type Mismatch } from "../replay/mismatch.ts";
 
 const STEP = /\.run\s*\(\s*(["'`])(.*?)\1/g;
@@ -40,6 +38,16 @@ export const UNVERIFIED_VALUES: Objection = {
   edit: "If you have not added, removed or reordered such calls, the values are the same: holdfast invocations move --unchecked",
 };
 
+export const LACKS_DATA: Objection = {
+  kind: "cannot-tell",
+  cause: "stored-data",
+  reason: "the new code reads state or a promise that the check did not get",
+  edit: "A check gets up to 1 MiB of each key's state and promises, and none from an older server or export",
+};
+
+export const NO_BASELINE_EDIT =
+  "Check again while the current code is running at its own address, with a current version of the SDK";
+
 /** What is known of the new code besides its commands. */
 export interface NewCode {
   /** The text of the handler's function. */
@@ -62,7 +70,7 @@ export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, 
   const newOrOld = (name: string): string => `if (${since(name)}) { new } else { old }`;
   const keep = `Keep it for the runs that have it: if (!${since(`no-${nameOf(recorded)}`)}) { … }`;
   if (!("command" in now)) {
-    const edit = `${keep}. If it is still there, behind a new wait: if (ctx.since("…")) { the wait }`;
+    const edit = `${keep}. If it is still there, after a new wait: if (ctx.since("…")) { the wait }`;
     return {
       ...stop("removed", "the new code waits before it gets there", edit),
       detail: `it waits for ${now.waitsFor}`,
@@ -89,7 +97,7 @@ export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, 
     const order = newOrOld(`${nameOf(command)}-first`);
     return isKept
       ? stop("moved", `the new code calls ${is} first`, `Keep the order for the runs that have it: ${order}`)
-      : stop("removed", `the new code goes on with ${is}`, `${keep}. If it has only moved: ${order}`);
+      : stop("removed", `the new code continues with ${is}`, `${keep}. If it has only moved: ${order}`);
   }
   const asked = since(nameOf(command));
   const guard = `if (${asked}) { … }`;
@@ -112,27 +120,29 @@ function hasStep(source: string, { type, name }: Command): boolean {
   return type === MessageType.Run && calls.some(([, , written]) => written === name);
 }
 
-/** Waits for signals and awakeables are no commands, so a change of them shows only in what the handler waits for. */
-export function otherWait(before: AwaitingSet, now: AwaitingSet): Objection | undefined {
-  const [old, fresh] = [waitsOf(before), waitsOf(now)];
-  const lost = old.find((wait) => !fresh.includes(wait));
-  const gained = fresh.find((wait) => !old.includes(wait));
-  if (lost === undefined || gained === undefined) return undefined;
-  const words = (wait: string | number, article: string): string =>
-    typeof wait === "string" ? `the signal ${JSON.stringify(wait)}` : `${article} awakeable`;
-  return {
-    kind: "cannot-tell",
-    cause: "other-wait",
-    reason: `the run waits for ${words(lost, "an")}, and the new code for ${words(gained, typeof lost === "string" ? "an" : "another")}, which may never come`,
-    edit: 'Keep the names of signals and the order of awakeables, and put a new wait into if (ctx.since("…"))',
-  };
+/** True for the commands that follow the end of a handler. */
+export function isEnding({ type, name = "" }: Command): boolean {
+  return type === MessageType.Output || (type === MessageType.Run && name.startsWith(UNDO_PREFIX));
 }
 
-function waitsOf({ signals, namedSignals }: AwaitingSet): ReadonlyArray<string | number> {
-  return [
-    ...signals.filter((index) => index >= FIRST_AWAKEABLE_SIGNAL),
-    ...namedSignals.map(([name]) => name),
-  ];
+/** For waits that only the current code could confirm. `known`: the waits of the invocation, if it is suspended. */
+export function unconfirmedWait(
+  outlook: Outlook,
+  known: readonly string[] | undefined,
+): Objection | undefined {
+  const { needsBaseline, current, waits, untaken, ahead } = outlook;
+  const isUnseen = known === undefined && needsBaseline && current.length > 0;
+  const mayMissSignal =
+    untaken.some(([wait]) => !ahead.includes(wait)) && waits.some((wait) => known?.includes(wait) !== true);
+  if (!isUnseen && !mayMissSignal) return undefined;
+  return {
+    kind: "cannot-tell",
+    cause: "no-baseline",
+    reason: isUnseen
+      ? "the invocation is not suspended, and its current code cannot confirm what it waits for"
+      : "the new code does not take a signal that has arrived, and the current code is not available for comparison",
+    edit: NO_BASELINE_EDIT,
+  };
 }
 
 function sinceCall(wanted: string, { hasMet }: NewCode): string {
@@ -158,42 +168,9 @@ function nameOf(command: Command): string {
 }
 
 /** "deploy.ts:41:9" → "deploy.ts:41". A frame of the runtime has no file extension. */
-function placed(frame: string | undefined): { readonly place?: string } {
+export function placed(frame: string | undefined): { readonly place?: string } {
   const place = /([^/\\()\s]+\.\w+:\d+):\d+\)?$/.exec(frame ?? "")?.[1];
   return place === undefined ? {} : { place };
-}
-
-/** The messages of `schema-value.ts`, up to their ways out. */
-const MISFIT =
-  /^\w+: (?:(.+?) was accepted earlier, and (?:does not fit the schema of the present code|the schema of the present code throws)|The schema of the present code adds to (.+?), and what was recorded lacks that): (.*?)(?:\. Let the schema take.*)?$/s;
-/** Errors that come from a mistake in the code, which no retry mends. */
-const MISTAKE = /^(?:Type|Reference|Range|Syntax|Usage|NestedOperation|UnawaitedOperation)Error\b/;
-
-/** `isReplaying`: the handler has not got through its journal. */
-export function failureObjection(
-  { message, stacktrace, behavior }: ErrorMessage,
-  isReplaying: boolean,
-): Objection {
-  const misfit = MISFIT.exec(message);
-  if (misfit !== null) {
-    return {
-      kind: "stops",
-      cause: "schema",
-      reason: `${misfit[1] ?? misfit[2]} does not fit the new schema`,
-      edit: "Let the schema take the old form too: make a new field optional, and keep a field's old type in a union",
-      detail: misfit[3] ?? "",
-    };
-  }
-  const common = { cause: "throws", ...placed(userFrameOf(stacktrace)), detail: message } as const;
-  const throws = `the new code throws ${/^\w+(?=: )/.exec(message)?.[0] ?? "an error"}`;
-  if (!isReplaying && behavior === ErrorBehavior.Retry && !MISTAKE.test(message))
-    return {
-      kind: "cannot-tell",
-      ...common,
-      reason: `${throws} after the journal, and a retry may get further`,
-    };
-  const edit = "Let the code take inputs and results in the form in which they were recorded";
-  return { kind: "stops", ...common, reason: throws, edit };
 }
 
 /** A value that cannot be decoded explains whatever followed. */

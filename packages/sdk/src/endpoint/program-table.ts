@@ -41,8 +41,12 @@ export class ProgramTable {
   open(start: StartMessage, engine: EngineEnd, environment: Environment): SdkEnd {
     const program = this.#programs.get(start.service)?.get(start.handler);
     if (start.isTrial !== true) return new Session(start, engine, environment, program ?? absent(start));
+    const lacksHandler = (service: string, handler: string): boolean =>
+      this.#programs.get(service)?.has(handler) === false;
     return openTrial(start, engine, async (journal) =>
-      program === undefined ? handlerGone(start) : await verdictOf({ start, program, environment }, journal),
+      program === undefined
+        ? handlerGone(start)
+        : await verdictOf({ start, program, environment, lacksHandler }, journal),
     );
   }
 }

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { encodeValue, judge, MessageType } from "@holdfast/protocol";
+import { encodeValue, judge, MessageType, UNDO_PREFIX } from "@holdfast/protocol";
 
+import { TerminalError } from "../errors.ts";
 import { service } from "../services/service.ts";
 import { CANCEL } from "../testing/messages.ts";
 import { inProcessEndpoint } from "./in-process.ts";
@@ -57,7 +58,7 @@ it("a trial executes neither an open step nor a new one, and logs nothing", asyn
     ctx.log.info("here");
     await Promise.all([ctx.run("b", () => (executed += 1)), ctx.run("c", () => (executed += 1))]);
   };
-  assert.deepEqual(await verdict(go, DONE.slice(0, 3)), { kind: "goes-on" });
+  assert.equal((await verdict(go, DONE.slice(0, 3))).kind, "goes-on");
   assert.equal(executed, 0);
 });
 
@@ -121,7 +122,7 @@ it("finds code that waits in front of a recorded command, and other arguments", 
     [waits.kind, waits.at, waits.reason],
     ["stops", "`a`", "the new code waits before it gets there"],
   );
-  assert.match(waits.edit, /behind a new wait: if \(ctx\.since/);
+  assert.match(waits.edit, /after a new wait: if \(ctx\.since/);
   const guarded = async (ctx) => {
     if (ctx.since("approval")) await ctx.signal("approved");
     for (const name of ["a", "b"]) await ctx.run(name, never);
@@ -173,7 +174,7 @@ it("ends for a handler that hangs, and for one that loops", async () => {
   assert.deepEqual([hangs.kind, hangs.cause], ["cannot-tell", "hangs"]);
 });
 
-it("cannot tell with an encrypted value and no codec", async () => {
+it("reports unknown with an encrypted value and no codec", async () => {
   const found = await verdict((ctx) => ctx.run("a", never), step(1, "a", ["$encrypted", "v1", "k", ""]));
   assert.deepEqual([found.kind, found.cause], ["cannot-tell", "unreadable"]);
 });
@@ -184,4 +185,37 @@ it("a cancelled invocation is compatible if its code throws after the journal, a
   assert.equal((await verdict(wraps, cancelled)).kind, "goes-on");
   assert.equal((await verdict(() => Promise.reject(new TypeError("new bug")), cancelled)).kind, "stops");
   assert.equal((await verdict((ctx) => run(ctx, "renamed"), cancelled)).kind, "stops");
+});
+
+it("names an error that the new code no longer catches, instead of the command that it misses", async () => {
+  const failure = { code: 500, message: "the shelf is empty" };
+  const caught = [
+    { type: MessageType.Run, completionId: 1, name: "take" },
+    { type: MessageType.RunCompletion, completionId: 1, result: { kind: "failure", failure } },
+    { type: MessageType.Sleep, completionId: 2, wakeUpAt: 1 },
+  ];
+  const found = await verdict((ctx) => run(ctx, "take"), caught);
+  assert.deepEqual(
+    [found.kind, found.cause, found.detail],
+    ["stops", "throws", "TerminalError: the shelf is empty"],
+  );
+});
+
+it("a TerminalError is compatible if the journal shows that its undo steps have begun", async () => {
+  const go = async (ctx) => {
+    await ctx.run("a", never, { undo: never });
+    throw new TerminalError("declined");
+  };
+  const undoing = [...step(1, "a"), { type: MessageType.Run, completionId: 2, name: `${UNDO_PREFIX}a` }];
+  assert.equal((await verdict(go, undoing)).kind, "goes-on");
+  assert.equal((await verdict(go, step(1, "a"))).cause, "no-baseline");
+});
+
+it("a look-ahead ends a loop of sends, and reports state that it did not get", async () => {
+  const ahead = { lookAhead: { now: 0 } };
+  const sends = async (ctx) => {
+    for (;;) await ctx.send({ service: "mail", handler: "send", kind: "plain" }, null);
+  };
+  assert.equal((await verdict(sends, [], ahead)).kind, "goes-on");
+  assert.equal((await verdict((ctx) => ctx.state.get("cart"), [], ahead)).cause, "stored-data");
 });

@@ -1,6 +1,6 @@
 /**
- * Judges whether a journal goes on with the present code. The real session replays it, as an attempt that drains from its first
- * moment: such an attempt calls no function of a step. What it sends goes nowhere, so there is no call, send or write either.
+ * Judges whether an invocation is compatible with this code. The real session replays the journal as an attempt that drains from its
+ * first moment, so it calls no function of a step. Its messages go to a simulated engine, so there is no call, send or write either.
  */
 import {
   GOES_ON,
@@ -9,8 +9,12 @@ import {
   MessageType,
   sinceSubject,
   verdictMessage,
+  waitObjection,
+  type Command,
   type EngineEnd,
   type EngineMessage,
+  type ErrorMessage,
+  type Objection,
   type SdkEnd,
   type SdkMessage,
   type StartMessage,
@@ -19,18 +23,30 @@ import {
 
 import type { Environment, ValueCodec } from "../replay/environment.ts";
 import { LeftExecutions } from "../replay/executions.ts";
+import { errorOf } from "../replay/failure.ts";
 import { type Mismatch } from "../replay/mismatch.ts";
-import { Session, type Program } from "../replay/session.ts";
+import type { Program } from "../replay/session.ts";
 import { queueMicrotask } from "../replay/turns.ts";
 import {
-  failureObjection,
+  failureOfError,
+  failureOfHandler,
+  failureOfMessage,
+  missingCallee,
+  type Failed,
+} from "./failures.ts";
+import { LookAheadRun, waitsIn } from "./look-ahead.ts";
+import {
   HANGS,
+  isEnding,
+  LACKS_DATA,
   LOOPS,
   mismatchObjection,
-  otherWait,
+  unconfirmedWait,
   unreadable,
   UNVERIFIED_VALUES,
 } from "./objections.ts";
+import { ObservedSession } from "./observed-session.ts";
+import { SimulatedEngine } from "./simulated-engine.ts";
 
 /** How long a handler may wait for something of its own, ms. */
 const PATIENCE_MS = 2_000;
@@ -62,6 +78,8 @@ export interface Trial {
   /** `source` returns the text of the handler's function. */
   readonly program: Program & { readonly source: () => string };
   readonly environment: Environment;
+  /** True if the code serves the service, but not this handler of it. */
+  readonly lacksHandler: (service: string, handler: string) => boolean;
 }
 
 export async function verdictOf(trial: Trial, journal: readonly EngineMessage[]): Promise<Verdict> {
@@ -75,22 +93,29 @@ class Replay implements EngineEnd {
   readonly verdict: Promise<Verdict>;
   readonly since: Map<string, boolean> = new Map();
   decodeError: unknown = undefined;
-  readonly #session: Session;
-  readonly #program: Trial["program"];
+  readonly #trial: Trial;
+  readonly #engine: SimulatedEngine;
+  readonly #session: ObservedSession;
+  readonly #lookAhead: LookAheadRun;
   readonly #stopTimer: () => void;
   #resolve!: (verdict: Verdict) => void;
   #mismatch: Mismatch | undefined = undefined;
   #newCommands = 0;
+  /** The first failure of the handler. `isEarly`: the journal still had commands at that point. */
+  #failed: (Failed & { readonly isEarly: boolean }) | undefined = undefined;
 
-  constructor({ start, program, environment }: Trial, journal: readonly EngineMessage[]) {
+  constructor(trial: Trial, journal: readonly EngineMessage[]) {
+    const { start, program, environment } = trial;
     this.verdict = new Promise((resolve) => {
       this.#resolve = resolve;
     });
-    this.#program = program;
+    this.#trial = trial;
+    this.#engine = new SimulatedEngine(start.lookAhead, journal, environment.now);
     const { trialTimers: timers, elapsed, codec } = environment;
-    // Real attempts of the same invocation may be under way in this process, so the trial shares no state with them.
+    // Real attempts of the same invocation may be in flight in this process, so the trial shares no state with them.
     const apart: Environment = {
       ...environment,
+      now: () => this.#engine.now,
       timers,
       process: { startedAt: elapsed() },
       left: new LeftExecutions(),
@@ -99,12 +124,39 @@ class Replay implements EngineEnd {
       callSites: false,
       acknowledges: false,
       onMismatch: (mismatch) => (this.#mismatch ??= mismatch),
+      wake: () => this.#failed === undefined && this.#lookAhead.wake(),
     };
     this.#stopTimer = timers.set(PATIENCE_MS, () => this.#cutOff(HANGS));
-    this.#session = new Session({ ...start, stepDelays: [] }, this, apart, program);
+    this.#session = new ObservedSession({ ...start, stepDelays: [] }, this, apart, this.#observed(program));
+    this.#lookAhead = new LookAheadRun(this.#session, this.#engine, journal);
     this.#session.sinceAnswers = this.since;
     this.#session.receive({ type: MessageType.SuspendRequest, drains: true });
     for (const message of journal) this.#session.receive(message);
+  }
+
+  /** The session turns a TerminalError into undo steps and an output, so the trial watches the handler itself. */
+  #observed(program: Program): Program {
+    const threw = (error: unknown): never => {
+      if (this.#mismatch === undefined) this.#fail(failureOfHandler(error, this.#session.hasCalledHandler));
+      throw error;
+    };
+    return {
+      ...program,
+      invoke(session, input): unknown {
+        try {
+          const result = Promise.resolve(program.invoke(session, input));
+          // The session reacts to the same promise, so the order of its microtasks is that of a real attempt.
+          result.catch(threw).catch(() => {});
+          return result;
+        } catch (error) {
+          return threw(error);
+        }
+      },
+    };
+  }
+
+  #fail(failed: Failed): void {
+    this.#failed ??= { ...failed, isEarly: this.#session.peekRecorded() !== undefined };
   }
 
   #watched(codec: ValueCodec): ValueCodec {
@@ -125,30 +177,78 @@ class Replay implements EngineEnd {
   }
 
   receive(message: SdkMessage): void {
-    if (message.type === MessageType.End) this.#end(GOES_ON);
-    else if (message.type === MessageType.Suspension) {
-      const before = this.#newCommands === 0 ? this.#session.start.awaitedBefore : undefined;
-      this.#end((before && otherWait(before, message)) ?? GOES_ON);
-    } else if (message.type === MessageType.Error) {
-      const mismatch = message.code === JOURNAL_MISMATCH ? this.#mismatch : undefined;
-      this.#end(
-        mismatch === undefined
-          ? failureObjection(message, this.#session.isReplaying)
-          : mismatchObjection(mismatch, {
-              source: this.#program.source(),
-              hasMet: (name) => this.#session.notes.get(sinceSubject(name)) !== undefined,
-            }),
-      );
-    } else if (isCommandType(message.type) && (this.#newCommands += 1) > NEW_COMMANDS_MAX) {
+    if (message.type === MessageType.End) this.#end(this.#conclusion(true));
+    else if (message.type === MessageType.Suspension) this.#end(this.#conclusion(false));
+    else if (message.type === MessageType.Error) this.#end(this.#errorVerdict(message));
+    else if (isCommandType(message.type)) this.#accept(message as Command);
+  }
+
+  #accept(command: Command): void {
+    if ((this.#newCommands += 1) > NEW_COMMANDS_MAX) {
       this.#cutOff(LOOPS);
       // Only an exception leaves a loop without `await`.
       throw new Error("the trial is over");
     }
+    if (command.type === MessageType.Output && command.result.kind === "failure")
+      this.#fail(failureOfError(errorOf(command.result.failure)));
+    this.#checkCallee(command);
+    this.#lookAhead.accept(command);
+  }
+
+  #checkCallee(command: Command): void {
+    const { start, lacksHandler } = this.#trial;
+    if (
+      start.lookAhead !== undefined &&
+      "handler" in command &&
+      lacksHandler(command.service, command.handler)
+    )
+      this.#fail(missingCallee(command));
   }
 
   /** The session gives the attempt back, because a step is due. */
   closed(): void {
-    this.#end(GOES_ON);
+    this.#end(this.#conclusion(false));
+  }
+
+  #errorVerdict(message: ErrorMessage): Verdict {
+    const mismatch = this.#mismatch;
+    if (message.code === JOURNAL_MISMATCH && mismatch !== undefined) {
+      // If the handler has thrown, the differing command is only a result of that error.
+      if (this.#failed?.isEarly === true && !isEnding(mismatch.recorded)) return this.#failed.certain;
+      return mismatchObjection(mismatch, {
+        source: this.#trial.program.source(),
+        hasMet: (name) => this.#session.notes.get(sinceSubject(name)) !== undefined,
+      });
+    }
+    const failed = failureOfMessage(message, this.#session.failure?.error);
+    if (mismatch !== undefined || this.#session.peekRecorded() !== undefined) return failed.certain;
+    this.#failed = { ...failed, isEarly: false };
+    return this.#conclusion(false);
+  }
+
+  /** The verdict for code that has matched the journal. It holds if there is no baseline to compare with. */
+  #conclusion(hasEnded: boolean): Verdict {
+    for (const command of this.#engine.recordedOpen.values()) this.#checkCallee(command);
+    const session = this.#session;
+    const { awaitedBefore, lookAhead } = session.start;
+    // An early error after which the journal still matches is on record: earlier code had begun the same undo steps.
+    const failed = this.#failed?.isEarly === true ? undefined : this.#failed;
+    // The code that suspended the invocation had the same journal, and did not throw.
+    if (failed?.isThrown === true && awaitedBefore !== undefined && this.#lookAhead.timers === 0)
+      return failed.certain;
+    if (failed === undefined && this.#engine.lacksData) return LACKS_DATA;
+    const outlook = this.#lookAhead.outlook(hasEnded, failed?.thrown, this.#trial.program.source());
+    if (awaitedBefore !== undefined) {
+      const waits = waitsIn(awaitedBefore);
+      const objection = waitObjection(outlook, { current: waits, waits, untaken: outlook.untaken });
+      if (objection !== undefined && failed?.alone.kind !== "stops") return objection;
+    }
+    let objection: Objection | undefined = failed?.alone;
+    // A cancelled invocation ends whatever its code throws.
+    if (failed?.isThrown === true && (session.isCancelAhead || session.isCancelBehind)) objection = undefined;
+    else if (lookAhead !== undefined)
+      objection ??= unconfirmedWait(outlook, awaitedBefore && waitsIn(awaitedBefore));
+    return { ...(objection ?? GOES_ON), outlook };
   }
 
   #cutOff(verdict: Verdict): void {
@@ -158,7 +258,8 @@ class Replay implements EngineEnd {
 
   #end(verdict: Verdict): void {
     this.#stopTimer();
-    const isUnverified = verdict.kind === "goes-on" && this.#session.positions.hasUnverified;
-    this.#resolve(isUnverified ? UNVERIFIED_VALUES : verdict);
+    // A baseline could turn any other verdict with an outlook into "compatible".
+    const mayPass = verdict.kind !== "stops" && verdict.outlook !== undefined;
+    this.#resolve(mayPass && this.#session.positions.hasUnverified ? UNVERIFIED_VALUES : verdict);
   }
 }

@@ -52,6 +52,8 @@ export interface Environment {
   readonly isWatched?: boolean | undefined;
   /** Tells a trial what differs from the journal. */
   readonly onMismatch?: (mismatch: Mismatch) => void;
+  /** Called in a trial before the attempt suspends. True means that the trial has delivered a notification, so the attempt continues. */
+  readonly wake?: () => boolean;
 }
 
 export interface Timers {

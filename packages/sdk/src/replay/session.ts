@@ -810,6 +810,7 @@ export class Session implements SdkEnd {
       isDraining: this.#steps.isDraining,
       isRequested: this.#isSuspendRequested,
     });
+    if (decision.kind === "suspend" && this.environment.wake?.() === true) return;
     if (decision.kind === "suspend") this.#suspend(this.#operations.awaitingSet(awaited), awaited);
     else if (decision.kind === "hand over") this.#handOver(awaited);
     else if (decision.kind === "end") this.#endForStep(decision);

@@ -42,7 +42,7 @@ function assertReport(report) {
   const [group] = report.groups;
   assert.match(
     checkSentence(group),
-    /^10 stop at `migrate` \(check\.test\.ts:\d+\): the new code calls `backup` first\.$/,
+    /^10 incompatible at `migrate` \(check\.test\.ts:\d+\): the new code calls `backup` first\.$/,
   );
   assert.equal(group.invocations.length, 10);
   assert.deepEqual(new Set(ran), new Set(["migrate"]));
@@ -119,12 +119,15 @@ describe("POST /check", () => {
 
   it("names a handler that is gone, and counts other services apart", async () => {
     const renamed = await post("/check", { url: await served([service("apps", { ship: async () => {} })]) });
-    assert.equal(checkSentence(renamed.groups[0]), "30 stop: the new code has no handler apps/deploy.");
+    assert.equal(
+      checkSentence(renamed.groups[0]),
+      "30 incompatible: the new code has no handler apps/deploy.",
+    );
     const other = await post("/check", { url: await served([service("mail", { send: async () => {} })]) });
     assert.deepEqual([other.total, other.otherServices], [0, { apps: 30 }]);
   });
 
-  it("sends no journal to an older SDK, and cannot tell for handlers that do not answer", async () => {
+  it("sends no journal to an older SDK, and reports unknown for handlers that do not respond", async () => {
     const manifest = await (await fetchHandler([version(true)])(new Request("http://app/discover"))).json();
     for (const [judges, cause, isAsked] of [
       [undefined, "sdk", false],

@@ -109,6 +109,21 @@ export function changed(
   return undefined;
 }
 
+/** True if the change has removed or renamed a wait for a signal or an awakeable. */
+export function losesWait(before: Body, after: Body): boolean {
+  const placesOf = (body: Body): ReadonlySet<string | undefined> =>
+    new Set(
+      listsIn(body)
+        .flat()
+        .filter(({ kind }) => WAITS.has(kind))
+        .map(({ place }) => place),
+    );
+  const kept = placesOf(after);
+  return [...placesOf(before)].some((place) => !kept.has(place));
+}
+
+const WAITS: ReadonlySet<Node["kind"]> = new Set(["signal", "signal-race", "awakeable"]);
+
 /** The body, and all lists of nodes in it that the same invocation runs. */
 function listsIn(body: Body): Node[][] {
   const inner = body.flatMap((node): readonly Body[] => {

@@ -10,9 +10,12 @@ import { IN_PROCESS_SCHEME, type Invocation, type RecordBody } from "@holdfast/e
 import {
   decodeMessage,
   decodeValue,
+  MessageType,
+  UNDO_PREFIX,
   type HandlerEndpoint,
   type InputCommand,
   type LogEntry,
+  type Message,
   type Verdict,
 } from "@holdfast/protocol";
 import { inProcessEndpoint } from "@holdfast/sdk";
@@ -39,8 +42,11 @@ import { changedSchema, SCHEMA_CHANGES, type SchemaChange } from "./schema.ts";
 export type Comparison = {
   readonly change: Change;
   readonly verdict: Verdict;
-  /** The first attempt on the new code that failed for another reason than a step; undefined if the invocation went on. */
+  /** What went wrong on the new code because of the change; undefined if the invocation continued. See `Deploys.#stopOf`. */
   readonly stop: string | undefined;
+  /** The invocation has failed, possibly as it would have with its old code. */
+  readonly hasFailed: boolean;
+  readonly isOpen: boolean;
   readonly before: Body;
   readonly after: Body;
 };
@@ -62,7 +68,28 @@ const TRIAL_TIMERS = {
   },
 };
 
-type Changed = Pick<Comparison, "change" | "before" | "after"> & { readonly attempt: number };
+const UNKNOWN_RESULTS: ReadonlySet<number> = new Set([
+  MessageType.RunCompletion,
+  MessageType.CallCompletion,
+  MessageType.GetPromiseCompletion,
+  MessageType.AttachInvocationCompletion,
+  MessageType.GetInvocationOutputCompletion,
+  MessageType.RescheduleCompletion,
+]);
+
+type Changed = Pick<Comparison, "change" | "before" | "after"> & {
+  /** Begins the place of every node that the change has added. */
+  readonly name: string;
+  /** The invocation at the time of the check. */
+  readonly checked: Pick<Invocation, "attempt" | "journalLength" | "awaiting">;
+};
+
+function isBeyondLookAhead(message: Message): boolean {
+  if (message.type === MessageType.Run)
+    return message.name !== "now" && !message.name?.startsWith(UNDO_PREFIX);
+  if (message.type === MessageType.Signal) return message.note === undefined;
+  return UNKNOWN_RESULTS.has(message.type);
+}
 
 export class Deploys extends PlainHost {
   protected readonly clock: VirtualClock = new VirtualClock(START);
@@ -154,18 +181,36 @@ export class Deploys extends PlainHost {
       { kind: "register-deployment", ...code, metadata: {}, force: false, breaking: false, dryRun: false },
       open,
     );
-    return [...changes].flatMap(([id, { attempt, ...change }]) => {
-      const [verdict, stop, row] = [
-        verdicts.get(id),
-        this.#stops.get(id),
-        this.#engine.tables.invocations.get(id),
-      ];
+    return [...changes].flatMap(([id, each]) => {
+      const { change, before, after, checked } = each;
+      const [verdict, row] = [verdicts.get(id), this.#engine.tables.invocations.get(id)];
       if (verdict === undefined) throw new Error(`${id} was not judged`);
-      if (row?.attempt === attempt) return [];
-      // One that has stopped gets its old code back, with the next change.
-      if (stop === undefined) this.#bodies.set(id, change.after);
-      return [{ ...change, verdict, stop }];
+      if (row?.attempt === checked.attempt) return [];
+      const stop = this.#stops.get(id) ?? (row && this.#stopOf(row, each));
+      // An invocation that has stopped gets its old code back, with the next change.
+      if (stop === undefined) this.#bodies.set(id, after);
+      const [hasFailed, isOpen] = [
+        row?.result?.kind === "failure",
+        row !== undefined && row.status !== "completed",
+      ];
+      return [{ change, before, after, verdict, stop, hasFailed, isOpen }];
     });
+  }
+
+  /** Finds the harm that fails no attempt. It counts only if the invocation has had no step, call result or signal since the check. */
+  #stopOf(row: Readonly<Invocation>, { name, checked }: Changed): string | undefined {
+    const since = this.#engine.tables.journal(row).slice(checked.journalLength);
+    if (since.some((entry) => isBeyondLookAhead(decodeMessage(entry.type, entry.body)))) return undefined;
+    if (row.result?.kind === "failure") {
+      const { message } = row.result.failure;
+      return message.includes(`${name}.`) ? message : undefined;
+    }
+    const [was, is] = [checked, row].map(
+      ({ awaiting }) => awaiting?.namedSignals.map(([signal]) => signal) ?? [],
+    );
+    const lost = was?.find((signal) => is?.includes(signal) === false);
+    const hasGained = is?.some((signal) => was?.includes(signal) === false) === true;
+    return lost !== undefined && hasGained ? `no longer waits for ${lost}` : undefined;
   }
 
   #change(row: Readonly<Invocation>, name: string, schemas: Map<string, SchemaChange>): Changed {
@@ -175,7 +220,7 @@ export class Deploys extends PlainHost {
       (decodeMessage(entry?.type ?? 0, entry?.body ?? new Uint8Array()) as InputCommand).value,
     ) as Program;
     const before = this.#bodies.get(row.id) ?? input.body;
-    const { attempt } = row;
+    const checked = { attempt: row.attempt, journalLength: row.journalLength, awaiting: row.awaiting };
     const program = {
       target: input.target,
       body: before.length === 0 ? [{ kind: "read", what: "log" } as const] : before,
@@ -184,10 +229,10 @@ export class Deploys extends PlainHost {
       const change = random.pick(CHANGES);
       if (change === "other schema" && row.target.kind === "plain") {
         schemas.set(JSON.stringify(input), random.pick(SCHEMA_CHANGES));
-        return { change, before, after: before, attempt };
+        return { change, before, after: before, name, checked };
       }
       const after = change === "other schema" ? undefined : changed(random, program, change, name);
-      if (after !== undefined) return { change, before, after, attempt };
+      if (after !== undefined) return { change, before, after, name, checked };
     }
   }
 

@@ -7,7 +7,11 @@ it("the check says of changed programs what then happens", async () => {
   const tally = await compareVerdicts("sample", 600);
   assert.deepEqual(problemsOf(tally), []);
   for (const [change, row] of tally.counts) {
-    assert.ok(row["goes on"] > 0, `no program goes on after "${change}"`);
-    assert.equal(row.stops > 0, change !== "insert with ctx.since", `${row.stops} stop after "${change}"`);
+    assert.ok(row.compatible > 0, `no program is compatible after "${change}"`);
+    assert.equal(
+      row.incompatible > 0,
+      change !== "insert with ctx.since",
+      `${row.incompatible} are incompatible after "${change}"`,
+    );
   }
 });

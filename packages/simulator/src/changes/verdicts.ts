@@ -1,17 +1,24 @@
 /** Compares the verdicts of the check with what happens, over many changed programs. */
 
 import { createRandom } from "../random.ts";
-import { CHANGES, type Change } from "./change.ts";
+import { CHANGES, losesWait, type Change } from "./change.ts";
 import { Deploys, type Comparison } from "./deploys.ts";
 
 /** Deploys on one engine, and programs that start before each. */
 const DEPLOYS = 5;
 const PROGRAMS = 40;
-/** Largest part of the verdicts "stops" that may be needless. */
+/** Largest part of the verdicts "incompatible" that may be needless. */
 const NEEDLESS_MAX = 0.01;
 const WRONG_SHOWN = 3;
 
-const RESULTS = ["goes on", "stops", "cannot tell", 'wrong "goes on"', 'needless "stops"'] as const;
+const RESULTS = [
+  "compatible",
+  "incompatible",
+  "not reached",
+  "unknown",
+  'wrong "compatible"',
+  'needless "incompatible"',
+] as const;
 type Result = (typeof RESULTS)[number];
 
 export type Tally = {
@@ -34,7 +41,7 @@ export async function compareVerdicts(base: string, count: number): Promise<Tall
       for (const comparison of await world.deploy(PROGRAMS)) {
         const [result, row] = [resultOf(comparison), counts.get(comparison.change)];
         if (row !== undefined) row[result] += 1;
-        if (result === 'wrong "goes on"') wrong.push(`${base}-${number}: ${JSON.stringify(comparison)}`);
+        if (result === 'wrong "compatible"') wrong.push(`${base}-${number}: ${JSON.stringify(comparison)}`);
         done += 1;
       }
     }
@@ -43,10 +50,13 @@ export async function compareVerdicts(base: string, count: number): Promise<Tall
   return { counts, wrong };
 }
 
-function resultOf({ verdict, stop }: Comparison): Result {
-  if (verdict.kind === "cannot-tell") return "cannot tell";
-  if (verdict.kind === "stops") return stop === undefined ? 'needless "stops"' : "stops";
-  return stop === undefined ? "goes on" : 'wrong "goes on"';
+function resultOf({ verdict, stop, hasFailed, isOpen, before, after }: Comparison): Result {
+  if (verdict.kind === "cannot-tell") return "unknown";
+  if (verdict.kind === "goes-on") return stop === undefined ? "compatible" : 'wrong "compatible"';
+  if (stop !== undefined || (verdict.cause === "throws" && hasFailed)) return "incompatible";
+  if (verdict.cause === "other-wait" && losesWait(before, after)) return "incompatible";
+  // The look-ahead has fired a timer that is still pending in the experiment.
+  return isOpen && (verdict.outlook?.failure?.timers ?? 0) > 0 ? "not reached" : 'needless "incompatible"';
 }
 
 export function totalOf({ counts }: Tally, result: Result): number {
@@ -54,12 +64,12 @@ export function totalOf({ counts }: Tally, result: Result): number {
 }
 
 export function problemsOf(tally: Tally): readonly string[] {
-  const needless = totalOf(tally, 'needless "stops"');
-  const stops = needless + totalOf(tally, "stops");
+  const needless = totalOf(tally, 'needless "incompatible"');
+  const stops = needless + totalOf(tally, "incompatible");
   return [
-    ...tally.wrong.slice(0, WRONG_SHOWN).map((text) => `FAILED: a wrong "goes on" in ${text}`),
+    ...tally.wrong.slice(0, WRONG_SHOWN).map((text) => `FAILED: a wrong "compatible" in ${text}`),
     ...(needless > stops * NEEDLESS_MAX
-      ? [`FAILED: ${needless} of ${stops} verdicts "stops" are needless`]
+      ? [`FAILED: ${needless} of ${stops} verdicts "incompatible" are needless`]
       : []),
   ];
 }

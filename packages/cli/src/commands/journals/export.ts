@@ -3,7 +3,7 @@ import { open, rename, rm } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 
-import { JOURNALS_END, shownLine, type JournalLine } from "@holdfast/protocol";
+import { JOURNALS_END, shownLine, type Baseline, type JournalLine } from "@holdfast/protocol";
 
 import { EXPORT_HEAD, exportLine, journalsAt, messagesOf } from "../../check/journals.ts";
 import { Omission } from "../../check/left-out.ts";
@@ -15,8 +15,8 @@ import { connectTo } from "../../shared/connect-to.ts";
 
 export const exportJournals: Command = defineCommand({
   description:
-    "For holdfast check where the server cannot be reached. The file holds inputs and results, as text in which you can search. " +
-    'Invocations whose replay reads a field that was left out count as "cannot tell".',
+    "For holdfast check where the server cannot be reached. The file holds inputs, results and state, as text in which you can search. " +
+    "The verdict is unknown for an invocation whose replay reads an omitted field.",
   args: [{ name: "file", help: "the file to write; an earlier export there is replaced" }],
   options: {
     omit: {
@@ -39,12 +39,14 @@ export const exportJournals: Command = defineCommand({
     await requireReplaceable(file);
     const names = options.omit.flatMap((list) => list.split(",").map((name) => name.trim())).filter(Boolean);
     const omission = new Omission(names);
-    const journals = journalsAt(connectTo(options, environment), filterOf(options, environment.now()));
+    const journals = journalsAt(connectTo(options, environment), filterOf(options, environment.now()), {
+      baselines: true,
+    });
     let count = 0;
     async function* lines(): AsyncGenerator<string, void, void> {
       yield `${JSON.stringify({ ...EXPORT_HEAD, time: new Date(environment.now()), omitted: names })}\n`;
       for await (const line of journals) {
-        count += 1;
+        if (line.schedule === undefined) count += 1;
         yield `${names.length === 0 ? exportLine(line, messagesOf(line)) : lineWithout(omission, line)}\n`;
       }
       yield `${JOURNALS_END}\n`;
@@ -68,7 +70,22 @@ export const exportJournals: Command = defineCommand({
 function lineWithout(omission: Omission, line: JournalLine): string {
   const tags = Object.entries(line.tags ?? {}).filter(([name]) => !omission.has(name));
   const messages = messagesOf(line).map((message) => omission.from(message));
-  return exportLine(line.tags === undefined ? line : { ...line, tags: Object.fromEntries(tags) }, messages);
+  const { baseline } = line;
+  return exportLine(
+    {
+      ...line,
+      ...(line.tags && { tags: Object.fromEntries(tags) }),
+      ...(baseline && { baseline: withoutMessage(baseline) }),
+    },
+    messages,
+  );
+}
+
+/** The message of an error that the current code would throw may quote an omitted field. */
+function withoutMessage(baseline: Baseline): Baseline {
+  if (baseline === "incompatible" || baseline.failure === undefined) return baseline;
+  const { message: _message, ...failure } = baseline.failure;
+  return { ...baseline, failure };
 }
 
 /** `holdfast journals export services.ts` is one slip away from `holdfast check services.ts`. */

@@ -30,7 +30,10 @@ export const rollBack: Command = defineCommand({
       type: "boolean",
       help: "with --yes: allow handlers to disappear that only the newer deployment has",
     },
-    unchecked: { type: "boolean", help: "also move invocations of Restate's SDKs, which cannot be checked" },
+    unchecked: {
+      type: "boolean",
+      help: "also move invocations that cannot be checked, because of their SDK or because their current code is unreachable",
+    },
     "restart-failed": {
       type: "boolean",
       help: "also restart invocations that failed permanently since the release, from their failed step",

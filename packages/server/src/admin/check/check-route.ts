@@ -28,7 +28,13 @@ export async function checkCode(exchange: AdminExchange): Promise<AdminAnswer> {
       ? requireDeployment(engine.tables, given.deployment ?? "")
       : await codeAt(engine, readUrl(given.url), given.additionalHeaders);
   if (engine.tables.deployments.get(code.id) === undefined) noteReading(exchange, "check journals", code.url);
-  const options = { filter: withWholeIds(engine, given.filter ?? {}), isStopped: () => res.destroyed };
+  const options = {
+    filter: withWholeIds(engine, given.filter ?? {}),
+    isStopped: () => res.destroyed,
+    withSchedules: true,
+    // An address is checked before it is registered again, when the new code is already there.
+    mayBeReplaced: given.url !== undefined,
+  };
   return { body: await checkInvocations(engine, code, options) };
 }
 

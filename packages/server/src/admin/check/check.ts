@@ -1,91 +1,164 @@
 /** Judges open invocations against code that may take them over. */
 
-import { trialStart, usesRestateSdk, type Invocation } from "@holdfast/engine";
+import type { Invocation } from "@holdfast/engine";
 import {
   CheckTally,
+  conclude,
+  isReplacedSchedule,
+  needsBaseline,
   OPEN_STATUSES,
   verdictOfManifest,
-  type CheckedInvocation,
+  type Baseline,
   type CheckReport,
-  type TrialSubject,
   type Verdict,
 } from "@holdfast/protocol";
 
 import type { Code, EngineAccess } from "../../engine/engine-access.ts";
+import type { Trials } from "../../invoker/trials.ts";
 import { eachMatch, type ReadFilter } from "../invocations/invocation-search.ts";
+import { Baselines } from "./baselines.ts";
+import { bytesOf, invocationCase, scheduleCases, type TrialCase, type TrialInput } from "./trial-cases.ts";
 
-/** Most trials under way, and most bytes of their journals. Many, because the SDK waits a moment before some verdicts. */
+export { checkedInvocation } from "./trial-cases.ts";
+
+/** Most trials in flight, and most bytes of their journals. Many, because the SDK waits a moment before some verdicts. */
 const TRIALS_MAX = 500;
 /** The same where each is a request to an app. */
-const REQUESTS_MAX = 20;
+export const REQUESTS_MAX = 20;
 const TRIAL_BYTES_MAX: number = 16 * 1024 * 1024;
 
 export type CheckOptions = {
   /** Default: all open invocations. */
   readonly filter?: ReadFilter;
-  /** Gets every verdict. It holds for the first `journalLength` entries, and the invocation may have gone on meanwhile. */
+  /** Gets every verdict. It holds for the first `journalLength` entries, and the invocation may have continued since. */
   readonly onVerdict?: (judged: { id: string; journalLength: number; verdict: Verdict }) => void;
   /** True for an invocation that is neither judged nor counted. */
   readonly isLeftOut?: (row: Readonly<Invocation>) => boolean;
   /** True ends the check early, with a report of what was judged. */
   readonly isStopped?: () => boolean;
+  /** Replays the journals without a look-ahead and without baselines. See `matchesJournal`. */
+  readonly isReplayOnly?: boolean;
+  /** Also judges the schedules. Their verdicts are only in the report. */
+  readonly withSchedules?: boolean;
+  /** Other code may have served the deployment `code.id` until now, so `code` cannot be the baseline of its invocations. */
+  readonly mayBeReplaced?: boolean;
 };
 
+/** True if a replay-only trial got through the journal. The code may then throw an error that earlier code would have thrown too. */
+export function matchesJournal(verdict: Verdict): boolean {
+  if (verdict.kind !== "cannot-tell") return verdict.kind === "goes-on";
+  return verdict.outlook !== undefined || verdict.cause === "other-values";
+}
+
 /**
- * Asks `code` whether the open invocations of its services would go on there, and those that are bound to its id. It changes
- * nothing, and works in the engine's spare time. Code that cannot judge, or does not answer, makes the verdict "cannot tell".
+ * Asks `code` whether the open invocations of its services are compatible with it, and those that are bound to its id. The check
+ * changes nothing, and works in the engine's spare time. The verdict is unknown if the code cannot judge or does not respond.
  *
  * @param code A deployment, or an endpoint with the manifest that `engine.discover` found and any id from `engine.deploymentId`.
  */
 export async function checkInvocations(
   engine: EngineAccess,
   code: Code,
-  { filter = {}, onVerdict, isLeftOut, isStopped }: CheckOptions = {},
+  options: CheckOptions = {},
 ): Promise<CheckReport> {
-  const { tables } = engine;
+  const { filter = {}, onVerdict, isLeftOut, isStopped } = options;
   const services = new Set(code.manifest.services.map(({ name }) => name));
-  const tally = new CheckTally();
-  const trials = engine.trialsOn(code);
-  const trialsMax = code.manifest.wires[0] === "request-response" ? REQUESTS_MAX : TRIALS_MAX;
-  const underWay = { count: 0, bytes: 0, onEnd: (): void => {} };
-  const nextEnd = (): Promise<void> => new Promise((resolve) => (underWay.onEnd = resolve));
-  const judge = async (row: Readonly<Invocation>): Promise<void> => {
-    const { id, target, journalLength, journalBytes } = row;
-    const invocation = checkedInvocation(row);
-    let verdict: Verdict | undefined = verdictOfManifest(code.manifest, subjectOf(row));
-    if (verdict === undefined) {
-      const journal = tables.journal(row);
-      const answer = trials.judge(
-        { ...trialStart(tables, row, journal, engine.now()), deployment: code.id },
-        journal,
-      );
-      underWay.count += 1;
-      underWay.bytes += journalBytes;
-      verdict = await answer;
-      underWay.count -= 1;
-      underWay.bytes -= journalBytes;
-      underWay.onEnd();
-    }
-    tally.add(target, invocation, verdict);
-    onVerdict?.({ id, journalLength, verdict });
-  };
-  const defects: unknown[] = [];
+  const check = new Check(engine, code, options);
   try {
     for await (const row of openInvocations(engine, filter)) {
-      if (defects.length > 0 || isStopped?.() === true) break;
+      if (isStopped?.() === true) break;
       if (isLeftOut?.(row) === true) continue;
-      if (services.has(row.target.service) || row.deployment === code.id)
-        judge(row).catch((error: unknown) => defects.push(error));
-      else tally.addOther(row.target.service);
-      await trials.room();
-      while (underWay.count >= trialsMax || underWay.bytes >= TRIAL_BYTES_MAX) await nextEnd();
+      const { id, journalLength, target } = row;
+      if (services.has(target.service) || row.deployment === code.id)
+        await check.add(invocationCase(engine, row, options.isReplayOnly !== true), (verdict) =>
+          onVerdict?.({ id, journalLength, verdict }),
+        );
+      else check.tally.addOther(target);
     }
-    while (underWay.count > 0) await nextEnd();
+    for await (const each of options.withSchedules === true ? scheduleCases(engine, filter) : []) {
+      if (isStopped?.() === true) break;
+      if (!services.has(each.subject.service) && each.current !== code.id) check.tally.addOther(each.subject);
+      else if (!isReplacedSchedule(code.manifest, each.subject)) await check.add(each);
+    }
+    return await check.report();
   } finally {
-    trials.close();
+    check.close();
   }
-  if (defects.length > 0) throw defects[0];
-  return tally.report();
+}
+
+/** The trials of one check. */
+class Check {
+  readonly tally = new CheckTally();
+  readonly #engine: EngineAccess;
+  readonly #code: Code;
+  readonly #options: CheckOptions;
+  readonly #trials: Trials;
+  readonly #baselines: Baselines;
+  readonly #inFlight = { count: 0, bytes: 0, onEnd: (): void => {} };
+  readonly #defects: unknown[] = [];
+  #countMax = TRIALS_MAX;
+
+  constructor(engine: EngineAccess, code: Code, options: CheckOptions) {
+    this.#engine = engine;
+    this.#code = code;
+    this.#options = options;
+    this.#trials = engine.trialsOn(code);
+    this.#baselines = new Baselines(engine);
+  }
+
+  /** Starts a trial, and resolves when there is room for the next one. */
+  async add(trial: TrialCase, onVerdict?: (verdict: Verdict) => void): Promise<void> {
+    const inFlight = this.#inFlight;
+    const current = this.#engine.tables.deployments.get(trial.current ?? "");
+    if ([this.#code, current].some((code) => code?.manifest.wires[0] === "request-response"))
+      this.#countMax = REQUESTS_MAX;
+    const known = verdictOfManifest(this.#code.manifest, trial.subject);
+    const count = (verdict: Verdict): void => {
+      this.tally.add(trial.subject, trial.invocation, verdict);
+      onVerdict?.(verdict);
+    };
+    if (known !== undefined) return count(known);
+    const input = trial.input();
+    const bytes = bytesOf(input);
+    inFlight.count += 1;
+    inFlight.bytes += bytes;
+    void this.#judge(trial, input)
+      .then(count)
+      .catch((error: unknown) => this.#defects.push(error))
+      .finally(() => {
+        inFlight.count -= 1;
+        inFlight.bytes -= bytes;
+        inFlight.onEnd();
+      });
+    await this.#trials.room();
+    await this.#baselines.room();
+    await this.#until(() => inFlight.count < this.#countMax && inFlight.bytes < TRIAL_BYTES_MAX);
+  }
+
+  async #judge(trial: TrialCase, input: TrialInput): Promise<Verdict> {
+    const { id } = this.#code;
+    const verdict = await this.#trials.judge({ ...input.start, deployment: id }, input.journal);
+    if (this.#options.isReplayOnly === true) return verdict;
+    let baseline: Baseline | undefined;
+    if (trial.current === id) baseline = this.#options.mayBeReplaced === true ? undefined : verdict.outlook;
+    else if (needsBaseline(verdict)) baseline = await this.#baselines.of(trial, input);
+    return conclude(verdict, baseline, trial.subject.schedule !== undefined);
+  }
+
+  async #until(isDone: () => boolean): Promise<void> {
+    while (!isDone()) await new Promise<void>((resolve) => (this.#inFlight.onEnd = resolve));
+    if (this.#defects.length > 0) throw this.#defects[0];
+  }
+
+  async report(): Promise<CheckReport> {
+    await this.#until(() => this.#inFlight.count === 0);
+    return this.tally.report();
+  }
+
+  close(): void {
+    this.#trials.close();
+    this.#baselines.close();
+  }
 }
 
 /** Each as it is at that moment, in the engine's spare time. */
@@ -100,18 +173,4 @@ export async function* openInvocations(
       if (row !== undefined && row.status !== "completed") yield row;
     }
   }
-}
-
-export function subjectOf(row: Readonly<Invocation>): TrialSubject {
-  const { service, handler, kind } = row.target;
-  return { service, handler, kind, usesRestateSdk: usesRestateSdk(row) };
-}
-
-export function checkedInvocation({ id, target, extras }: Readonly<Invocation>): CheckedInvocation {
-  const tags = extras?.tags;
-  return {
-    id,
-    ...(target.kind === "plain" ? {} : { key: target.key }),
-    ...(tags === undefined ? {} : { tags }),
-  };
 }

@@ -4,16 +4,17 @@ import { ServerResponse } from "node:http";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 
-import { trialStart, type Invocation } from "@holdfast/engine";
-import { FrameWriter, JOURNALS_END, type JournalLine } from "@holdfast/protocol";
+import { FrameWriter, JOURNALS_END, type JournalLine, type JournalsOptions } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { readFields } from "../../http/json-request.ts";
+import { boolean, list, readFields, text } from "../../http/json-request.ts";
 import { noteReading } from "../audit/noted-reading.ts";
 import { jsonOf, readQuery, type AdminExchange } from "../exchange.ts";
 import { withWholeIds } from "../invocations/invocation-lookup.ts";
 import { readFilter, type ReadFilter } from "../invocations/invocation-search.ts";
-import { checkedInvocation, openInvocations, subjectOf } from "./check.ts";
+import { Baselines } from "./baselines.ts";
+import { openInvocations, REQUESTS_MAX } from "./check.ts";
+import { invocationCase, scheduleCases, type TrialCase } from "./trial-cases.ts";
 
 /** Lines are sent in pieces of about this many characters. */
 const PIECE_LENGTH: number = 64 * 1024;
@@ -23,34 +24,65 @@ const ANY_SIZE: number = 2 ** 31 - 1;
 export async function sendJournals(exchange: AdminExchange): Promise<undefined> {
   const { engine, res } = exchange;
   readQuery(exchange);
-  const filter = withWholeIds(engine, readFields(jsonOf(exchange), { filter: readFilter }).filter ?? {});
+  const shape = { filter: readFilter, lookAhead: boolean, baselines: boolean, schedules: list(text) };
+  const { filter: given = {}, ...options } = readFields(jsonOf(exchange), shape);
+  const filter = withWholeIds(engine, given);
   if (!(res instanceof ServerResponse)) throw new Error("Journals are sent as a stream");
   noteReading(exchange, "export journals", "open invocations");
   res.writeHead(200, { "content-type": "application/x-ndjson", "cache-control": "no-store" });
   try {
-    await pipeline(Readable.from(piecesOf(engine, filter), { highWaterMark: 1 }), res);
+    await pipeline(Readable.from(piecesOf(engine, filter, options), { highWaterMark: 1 }), res);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ERR_STREAM_PREMATURE_CLOSE") throw error;
   }
 }
 
-async function* piecesOf(engine: EngineAccess, filter: ReadFilter): AsyncGenerator<string, void, void> {
+async function* piecesOf(
+  engine: EngineAccess,
+  filter: ReadFilter,
+  options: JournalsOptions,
+): AsyncGenerator<string, void, void> {
+  const baselines = options.baselines === true ? new Baselines(engine) : undefined;
+  /** Lines whose baselines are in flight, oldest first. */
+  const pending: Array<Promise<JournalLine>> = [];
   let piece = "";
-  for await (const row of openInvocations(engine, filter)) {
-    piece += `${JSON.stringify(lineOf(engine, row))}\n`;
-    if (piece.length < PIECE_LENGTH) continue;
-    yield piece;
-    piece = "";
+  try {
+    for await (const trial of casesOf(engine, filter, options)) {
+      pending.push(lineOf(trial, baselines));
+      await baselines?.room();
+      if (baselines !== undefined && pending.length < REQUESTS_MAX) continue;
+      piece += `${JSON.stringify(await pending.shift())}\n`;
+      if (piece.length < PIECE_LENGTH) continue;
+      yield piece;
+      piece = "";
+    }
+    for (const line of await Promise.all(pending)) piece += `${JSON.stringify(line)}\n`;
+  } finally {
+    baselines?.close();
   }
   yield `${piece}${JOURNALS_END}\n`;
 }
 
-function lineOf(engine: EngineAccess, row: Readonly<Invocation>): JournalLine {
-  const journal = engine.tables.journal(row);
+async function* casesOf(
+  engine: EngineAccess,
+  filter: ReadFilter,
+  { lookAhead = false, schedules }: JournalsOptions,
+): AsyncGenerator<TrialCase, void, void> {
+  if (schedules !== undefined) return yield* scheduleCases(engine, filter, new Set(schedules));
+  for await (const row of openInvocations(engine, filter)) yield invocationCase(engine, row, lookAhead);
+  if (lookAhead) yield* scheduleCases(engine, filter);
+}
+
+/** Reads the rows before it returns, and never rejects. */
+function lineOf(trial: TrialCase, baselines: Baselines | undefined): Promise<JournalLine> {
+  const input = trial.input();
   const writer = new FrameWriter({ maxBodyBytes: ANY_SIZE });
-  writer.appendMessage(1, trialStart(engine.tables, row, journal, engine.now()));
-  for (const { type, body } of journal) writer.append(type, 1, body);
+  writer.appendMessage(1, input.start);
+  for (const { type, body } of input.journal) writer.append(type, 1, body);
   const { buffer, byteOffset, length } = writer.take();
   const frames = Buffer.from(buffer, byteOffset, length).toString("base64");
-  return { ...checkedInvocation(row), ...subjectOf(row), frames };
+  const line = { ...trial.invocation, ...trial.subject, frames };
+  return Promise.resolve(baselines?.of(trial, input)).then((baseline) =>
+    baseline === undefined ? line : { ...line, baseline },
+  );
 }

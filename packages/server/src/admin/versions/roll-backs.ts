@@ -14,7 +14,14 @@ import {
   type RecordBody,
   type Tables,
 } from "@holdfast/engine";
-import { CheckTally, HoldfastError, TagTally, type Objection, type Verdict } from "@holdfast/protocol";
+import {
+  CheckTally,
+  HoldfastError,
+  isUncheckable,
+  TagTally,
+  type Objection,
+  type Verdict,
+} from "@holdfast/protocol";
 
 import { auditDocument } from "../../engine/audit-entry.ts";
 import { documentsUnder } from "../../engine/documents.ts";
@@ -79,7 +86,7 @@ class Tally {
   #objection(row: Readonly<Invocation>, verdict: Objection): Objection | undefined {
     // The edits of a check are for code that is still being written.
     const { edit: _edit, ...objection } = verdict;
-    if (verdict.cause !== "sdk") return objection;
+    if (!isUncheckable(verdict)) return objection;
     const refusal = refuseDeployment(this.#engine.tables, this.#to, row);
     if (refusal?.ok === false) return { kind: "stops", cause: "handler-gone", reason: refusal.message };
     return this.#isUnchecked ? undefined : objection;

@@ -4,7 +4,7 @@ import type { DeploymentRow } from "@holdfast/engine";
 import type { SinceName } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { checkInvocations, type CheckOptions } from "../check/check.ts";
+import { checkInvocations, matchesJournal, type CheckOptions } from "../check/check.ts";
 import { allDeployments } from "../deployments/deployment-lookup.ts";
 
 const EXAMPLES_MAX = 10;
@@ -36,6 +36,7 @@ export async function sinceNames(
         for (const each of since) useOf(each, `${service}/${name}`);
       await checkInvocations(engine, code, {
         filter: { service },
+        isReplayOnly: true,
         ...(isStopped === undefined ? {} : { isStopped }),
         onVerdict: ({ id, verdict }) => {
           const row = tables.invocations.get(id);
@@ -46,7 +47,7 @@ export async function sinceNames(
             const use = useOf(name, handler);
             if (!answer && (use.neededBy += 1) <= EXAMPLES_MAX) use.examples.push(id);
           }
-          if (verdict.kind === "cannot-tell" || (verdict.kind === "stops" && isOn(code, row.deployment)))
+          if (!matchesJournal(verdict) && (verdict.kind === "cannot-tell" || isOn(code, row.deployment)))
             unsure.push({ handler, asked: since.map(([name]) => name) });
         },
       });

@@ -11,7 +11,7 @@ import { HoldfastError, type CheckReport } from "@holdfast/protocol";
 
 import type { Engine } from "../../engine/engine.ts";
 import type { Sample } from "../../metrics/sample.ts";
-import { checkInvocations, type CheckOptions } from "../check/check.ts";
+import { checkInvocations, matchesJournal, type CheckOptions } from "../check/check.ts";
 import { allDeployments, deploymentsOf, takingOver } from "../deployments/deployment-lookup.ts";
 import { isSilent } from "../deployments/deployment-reach.ts";
 import type { Problem } from "../problems.ts";
@@ -218,7 +218,11 @@ export class VersionWatch {
     if ((this.#engine.tables.deployments.get(deployment)?.live ?? 0) === 0) return;
     // What is running shows by itself whether it fits.
     const filter = { deployment, status: ["suspended", "ready", "backing-off", "paused"] } as const;
-    await moveInvocations(this.#engine, deployment, { filter, ...this.#keepingVerdicts(deployment) });
+    await moveInvocations(this.#engine, deployment, {
+      filter,
+      takes: (_row, verdict) => matchesJournal(verdict),
+      ...this.#keepingVerdicts(deployment),
+    });
   }
 
   /** A process can start with other code at the same address, and tell nobody. */
@@ -238,15 +242,18 @@ export class VersionWatch {
     }
   }
 
+  /** The earlier code is gone, so nothing can show whether an error after the journal is new. These checks do not look ahead. */
   #keepingVerdicts(deployment: string): CheckOptions {
     return {
+      isReplayOnly: true,
       isStopped: () => this.#isClosed,
       onVerdict: ({ id, verdict }) => {
         const commandCount = this.#isClosed
           ? 0
           : (this.#engine.tables.invocations.get(id)?.commandCount ?? 0);
-        if (verdict.kind === "stops") this.#unfit.set(id, { objection: verdict, deployment, commandCount });
-        else if (verdict.kind === "goes-on") this.#unfit.delete(id);
+        if (matchesJournal(verdict)) this.#unfit.delete(id);
+        else if (verdict.kind === "stops")
+          this.#unfit.set(id, { objection: verdict, deployment, commandCount });
       },
     };
   }
@@ -269,7 +276,10 @@ export class VersionWatch {
           isLeftOut,
           isStopped: () => this.#isClosed || tables.service(service)?.deployment !== to,
           onVerdict: ({ id, journalLength, verdict }) => {
-            if (verdict.kind !== "goes-on" && verdict.cause !== "unreachable") staying.set(id, journalLength);
+            if (verdict.kind === "goes-on" || verdict.cause === "unreachable") return;
+            // A suspension shows what the invocation waits for, and does not change the journal.
+            if (verdict.cause !== "no-baseline" || tables.invocations.get(id)?.status !== "running")
+              staying.set(id, journalLength);
           },
         });
       }

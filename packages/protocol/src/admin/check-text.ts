@@ -1,0 +1,91 @@
+/** The sentences of a check's report. A report from an older server lacks the newer fields. */
+
+import { counted, numberText } from "../counted.ts";
+import type { CheckGroup, CheckReport, ScheduleFinding } from "./check.ts";
+
+type AnyReport = Pick<CheckReport, "total" | "goOn" | "stop" | "cannotTell" | "otherServices"> &
+  Partial<CheckReport>;
+
+/** True if the check has judged an invocation or a schedule. */
+export function hasVerdicts({ total, schedules }: AnyReport): boolean {
+  return total > 0 || (schedules?.total ?? 0) > 0;
+}
+
+/** For a registration, which does not affect the services of other deployments. */
+export function withoutOtherServices(report: CheckReport): CheckReport {
+  const { schedules } = report as AnyReport;
+  return {
+    ...report,
+    otherServices: {},
+    ...(schedules && { schedules: { ...schedules, otherServices: {} } }),
+  };
+}
+
+/** E.g. "1,210 open invocations: 1,204 compatible, 6 incompatible, 0 unknown." */
+export function checkHeadline({
+  total,
+  goOn,
+  stop,
+  cannotTell,
+  otherServices,
+  schedules,
+}: AnyReport): string {
+  const others = sumOf(otherServices);
+  const invocations =
+    total + others === 0
+      ? "No invocation is open."
+      : countsText("open invocation", [goOn, stop, cannotTell, others]);
+  if (schedules === undefined || schedules.total + sumOf(schedules.otherServices) === 0) return invocations;
+  const { compatible, incompatible, unknown } = schedules;
+  return `${invocations} ${countsText("schedule", [compatible, incompatible, unknown, sumOf(schedules.otherServices)])}`;
+}
+
+function countsText(noun: string, counts: readonly [number, number, number, number]): string {
+  const [compatible, incompatible, unknown, others] = counts;
+  const parts = [
+    `${numberText(compatible)} compatible`,
+    `${numberText(incompatible)} incompatible`,
+    `${numberText(unknown)} unknown`,
+    ...(others === 0 ? [] : [`${numberText(others)} not checked`]),
+  ];
+  return `${counted(compatible + incompatible + unknown + others, noun)}: ${parts.join(", ")}.`;
+}
+
+function sumOf(counts: Readonly<Record<string, number>>): number {
+  return Object.values(counts).reduce((sum, count) => sum + count, 0);
+}
+
+const IDS_SHOWN = 3;
+
+/** What "compatible" does not cover in this report. */
+export function checkNotes({ upToWait = 0, alreadyFailing }: AnyReport): readonly string[] {
+  const notes = [];
+  if (upToWait > 0)
+    notes.push(
+      `${counted(upToWait, "compatible invocation was", "compatible invocations were")} judged only up to a wait for a signal, promise, awakeable or call.`,
+    );
+  if (alreadyFailing !== undefined && alreadyFailing.count > 0) {
+    const { count, invocations } = alreadyFailing;
+    const ids = invocations.slice(0, IDS_SHOWN).map(({ id }) => id);
+    notes.push(
+      `${counted(count, "compatible invocation throws", "compatible invocations throw")} the same error with the current code and the new code: ` +
+        `${ids.join(", ")}${count > ids.length ? `, and ${numberText(count - ids.length)} more` : ""}.`,
+    );
+  }
+  return notes;
+}
+
+/** E.g. "6 incompatible at `migrate` (deploy.ts:41): the new code calls `backup` first." */
+export function checkSentence(group: CheckGroup): string {
+  return `${numberText(group.count)} ${findingText(group)}`;
+}
+
+/** E.g. "Schedule nightly is incompatible: the new code has no handler reports/digest." */
+export function scheduleSentence(finding: ScheduleFinding): string {
+  return `Schedule ${finding.name} is ${findingText(finding)}`;
+}
+
+function findingText({ kind, at, place, reason }: CheckGroup | ScheduleFinding): string {
+  const where = `${at === undefined ? "" : ` at ${at}`}${place === undefined ? "" : ` (${place})`}`;
+  return `${kind === "stops" ? "incompatible" : "unknown"}${where}: ${reason}.`;
+}

@@ -1,0 +1,129 @@
+/**
+ * Compares the look-ahead of new code with a baseline: the same trial on the invocation's current code. An error that the current code
+ * also throws is not caused by the change.
+ */
+import type { Outlook, OutlookFailure } from "./outlook.ts";
+import { olderSdk, type Objection, type Verdict } from "./verdict.ts";
+
+/** "incompatible": the current code cannot replay the journal, so the invocation cannot continue there. */
+export type Baseline = Outlook | "incompatible";
+
+/** Undefined if the current code gave no usable result. */
+export function baselineOf({ kind, outlook }: Verdict): Baseline | undefined {
+  return outlook ?? (kind === "stops" ? "incompatible" : undefined);
+}
+
+export function needsBaseline({ outlook }: Verdict): boolean {
+  return outlook?.needsBaseline === true;
+}
+
+/**
+ * The final verdict of a trial that was asked to look ahead. The SDK's verdict holds if there is no baseline.
+ *
+ * @param isSchedule No run of a schedule is waiting yet, so its waits are not compared.
+ */
+export function conclude(verdict: Verdict, baseline: Baseline | undefined, isSchedule: boolean): Verdict {
+  const { outlook, since } = verdict;
+  if (outlook === undefined) return verdict.kind === "goes-on" ? olderSdk("look ahead") : verdict;
+  if (baseline === undefined || !outlook.needsBaseline) return verdict;
+  const before = baseline === "incompatible" ? undefined : baseline;
+  const kept = { outlook, ...(since === undefined ? {} : { since }) };
+  const { failure } = outlook;
+  const thrown = failure && failureObjection(verdict, failure, before);
+  const waits = isSchedule || before === undefined ? undefined : waitObjection(outlook, before);
+  const objection = thrown?.kind === "stops" ? thrown : (waits ?? thrown);
+  if (objection !== undefined) return { ...objection, ...kept };
+  const failsAlready = failure !== undefined && !(failure.isTerminal && failure.followsTimeout);
+  return { kind: "goes-on", ...kept, ...(failsAlready ? { failsAlready } : {}) };
+}
+
+/** `before` is undefined if the current code cannot replay the journal. */
+function failureObjection(
+  verdict: Verdict,
+  now: OutlookFailure,
+  before: Outlook | undefined,
+): Objection | undefined {
+  const old = before?.failure;
+  if (old !== undefined && isSameFailure(now, old)) return undefined;
+  // These errors are certain to stop the invocation, such as a TypeError or a schema that rejects the input.
+  if (verdict.kind === "stops") return verdict;
+  const thrown = (kind: Objection["kind"], condition: string, edit: string): Objection => ({
+    kind,
+    cause: "throws",
+    ...(now.place === undefined ? {} : { place: now.place }),
+    reason: `the new code throws ${now.name}${condition}`,
+    edit,
+    detail: now.message ?? "",
+  });
+  const guard = 'If existing invocations should not get this error, guard it: if (ctx.since("…")) { … }';
+  if (now.isTerminal && now.followsTimeout) {
+    // The new code fails only if the input never arrives, and by then the current code has failed too.
+    if (before === undefined || (old !== undefined && (!old.isTerminal || old.timers < now.timers)))
+      return undefined;
+    if (before.end === "wait")
+      return thrown("cannot-tell", " after a timeout, where the current code keeps waiting", guard);
+  }
+  const failsToo = old !== undefined && old.timers <= now.timers && (now.isTerminal || !old.isTerminal);
+  return before === undefined || failsToo
+    ? thrown("cannot-tell", ", and the current code fails with a different error", guard)
+    : thrown("stops", ", and the current code does not", guard);
+}
+
+/** A date, a time of day or a Unix time. The message of an error may contain the time of its trial. */
+const TIME = /\d{4}-\d\d-\d\d|\d\d?:\d\d:\d\d(?:\.\d+)?|\b1\d{9}(?:\d{3})?\b/g;
+
+function isSameFailure(a: OutlookFailure, b: OutlookFailure): boolean {
+  if (a.name !== b.name || a.isTerminal !== b.isTerminal) return false;
+  if (a.message === undefined || b.message === undefined) return a.timers === b.timers;
+  return a.message.replace(TIME, "") === b.message.replace(TIME, "");
+}
+
+type Waits = Pick<Outlook, "current" | "waits" | "untaken">;
+
+const KEEP_WAITS =
+  'Keep the wait for existing invocations, and put the new one behind a guard: if (ctx.since("…")) { new } else { old }';
+
+/** Waits for signals and awakeables are not commands, so a replay does not detect that one has changed. */
+export function waitObjection(now: Outlook, before: Waits): Objection | undefined {
+  const isLost = (wait: string): boolean => !now.waits.includes(wait);
+  const gained = now.waits.find((wait) => !before.waits.includes(wait));
+  const mayFollow = (wait: string): boolean => now.end === "step" && now.ahead.includes(wait);
+  const isMissed = (wait: string): boolean => gained !== undefined || !mayFollow(wait);
+  const untakenBefore = new Map(before.untaken);
+  const arrived = now.untaken.find(
+    ([wait, count]) => count > (untakenBefore.get(wait) ?? 0) && isMissed(wait),
+  );
+  const lost = arrived?.[0] ?? before.current.filter(isLost).find(isMissed);
+  const objection = (kind: Objection["kind"], reason: string): Objection => ({
+    kind,
+    cause: "other-wait",
+    reason,
+    edit: KEEP_WAITS,
+  });
+  if (lost === undefined) {
+    const later = before.waits.find((wait) => isLost(wait) && !now.ahead.includes(wait));
+    if (later === undefined || gained === undefined) return undefined;
+    return objection(
+      "cannot-tell",
+      `the current code will wait for ${waitText(later)}, and the new code for ${waitText(gained, later)}`,
+    );
+  }
+  const fact =
+    arrived === undefined ? `the invocation waits for ${waitText(lost)}` : `${waitText(lost)} has arrived`;
+  if (gained !== undefined)
+    return objection("stops", `${fact}, but the new code waits for ${waitText(gained, lost)}`);
+  if (now.end === "step")
+    return objection(
+      "cannot-tell",
+      `${fact}, but the new code may not wait for it after its next step or call`,
+    );
+  if (now.end === "return" && !now.hasWaited && arrived === undefined) return undefined;
+  return objection("stops", `${fact}, but the new code does not wait for it`);
+}
+
+function waitText(wait: string, other = ""): string {
+  const colon = wait.indexOf(":");
+  const kind = wait.slice(0, colon);
+  if (kind !== "awakeable") return `the ${kind} ${JSON.stringify(wait.slice(colon + 1))}`;
+  return other.startsWith(kind) ? "another awakeable" : "an awakeable";
+}

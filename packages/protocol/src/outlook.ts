@@ -1,0 +1,66 @@
+/** What code does after the end of a journal, in a form in which two versions of the code can be compared. */
+
+/** A wait for outside input is written "signal:NAME", "promise:NAME" or "awakeable:INDEX". */
+export type Outlook = {
+  /**
+   * Where the look-ahead ended:
+   * - `return`, `error`: at the end of the handler.
+   * - `wait`: at a signal, a promise or an awakeable.
+   * - `step`: at a step, the result of a call, or the limit of the simulation. Further waits may follow.
+   */
+  readonly end: "return" | "error" | "wait" | "step";
+  /** The code that follows a wait was not examined, because the value of the wait is unknown. */
+  readonly isPartial: boolean;
+  /** The verdict depends on what the current code of the invocation does. */
+  readonly needsBaseline: boolean;
+  /** The handler was waiting for something at least once. */
+  readonly hasWaited: boolean;
+  /** The waits before any timer has fired. Empty for an invocation that has not started. */
+  readonly current: readonly string[];
+  /** All waits of the look-ahead. */
+  readonly waits: readonly string[];
+  /** Waits that may follow the end: the handler has begun them, or its source text names them. */
+  readonly ahead: readonly string[];
+  /** Signals that have arrived and that the handler has not taken, each with their number. */
+  readonly untaken: ReadonlyArray<readonly [wait: string, count: number]>;
+  readonly failure?: OutlookFailure;
+};
+
+export type OutlookFailure = {
+  readonly name: string;
+  /** Absent from exports that omit fields. */
+  readonly message?: string;
+  readonly place?: string;
+  /** The error ends the invocation. Any other error fails only the attempt. */
+  readonly isTerminal: boolean;
+  /** Number of timers that had fired. */
+  readonly timers: number;
+  /** A timer fired while the handler was also waiting for outside input, so the error may never occur. */
+  readonly followsTimeout: boolean;
+};
+
+const ENDS: ReadonlySet<unknown> = new Set(["return", "error", "wait", "step"]);
+
+/** Validates an outlook that another program has sent. */
+export function isOutlook(value: unknown): value is Outlook {
+  const { end, current, waits, ahead, untaken, failure } = { ...(value as object) } as Record<
+    string,
+    unknown
+  >;
+  return (
+    ENDS.has(end) &&
+    [current, waits, ahead].every((list) => Array.isArray(list) && list.every(isString)) &&
+    Array.isArray(untaken) &&
+    untaken.every((entry) => Array.isArray(entry) && isString(entry[0]) && typeof entry[1] === "number") &&
+    (failure === undefined || isFailure(failure))
+  );
+}
+
+function isFailure(value: unknown): boolean {
+  const { name, message = "", place = "", timers } = { ...(value as object) } as Record<string, unknown>;
+  return [name, message, place].every(isString) && typeof timers === "number";
+}
+
+function isString(value: unknown): boolean {
+  return typeof value === "string";
+}

@@ -1,0 +1,82 @@
+/** Describes an error that ends a trial, and decides what it means without a baseline. */
+import { INPUT_REFUSED, shortText, type ErrorMessage, type Objection } from "@holdfast/protocol";
+
+import { isError, isPauseError, readable, terminalErrorOf, textOf } from "../errors.ts";
+import { messageOf, stackOf, userFrameOf } from "../replay/failure.ts";
+import type { Thrown } from "./look-ahead.ts";
+import { NO_BASELINE_EDIT, placed } from "./objections.ts";
+
+export interface Failed {
+  readonly thrown: Thrown;
+  /** False if the handler does not see the error, because the server would reject a command. */
+  readonly isThrown: boolean;
+  /** The objection if the journal proves that earlier code got past this point. */
+  readonly certain: Objection;
+  /** The objection if the current code may fail here too, and cannot be asked. */
+  readonly alone: Objection;
+}
+
+const MESSAGE_LENGTH_MAX = 1_000;
+/** The messages of `schema-value.ts`, without their advice. */
+const MISFIT =
+  /^\w+: (?:(.+?) was accepted earlier, and (?:does not fit the schema of the present code|the schema of the present code throws)|The schema of the present code adds to (.+?), and what was recorded lacks that): (.*?)(?:\. Let the schema take.*)?$/s;
+/** Names of the errors that come from a programming mistake, which no retry fixes. */
+const MISTAKES: ReadonlySet<string> = new Set(["TypeError", "ReferenceError", "RangeError", "SyntaxError"]);
+const SCHEMA_EDIT =
+  "Let the schema accept the old form too: make a new field optional, and keep a field's old type in a union";
+
+/** For an error that the handler has thrown. */
+export function failureOfError(thrown: unknown): Failed {
+  const terminal = terminalErrorOf(readable(thrown));
+  const error = terminal ?? readable(thrown);
+  const name = isError(error) ? textOf(error.name) : "an error";
+  const message = shortText(messageOf(error), MESSAGE_LENGTH_MAX);
+  const place = placed(userFrameOf(stackOf(error)));
+  const described = {
+    thrown: { name, message, ...place, isTerminal: terminal !== undefined },
+    isThrown: true,
+  };
+  const reason = `the new code throws ${name}`;
+  const edit =
+    terminal === undefined
+      ? "Let the code accept inputs, results and state in the form in which they were stored"
+      : 'Catch the error, or throw it only for new invocations: if (ctx.since("…")) { … }';
+  const certain: Objection = { kind: "stops", cause: "throws", ...place, reason, edit, detail: message };
+  if (MISTAKES.has(name) || isPauseError(error)) return { ...described, certain, alone: certain };
+  const alone: Objection = {
+    ...certain,
+    kind: "cannot-tell",
+    cause: "no-baseline",
+    reason: `${reason}, and the current code is not available for comparison`,
+    edit: NO_BASELINE_EDIT,
+  };
+  return { ...described, certain, alone };
+}
+
+/** For an error of the handler, or of the SDK when it rejects the input. */
+export function failureOfHandler(error: unknown, isCalled: boolean): Failed {
+  const failed = failureOfError(error);
+  if (isCalled || terminalErrorOf(error)?.code !== INPUT_REFUSED) return failed;
+  return withSchema(failed, "the input", failed.thrown.message ?? "");
+}
+
+/** For an attempt that has failed. `error` is absent if the session itself has failed it. */
+export function failureOfMessage({ message }: ErrorMessage, error: unknown): Failed {
+  const failed = failureOfError(error ?? message);
+  const misfit = MISFIT.exec(message);
+  return misfit === null ? failed : withSchema(failed, misfit[1] ?? misfit[2] ?? "", misfit[3] ?? "");
+}
+
+function withSchema(failed: Failed, what: string, detail: string): Failed {
+  const reason = `${what} does not fit the new schema`;
+  const certain: Objection = { kind: "stops", cause: "schema", reason, edit: SCHEMA_EDIT, detail };
+  return { ...failed, certain, alone: certain };
+}
+
+export function missingCallee({ service, handler }: { service: string; handler: string }): Failed {
+  const reason = `the new code calls ${service}/${handler}, which it does not have`;
+  const edit = "Keep the handler under this name, or update the call";
+  const certain: Objection = { kind: "stops", cause: "handler-gone", reason, edit };
+  const thrown = { name: "HandlerNotFound", message: reason, isTerminal: false };
+  return { thrown, isThrown: false, certain, alone: certain };
+}

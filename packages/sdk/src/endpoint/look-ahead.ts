@@ -1,0 +1,148 @@
+/** Wakes the handler of a trial until it reaches a step or a wait whose value is unknown, and records what it waits for on the way. */
+import {
+  FIRST_AWAKEABLE_SIGNAL,
+  MessageType,
+  type AwaitingSet,
+  type Command,
+  type EngineMessage,
+  type Outlook,
+  type OutlookFailure,
+} from "@holdfast/protocol";
+
+import { withoutComments } from "../definition/since-names.ts";
+import type { Operation } from "../replay/operations.ts";
+import type { ObservedSession } from "./observed-session.ts";
+import type { SimulatedEngine } from "./simulated-engine.ts";
+
+const SIGNAL_CALL = /\.signal\s*\(\s*(["'`])(.*?)\1/g;
+
+export type Thrown = Omit<OutlookFailure, "timers" | "followsTimeout">;
+
+export class LookAheadRun {
+  /** Number of timers that have woken the handler. */
+  timers = 0;
+  readonly #session: ObservedSession;
+  readonly #engine: SimulatedEngine;
+  readonly #journal: readonly EngineMessage[];
+  readonly #waits = new Set<string>();
+  #current: readonly string[] | undefined = undefined;
+  #hasTimedOut = false;
+  #hasNewStep = false;
+  readonly #hasOpenStep: boolean;
+
+  constructor(session: ObservedSession, engine: SimulatedEngine, journal: readonly EngineMessage[]) {
+    this.#session = session;
+    this.#engine = engine;
+    this.#journal = journal;
+    this.#hasOpenStep = [...engine.recordedOpen.values()].some(({ type }) => type === MessageType.Run);
+  }
+
+  /** Call for each command that is not in the journal. */
+  accept(command: Command): void {
+    if (command.type !== MessageType.Run) this.#engine.accept(command);
+    else if (this.#session.isReadingClock && !this.#engine.isExhausted) {
+      const { values } = this.#session;
+      const { completionId } = command;
+      const value = values.encode(this.#engine.now, "the time", values.step(completionId));
+      this.#engine.complete(MessageType.RunCompletion, completionId, { kind: "value", value });
+    } else this.#hasNewStep = true;
+    for (const completion of this.#engine.takeReady()) this.#session.receive(completion);
+  }
+
+  /** Call when the handler only waits. Fires the next timer, and returns false if no timer can wake the handler. */
+  wake(): boolean {
+    const awaited = this.#awaited();
+    const waits = this.#noteWaits(awaited);
+    this.#current ??= waits;
+    const sleeps = awaited.filter(({ kind }) => kind === "sleep");
+    if (sleeps.length === 0 || this.#hasNewStep || this.#hasOpenStep || this.#engine.lacksData) return false;
+    const timer = this.#engine.fireTimer();
+    if (timer === undefined) return false;
+    if (sleeps.some(({ awaits }) => awaits.kind === "completion" && awaits.id === timer.completionId)) {
+      this.timers += 1;
+      this.#hasTimedOut ||= awaited.length > sleeps.length;
+    }
+    this.#session.receive(timer);
+    return true;
+  }
+
+  #awaited(): readonly Operation[] {
+    return this.#session.open.filter(({ promise }) => promise.awaited);
+  }
+
+  #noteWaits(awaited: readonly Operation[]): readonly string[] {
+    const waits = awaited.flatMap((operation) => this.#waitOf(operation));
+    for (const wait of waits) this.#waits.add(wait);
+    return waits;
+  }
+
+  /** A recorded promise is left out, because the replay has already compared it. */
+  #waitOf({ kind, name, awaits }: Operation): readonly string[] {
+    if (awaits.kind === "named signal") return [signalWait(name)];
+    if (awaits.kind === "signal") return [awakeableWait(awaits.index)];
+    return kind === "promise" && !this.#engine.recordedOpen.has(awaits.id) ? [`promise:${name}`] : [];
+  }
+
+  /** Call once, when the attempt has ended. `source`: the text of the handler's function. */
+  outlook(hasReturned: boolean, thrown: Thrown | undefined, source: string): Outlook {
+    const { attempt, awaitedBefore } = this.#session.start;
+    const hasEnded = hasReturned || thrown !== undefined;
+    const awaited = hasEnded ? [] : this.#awaited();
+    const last = this.#noteWaits(awaited);
+    const isAtStep = this.#hasNewStep || this.#hasOpenStep;
+    const isBlocked =
+      isAtStep || awaited.some(({ kind, awaits }) => kind !== "promise" && awaits.kind === "completion");
+    const named = Array.from(withoutComments(source).matchAll(SIGNAL_CALL), ([, , name = ""]) =>
+      signalWait(name),
+    );
+    const waits = [...this.#waits];
+    const untaken = this.#untaken();
+    const known = awaitedBefore === undefined ? [] : waitsIn(awaitedBefore);
+    // The engine does not know what a started invocation waits for unless the invocation is suspended.
+    const mayWaitUnseen = attempt > 1 && awaitedBefore === undefined && !this.#hasOpenStep;
+    return {
+      end: thrown !== undefined ? "error" : hasReturned ? "return" : isBlocked ? "step" : "wait",
+      isPartial:
+        this.#hasTimedOut || (!hasEnded && !isAtStep && awaited.some(({ kind }) => kind !== "sleep")),
+      needsBaseline:
+        thrown !== undefined ||
+        mayWaitUnseen ||
+        untaken.length > 0 ||
+        waits.some((wait) => !known.includes(wait)),
+      hasWaited: this.#current !== undefined,
+      current: attempt > 1 ? (this.#current ?? last) : [],
+      waits,
+      ahead: [...new Set([...this.#session.open.flatMap((operation) => this.#waitOf(operation)), ...named])],
+      untaken,
+      ...(thrown && { failure: { ...thrown, timers: this.timers, followsTimeout: this.#hasTimedOut } }),
+    };
+  }
+
+  #untaken(): Outlook["untaken"] {
+    const arrived = new Map<string, number>();
+    for (const message of this.#journal)
+      if (message.type === MessageType.Signal && message.signalName !== undefined)
+        arrived.set(message.signalName, (arrived.get(message.signalName) ?? 0) + 1);
+    return [...arrived]
+      .map(
+        ([name, count]) => [signalWait(name), count - (this.#session.signalsTaken.get(name) ?? 0)] as const,
+      )
+      .filter(([, count]) => count > 0);
+  }
+}
+
+/** The signals and awakeables in the set. */
+export function waitsIn({ signals, namedSignals }: AwaitingSet): readonly string[] {
+  return [
+    ...signals.filter((index) => index >= FIRST_AWAKEABLE_SIGNAL).map(awakeableWait),
+    ...namedSignals.map(([name]) => signalWait(name)),
+  ];
+}
+
+function signalWait(name: string): string {
+  return `signal:${name}`;
+}
+
+function awakeableWait(index: number): string {
+  return `awakeable:${index}`;
+}

@@ -1,0 +1,67 @@
+/** The session of a trial. It behaves like any other session, and shows the trial what the protocol does not carry. */
+import type { Awaited, DurablePromise, Operation, OperationKind, Reader } from "../replay/operations.ts";
+import { Session } from "../replay/session.ts";
+
+export class ObservedSession extends Session {
+  /** The error with which the handler, or the SDK on its behalf, has failed the attempt. */
+  failure: { readonly error: unknown } | undefined = undefined;
+  /** Number of signals that the handler has taken, by name. */
+  readonly signalsTaken: Map<string, number> = new Map();
+  /** True while `ctx.date.now()` issues its step. */
+  isReadingClock = false;
+  hasCalledHandler = false;
+  #operations: Operation[] = [];
+
+  /** The unsettled operations, without steps. */
+  get open(): readonly Operation[] {
+    this.#operations = this.#operations.filter(({ isSettled }) => !isSettled);
+    return this.#operations;
+  }
+
+  override expect<Value>(
+    kind: OperationKind,
+    name: string,
+    awaits: Awaited,
+    read: Reader<Value>,
+  ): Operation<Value> {
+    const counting: Reader<Value> = (result) => {
+      this.signalsTaken.set(name, (this.signalsTaken.get(name) ?? 0) + 1);
+      return read(result);
+    };
+    return this.#observe(super.expect(kind, name, awaits, kind === "signal" ? counting : read));
+  }
+
+  override request<Value>(
+    kind: OperationKind,
+    name: string,
+    build: Parameters<Session["request"]>[2],
+    read: Reader<Value>,
+    entry: Parameters<Session["request"]>[4],
+  ): Operation<Value> {
+    return this.#observe(super.request(kind, name, build, read, entry));
+  }
+
+  override run(...args: Parameters<Session["run"]>): DurablePromise<unknown> {
+    this.isReadingClock = args[1] === this.environment.now;
+    try {
+      return super.run(...args);
+    } finally {
+      this.isReadingClock = false;
+    }
+  }
+
+  override handlerStarted(): void {
+    this.hasCalledHandler = true;
+    super.handlerStarted();
+  }
+
+  override failWith(error: unknown): void {
+    this.failure ??= { error };
+    super.failWith(error);
+  }
+
+  #observe<Value>(operation: Operation<Value>): Operation<Value> {
+    this.#operations.push(operation as Operation);
+    return operation;
+  }
+}

@@ -1,0 +1,140 @@
+/**
+ * The engine's part in a look-ahead. It fires timers on a simulated clock, and completes the commands whose results are known from
+ * stored data. It never invents the value of a step, signal, awakeable, promise or call. The only placeholder is the id of a new callee.
+ */
+import {
+  formatInvocationId,
+  isNotificationType,
+  MessageType,
+  RAW_INVOCATION_ID_BYTES,
+  type Command,
+  type CompletionNotification,
+  type CompletionType,
+  type EngineMessage,
+  type LookAhead,
+  type NotificationResult,
+  type Result,
+} from "@holdfast/protocol";
+
+/** Most completions in one look-ahead. The limit ends a loop of sleeps or sends. */
+const COMPLETIONS_MAX = 1_000;
+const VOID = { kind: "void" } as const;
+const ALREADY_SETTLED = { kind: "failure", failure: { code: 409, message: "already settled" } } as const;
+
+export class SimulatedEngine {
+  /** The simulated time, in milliseconds since the Unix epoch. */
+  now: number;
+  /** The code has read state or a promise that the trial did not get. */
+  lacksData = false;
+  /** The recorded commands that have no result yet, by completion id. */
+  readonly recordedOpen: Map<number, Command> = new Map();
+  /** Due times of the timers that have not fired, by completion id. */
+  readonly #timers = new Map<number, number>();
+  readonly #promises: Map<string, Result> | undefined;
+  /** Names of the unsettled promises that the handler has asked for, by completion id. */
+  readonly #promiseWaits = new Map<number, string>();
+  /** Completions that have not been delivered yet. */
+  readonly #ready: CompletionNotification[] = [];
+  readonly #isEnabled: boolean;
+  #completions = 0;
+
+  /** Without `lookAhead` the engine completes nothing. */
+  constructor(lookAhead: LookAhead | undefined, journal: readonly EngineMessage[], now: () => number) {
+    this.now = lookAhead?.now ?? now();
+    this.#isEnabled = lookAhead !== undefined;
+    this.#promises = lookAhead?.promises && new Map(lookAhead.promises);
+    for (const message of journal) {
+      if (!("completionId" in message)) continue;
+      if (isNotificationType(message.type)) this.recordedOpen.delete(message.completionId);
+      else this.recordedOpen.set(message.completionId, message as Command);
+    }
+    for (const [id, command] of this.recordedOpen) {
+      if (command.type === MessageType.Sleep) this.#timers.set(id, command.wakeUpAt);
+      else if (command.type === MessageType.GetPromise) this.#promiseWaits.set(id, command.key);
+    }
+  }
+
+  /** Call for each command that is not in the journal. */
+  accept(command: Command): void {
+    switch (command.type) {
+      case MessageType.Sleep:
+        this.#timers.set(command.completionId, command.wakeUpAt);
+        break;
+      case MessageType.Call:
+      case MessageType.OneWayCall:
+        this.complete(MessageType.CallInvocationIdCompletion, command.invocationIdCompletionId, {
+          kind: "invocation-id",
+          id: placeholderId(command.invocationIdCompletionId),
+        });
+        break;
+      case MessageType.GetPromise:
+      case MessageType.PeekPromise:
+      case MessageType.CompletePromise:
+        if (this.#promises === undefined) this.lacksData = this.#isEnabled;
+        else this.#acceptPromise(command, this.#promises);
+        break;
+      case MessageType.GetLazyState:
+      case MessageType.GetLazyStateKeys:
+        // The SDK reads state lazily only if the Start lacks the value.
+        this.lacksData = this.#isEnabled;
+        break;
+      default:
+    }
+  }
+
+  #acceptPromise(
+    command: Extract<Command, { key: string; completionId: number }>,
+    promises: Map<string, Result>,
+  ): void {
+    const { key, completionId } = command;
+    const settled = promises.get(key);
+    if (command.type === MessageType.PeekPromise)
+      this.complete(MessageType.PeekPromiseCompletion, completionId, settled ?? VOID);
+    else if (command.type === MessageType.CompletePromise) {
+      promises.set(key, settled ?? command.result);
+      this.complete(MessageType.CompletePromiseCompletion, completionId, settled ? ALREADY_SETTLED : VOID);
+    } else this.#promiseWaits.set(completionId, key);
+    const result = promises.get(key);
+    if (result === undefined) return;
+    for (const [id, name] of this.#promiseWaits) {
+      if (name !== key) continue;
+      this.#promiseWaits.delete(id);
+      this.complete(MessageType.GetPromiseCompletion, id, result);
+    }
+  }
+
+  /** Queues a completion that the real engine would send immediately. */
+  complete(type: CompletionType, completionId: number, result: NotificationResult): void {
+    if (this.#isEnabled && (this.#completions += 1) <= COMPLETIONS_MAX)
+      this.#ready.push({ type, completionId, result });
+  }
+
+  /** True if the engine completes nothing more. */
+  get isExhausted(): boolean {
+    return !this.#isEnabled || this.#completions >= COMPLETIONS_MAX;
+  }
+
+  /** Removes and returns the completions that take no time. */
+  takeReady(): readonly CompletionNotification[] {
+    return this.#ready.splice(0);
+  }
+
+  /** Advances the clock to the earliest timer, and returns the completion of that timer. */
+  fireTimer(): CompletionNotification | undefined {
+    if (this.isExhausted) return undefined;
+    let first: readonly [id: number, dueAt: number] | undefined;
+    for (const timer of this.#timers) if (first === undefined || timer[1] < first[1]) first = timer;
+    if (first === undefined) return undefined;
+    const [completionId, dueAt] = first;
+    this.#timers.delete(completionId);
+    this.#completions += 1;
+    this.now = Math.max(this.now, dueAt);
+    return { type: MessageType.SleepCompletion, completionId, result: VOID };
+  }
+}
+
+function placeholderId(number: number): string {
+  const raw = new Uint8Array(RAW_INVOCATION_ID_BYTES);
+  new DataView(raw.buffer).setUint32(RAW_INVOCATION_ID_BYTES - 4, number);
+  return formatInvocationId(raw);
+}

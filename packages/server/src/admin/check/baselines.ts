@@ -1,0 +1,36 @@
+/** Runs trials on the current code of invocations, to learn what they would do if nothing changed. */
+
+import { baselineOf, verdictOfManifest, type Baseline } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { Trials } from "../../invoker/trials.ts";
+import type { TrialCase, TrialInput } from "./trial-cases.ts";
+
+export class Baselines {
+  readonly #engine: EngineAccess;
+  readonly #trials = new Map<string, Trials>();
+
+  constructor(engine: EngineAccess) {
+    this.#engine = engine;
+  }
+
+  /** Undefined if the current code is gone, unreachable, or cannot look ahead. Never rejects. */
+  async of({ current, subject }: TrialCase, { start, journal }: TrialInput): Promise<Baseline | undefined> {
+    const code = this.#engine.tables.deployments.get(current ?? "");
+    if (code === undefined) return undefined;
+    const known = verdictOfManifest(code.manifest, subject);
+    if (known !== undefined) return baselineOf(known);
+    const trials = this.#trials.get(code.id) ?? this.#engine.trialsOn(code);
+    this.#trials.set(code.id, trials);
+    return baselineOf(await trials.judge({ ...start, deployment: code.id }, journal));
+  }
+
+  /** Resolves when every deployment can take another trial. */
+  async room(): Promise<void> {
+    for (const trials of this.#trials.values()) await trials.room();
+  }
+
+  close(): void {
+    for (const trials of this.#trials.values()) trials.close();
+  }
+}

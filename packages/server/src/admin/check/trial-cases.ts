@@ -1,0 +1,189 @@
+/** Builds the input of trials: for open invocations, and for the next runs of schedules. */
+
+import {
+  keyOfRun,
+  objectKeyOf,
+  randomSeedOf,
+  settingsOfSchedule,
+  trialStart,
+  usesRestateSdk,
+  type Invocation,
+  type JournalEntry,
+  type ScheduleRow,
+  type Tables,
+  type Target,
+} from "@holdfast/engine";
+import {
+  encodeMessage,
+  flowOf,
+  formatInvocationId,
+  MessageType,
+  RAW_INVOCATION_ID_BYTES,
+  SCHEDULE_DUE_HEADER,
+  SCHEDULE_HEADER,
+  type CheckedInvocation,
+  type Header,
+  type Result,
+  type StartMessage,
+  type TrialSubject,
+} from "@holdfast/protocol";
+
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import type { ReadFilter } from "../invocations/invocation-search.ts";
+
+/** Most bytes of state, and of promises, in one trial. */
+const STORED_BYTES_MAX: number = 1024 * 1024;
+/** Stands for the id that the next run of a schedule will get. */
+const NEXT_RUN_ID = formatInvocationId(new Uint8Array(RAW_INVOCATION_ID_BYTES));
+const utf8 = new TextEncoder();
+
+export type TrialInput = { readonly start: StartMessage; readonly journal: readonly JournalEntry[] };
+
+export type TrialCase = {
+  readonly subject: TrialSubject;
+  readonly invocation: CheckedInvocation;
+  /** The deployment that runs it if nothing changes. */
+  readonly current: string | undefined;
+  /** Reads the journal. The rows may change, so call it before waiting for anything. */
+  readonly input: () => TrialInput;
+};
+
+export function invocationCase(
+  engine: EngineAccess,
+  row: Readonly<Invocation>,
+  looksAhead: boolean,
+): TrialCase {
+  const { tables } = engine;
+  const { service, handler, kind } = row.target;
+  return {
+    subject: { service, handler, kind, usesRestateSdk: usesRestateSdk(row) },
+    invocation: checkedInvocation(row),
+    current: row.deployment ?? tables.service(service)?.deployment,
+    input() {
+      const journal = tables.journal(row);
+      const start = trialStart(tables, row, journal, engine.now());
+      if (!looksAhead) return { start, journal };
+      const now = Math.max(engine.now(), row.status === "scheduled" ? row.scheduledAt : 0);
+      return { start: { ...start, ...storedData(tables, row.target, now) }, journal };
+    },
+  };
+}
+
+export function checkedInvocation({ id, target, extras }: Readonly<Invocation>): CheckedInvocation {
+  const tags = extras?.tags;
+  return {
+    id,
+    ...(target.kind === "plain" ? {} : { key: target.key }),
+    ...(tags === undefined ? {} : { tags }),
+  };
+}
+
+/** The fields of a Start that let the trial look ahead. */
+function storedData(
+  tables: Tables,
+  target: Target,
+  now: number,
+): Pick<StartMessage, "state" | "partialState"> & Required<Pick<StartMessage, "lookAhead">> {
+  if (target.kind === "plain") return { state: [], partialState: true, lookAhead: { now } };
+  const object = tables.objects.get(objectKeyOf(target));
+  const state: Array<readonly [string, Uint8Array]> = [];
+  let stateBytes = 0;
+  for (const entry of object?.state ?? []) {
+    stateBytes += entry[0].length + entry[1].length;
+    if (stateBytes > STORED_BYTES_MAX) break;
+    state.push(entry);
+  }
+  const promises: Array<readonly [string, Result]> = [];
+  let promiseBytes = 0;
+  for (const [name, { result }] of object?.promises ?? []) {
+    if (result !== undefined) promises.push([name, result]);
+    promiseBytes += name.length + (result?.kind === "value" ? result.value.length : 0);
+  }
+  return {
+    state,
+    partialState: stateBytes > STORED_BYTES_MAX,
+    lookAhead: promiseBytes > STORED_BYTES_MAX ? { now } : { now, promises },
+  };
+}
+
+/** Approximate size of a trial's messages. */
+export function bytesOf({ start, journal }: TrialInput): number {
+  const stateBytes = start.state.reduce((sum, [, value]) => sum + value.length, 0);
+  return journal.reduce((sum, { body }) => sum + body.length, stateBytes);
+}
+
+/**
+ * The schedules that a check with this filter covers, in the engine's spare time. A filter that selects by more than service and
+ * handler selects no schedule.
+ */
+export async function* scheduleCases(
+  engine: EngineAccess,
+  { service, handler, ...others }: ReadFilter,
+  names?: ReadonlySet<string>,
+): AsyncGenerator<TrialCase, void, void> {
+  if (Object.values(others).some((value) => value !== undefined)) return;
+  const { schedules } = engine.tables;
+  for (const { name } of schedules.all()) {
+    await engine.pause();
+    const row = names?.has(name) === false ? undefined : schedules.get(name);
+    if (row === undefined || row.ended !== undefined) continue;
+    // New code replaces the schedules that it declares. Only an operator's input outlasts that.
+    if (row.declared !== undefined && row.set.input === undefined) continue;
+    const found = scheduleCase(engine, row);
+    const { subject } = found;
+    if ((service ?? subject.service) === subject.service && (handler ?? subject.handler) === subject.handler)
+      yield found;
+  }
+}
+
+function scheduleCase(engine: EngineAccess, row: Readonly<ScheduleRow>): TrialCase {
+  const { tables } = engine;
+  const { name } = row;
+  const settings = settingsOfSchedule(row);
+  const { service, handler } = settings;
+  const hasKey = (settings.key ?? "") !== "";
+  const served = tables.service(service);
+  const kind = served?.handlers.get(handler)?.kind ?? (hasKey ? "exclusive" : "plain");
+  const schedule = { name, hasKey, isDeclared: row.declared !== undefined };
+  return {
+    subject: { service, handler, kind, usesRestateSdk: false, schedule },
+    invocation: { id: `schedule ${name}` },
+    current: served?.deployment,
+    input() {
+      const due = Math.max(engine.now(), row.next?.due ?? 0);
+      const flow = flowOf(settings);
+      const target = { service, handler, kind, key: keyOfRun(tables, name, settings, due), ...flow };
+      const headers: Header[] = [
+        [SCHEDULE_HEADER, name],
+        [SCHEDULE_DUE_HEADER, new Date(due).toISOString()],
+      ];
+      const value = utf8.encode(settings.input === undefined ? "" : JSON.stringify(settings.input));
+      const body = encodeMessage({ type: MessageType.Input, headers, value });
+      const journal = [{ type: MessageType.Input, body, at: due, attempt: 0, deployment: "", cause: "" }];
+      return { start: { ...firstStart(target, name), ...flow, ...storedData(tables, target, due) }, journal };
+    },
+  };
+}
+
+function firstStart(
+  { service, handler, key }: Target,
+  seed: string,
+): Omit<StartMessage, "state" | "partialState"> {
+  return {
+    type: MessageType.Start,
+    invocationId: NEXT_RUN_ID,
+    knownEntries: 1,
+    service,
+    handler,
+    key,
+    attempt: 1,
+    retryCount: 0,
+    sinceLastEntryMs: 0,
+    randomSeed: randomSeedOf(seed),
+    stepFailures: [],
+    recordedOn: "",
+    deployment: "",
+    takesSchemaNotes: true,
+    isTrial: true,
+  };
+}
