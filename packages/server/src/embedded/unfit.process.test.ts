@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { service, workflow } from "@holdfast/sdk";
+import { service, TerminalError, workflow } from "@holdfast/sdk";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 import { z } from "zod";
 
@@ -126,4 +126,14 @@ test("a name of ctx.since is needed until the last run that was past it has ende
   await go(engine, id);
   await engine.workflow(guarded, "a").attach();
   assert.deepEqual(await engine.sinceNames(), [{ ...name, neededBy: 0, examples: [] }]);
+});
+
+test("a run whose timeout would throw is not listed after a restart", async () => {
+  const strict = workflow("order", async (ctx) => {
+    await ctx.run("pay", () => 1);
+    if (!(await ctx.signal("go", { timeout: "3d" })).ok) throw new TerminalError("not approved in time");
+  });
+  await asleep("timeout", strict);
+  await using engine = await open("timeout", strict);
+  assert.equal((await engine.unserved()).total, 0);
 });

@@ -178,6 +178,13 @@ it("an SDK that knows no trials finds no entries in the Start of one, and so ref
     recordedOn: "",
     deployment: "",
     isTrial: true,
+    lookAhead: {
+      now: 1_893_456_000_000,
+      promises: [
+        ["paid", { kind: "value", value: new Uint8Array([49]) }],
+        ["packed", { kind: "failure", failure: { code: 500, message: "lost" } }],
+      ],
+    },
   } as const;
   const bytes = Buffer.from(encodeMessage(start));
   assert.deepEqual(decodeMessage(MessageType.Start, new Uint8Array(bytes)), start);
