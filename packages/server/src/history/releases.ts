@@ -47,7 +47,8 @@ export function nameOfRelease({ number, label, reported }: StoredRelease): strin
 export function releasesOf(engine: ReleaseSource, service: string): ServiceReleases | undefined {
   const history = releaseHistory(engine.tables, service);
   if (history === undefined) return undefined;
-  const { changes } = history;
+  // A copy, because a rollback reads it after its own record has extended the row.
+  const changes = [...history.changes];
   const { rolledBack, isRolledBack } = rollbacksIn(history);
   const baselines = new Map<string, OutcomeCounts>();
   const names = history.releases.map(nameOfRelease);
