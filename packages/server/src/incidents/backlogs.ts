@@ -26,7 +26,12 @@ type Starvation = {
   readonly severity: IncidentSeverity;
 };
 
-export async function findBacklogs(survey: Survey, waiting: readonly Waiting[]): Promise<Finding[]> {
+/** `others`: the findings about running and failing calls. */
+export async function findBacklogs(
+  survey: Survey,
+  waiting: readonly Waiting[],
+  others: readonly Finding[],
+): Promise<Finding[]> {
   const findings = findAttemptLimit(survey);
   const delayed: Waiting[] = [];
   for (const call of waiting) {
@@ -36,8 +41,17 @@ export async function findBacklogs(survey: Survey, waiting: readonly Waiting[]):
   for (const [service, calls] of Map.groupBy(delayed, (call) => call.service)) {
     const [oldest] = calls;
     const starvation = await findStarvation(survey, service, calls);
-    if (oldest !== undefined && (starvation !== undefined || survey.now - oldest.since >= NOTABLE_MS))
-      findings.push(findingOf(survey, oldest, calls, starvation));
+    if (oldest === undefined || (starvation === undefined && survey.now - oldest.since < NOTABLE_MS))
+      continue;
+    const backlog = findingOf(survey, oldest, calls, starvation);
+    const hung = others.find((one) => one.kind === "slow-step" && one.service === service);
+    const running = survey.count((group) => group.service === service && group.status === "running");
+    // If hung steps hold all slots, the backlog is part of their impact. The ledger merges findings with one identity.
+    if (hung === undefined || running > hung.calls || oldest.status !== "ready") findings.push(backlog);
+    else {
+      const impact = `${counted(backlog.calls, "call is", "calls are")} waiting for a slot`;
+      findings.push({ ...hung, severity: backlog.severity, calls: backlog.calls, impact });
+    }
   }
   return findings;
 }

@@ -38,6 +38,18 @@ test("with scopes, the same backlog starves nobody: it is a note, and a ticket a
   assert.deepEqual(await rig.kindsAfter(10), []);
 });
 
+test("calls that wait for the slot of a hung step belong to its incident", async (t) => {
+  const files = service("files", { load: (ctx) => ctx.run("download", () => rig.takes(86_400_000)) });
+  const rig = await WatchRig.start(t, [files]);
+  await rig.setRule("handler:files/*", { concurrency: 1 });
+  await repeat(2, () => rig.past.client.send(files.load));
+  const { open } = await rig.after(61);
+  assert.deepEqual(
+    open.map(({ kind, impact }) => [kind, impact]),
+    [["slow-step", "1 call; 1 call is waiting for a slot"]],
+  );
+});
+
 test("a key whose queue moves too slowly is a backlog", async (t) => {
   const ledger = object("ledger", { post: (ctx) => ctx.sleep("1m") });
   const rig = await WatchRig.start(t, [ledger]);

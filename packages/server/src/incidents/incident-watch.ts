@@ -180,7 +180,7 @@ export class IncidentWatch {
     return [
       ...findings,
       ...(await findStandingQueues(survey, findings)),
-      ...(await findBacklogs(survey, waiting)),
+      ...(await findBacklogs(survey, waiting, findings)),
       ...(await this.#schedules.find(survey, usual, findings, (identity) => this.#ledger.closedAt(identity))),
       ...(await this.#slowdowns.find(survey, usual, this.#sources.history.latestDurations())),
       ...findProblems(survey, [
