@@ -238,6 +238,21 @@ it("records the names of the variables that a link to another project could repl
   assert.deepEqual(imageConfig.urlVariables, ["AUTH_URL"]);
 });
 
+it("warns about each variable of the image that Slipway replaces, except PORT, HOST and DATA_DIR", async () => {
+  const replaced = async (...Env: string[]) =>
+    (await inspect({ Cmd: ["/app"], Env })).warnings?.join().match(/(?<=replaces the image's )\w+/g);
+  assert.deepEqual(await replaced("REGION=eu", "DEPLOYMENT=", "SLIPWAY_OWNER=a", "PYTHONUNBUFFERED=0"), [
+    "REGION",
+    "DEPLOYMENT",
+    "SLIPWAY_OWNER",
+    "PYTHONUNBUFFERED",
+  ]);
+  assert.equal(
+    await replaced("PORT=1", "HOST=a", "DATA_DIR=/d", "REGIONS=a", "PYTHONUNBUFFERED=1"),
+    undefined,
+  );
+});
+
 it("warns about a duplicate key in the label slipway.json", async () => {
   const { warnings } = await inspect({ Cmd: ["serve"], Labels: { "slipway.json": '{"port":1,"port":2}' } });
   assert.match(warnings.join(), /^The image's label slipway.json, line 1: the duplicate key "port"/);

@@ -7,9 +7,11 @@ import { entrypointUse, programPathsOf, type ProgramLookup } from "../../model/e
 import { hasAccountName, resolveUser, unverifiedAccount, type ImageAccount } from "../../model/image-user.ts";
 import type { ImageConfig, ImageHealthcheck } from "../../model/interfaces/builder.ts";
 import { signalNumber } from "../../model/stop-signal.ts";
+import { OWNER_VARIABLE } from "../process/leftovers.ts";
 import { exposedPort } from "./exposed-port.ts";
 import type { ImageFiles } from "./image-files.ts";
 
+const RESERVED_VARIABLES = ["REGION", "DEPLOYMENT", OWNER_VARIABLE];
 const NS_PER_MS = 1_000_000;
 const DURATION_MS_MAX = 24 * 3_600_000;
 /** Docker's defaults. */
@@ -55,6 +57,7 @@ export async function imageConfigOf(
   const stopSignal = config.StopSignal ? signalNumber(config.StopSignal) : undefined;
   if (config.StopSignal && stopSignal === undefined)
     warnings.push(`The image's STOPSIGNAL "${config.StopSignal}" is not a signal. Slipway sends SIGTERM.`);
+  warnings.push(...overriddenVariables(config));
   const user = config.User ?? "";
   const account = await accountOf(user, files);
   const port = exposedPort(config.ExposedPorts);
@@ -73,6 +76,21 @@ export async function imageConfigOf(
     ...((await files.hasShell()) === true && { hasShell: true }),
   };
   return { imageConfig, warnings };
+}
+
+/** PORT, HOST and DATA_DIR are omitted: images define them so that a platform can override them. */
+function overriddenVariables({ Env }: Config): readonly string[] {
+  const valueOf = (name: string): string | undefined =>
+    Env?.findLast((each) => each.startsWith(`${name}=`))?.slice(name.length + 1);
+  const warnings = RESERVED_VARIABLES.filter((name) => valueOf(name) !== undefined).map(
+    (name) =>
+      `Slipway replaces the image's ${name} with its own value. To keep the image's value, rename the variable.`,
+  );
+  if ((valueOf("PYTHONUNBUFFERED") ?? "1") !== "1")
+    warnings.push(
+      "Slipway replaces the image's PYTHONUNBUFFERED with 1, unless the environment has that variable. To use another value, run: slipway env set PYTHONUNBUFFERED=VALUE",
+    );
+  return warnings;
 }
 
 /** The kubelet resolves a bare number correctly. It cannot verify a name, and it drops a group. */
