@@ -96,6 +96,8 @@ export interface DeploymentView {
   readonly queuePlace?: number;
   /** Deployments whose running builds it waits for. */
   readonly queuedBehind?: readonly string[];
+  /** The other request that it is waiting for, and why. */
+  readonly waitsFor?: RequestView & { readonly for: "result" | "release" };
 }
 
 export interface FailureView {
@@ -131,8 +133,6 @@ export interface DeploymentDetail extends DeploymentView {
    */
   readonly earlierProject?: string;
   readonly trouble?: WorkflowTrouble;
-  /** The other request that it is waiting for, and why. */
-  readonly waitsFor?: RequestView & { readonly for: "result" | "release" };
 }
 
 export interface StepView {
@@ -285,8 +285,13 @@ export class Views {
     if (filter.environment !== undefined) query = query.where("environment.name", "=", filter.environment);
     if (filter.status !== undefined) query = query.where("deployment.status", "in", filter.status);
     if (filter.before !== undefined) query = query.where("deployment.createdAt", "<", filter.before);
-    const rows = await query.limit(filter.limit ?? LIMIT).execute();
-    return rows.map((row) => this.#view(row));
+    const views: DeploymentView[] = [];
+    for (const row of await query.limit(filter.limit ?? LIMIT).execute()) {
+      const blocker =
+        row.status === "building" ? await waitsFor(this.#core, row.environmentId, row.id) : undefined;
+      views.push({ ...this.#view(row), ...given("waitsFor", blocker ?? null) });
+    }
+    return views;
   }
 
   async deployment(id: string): Promise<DeploymentDetail | undefined> {

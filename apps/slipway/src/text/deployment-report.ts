@@ -9,7 +9,7 @@ import { formatElapsed, formatWhen } from "./elapsed.ts";
 import { activeSteps } from "./progress-view.ts";
 import { commandText, shownMessage, sourceText, workersText, type CallingWords } from "./report.ts";
 import type { Style } from "./style.ts";
-import { waitingReason } from "./waiting.ts";
+import { releaseBlocker, waitingReason } from "./waiting.ts";
 
 const NAME_WIDTH = 15;
 
@@ -39,6 +39,7 @@ export function describeDeployment(
 ): string {
   const { bold, dim } = style;
   const { id, number, project, environment, failure, actor, trigger, createdAt } = detail;
+  const blocker = releaseBlocker(detail);
   const fields: readonly (readonly [string, string | undefined])[] = [
     ["status", statusText(detail, now)],
     ["reason", failure && [failure.message, failure.hint].join(failure.message.includes("\n") ? "\n" : " ")],
@@ -59,6 +60,9 @@ export function describeDeployment(
     ...stepLines(detail, now, style),
     ...instanceLines(detail, now, style),
     "",
+    ...(blocker === undefined
+      ? []
+      : [`  ${dim("cancel blocker".padEnd(NAME_WIDTH))}  ${commandText(words, `cancel ${blocker}`)}`]),
     ...detail.actions.map((action) => {
       const [what, command] = ACTIONS[action](detail);
       return `  ${dim(what.padEnd(NAME_WIDTH))}  ${commandText(words, command)}`;

@@ -55,11 +55,16 @@ export function requestText({ kind, deployment = "" }: RequestView): string {
 }
 
 /** Undefined unless another request keeps the deployment from starting. */
-export function waitForRequest({ waitsFor }: DeploymentDetail): string | undefined {
+export function waitForRequest({ waitsFor }: DeploymentView): string | undefined {
   if (waitsFor === undefined) return undefined;
   return waitsFor.for === "release"
     ? `waits for the release command of ${waitsFor.deployment} to finish or be stopped`
     : `waits for a later request (${requestText(waitsFor)}), and resumes if that fails`;
+}
+
+/** The deployment whose release command blocks this one. Cancelling it stops the command. */
+export function releaseBlocker({ waitsFor }: DeploymentView): string | undefined {
+  return waitsFor?.for === "release" ? waitsFor.deployment : undefined;
 }
 
 /** Undefined unless it does. A registry or the container engine may be gone, which is no failure of Slipway. */
@@ -72,7 +77,8 @@ export function waitForImage({ status, steps, trouble }: DeploymentDetail): stri
     : "waits for its image";
 }
 
-/** What follows the words that a deployment is queued: ", behind shop-1 and blog-4". Empty if it waits for no build. */
-export function behindText({ queuedBehind = [] }: DeploymentView): string {
+/** Follows a status: ", behind shop-1 and blog-4" for builds, or ", waiting for shop-1" for a request. Empty otherwise. */
+export function behindText({ queuedBehind = [], waitsFor }: DeploymentView): string {
+  if (waitsFor?.deployment !== undefined) return `, waiting for ${waitsFor.deployment}`;
   return queuedBehind.length === 0 ? "" : `, behind ${new Intl.ListFormat("en-GB").format(queuedBehind)}`;
 }

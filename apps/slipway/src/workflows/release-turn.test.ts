@@ -5,6 +5,9 @@ import { DatabaseRecorder } from "../database/database-recorder.ts";
 import type { AppSettings } from "../model/app-settings.ts";
 import type { DesiredInstances } from "../model/interfaces/region.ts";
 import { World } from "../testing/world.ts";
+import { describeDeployment } from "../text/deployment-report.ts";
+import { styleOf } from "../text/style.ts";
+import { behindText } from "../text/waiting.ts";
 
 const ADA = { actor: "ada" };
 
@@ -54,6 +57,25 @@ async function restartWorkflow(world: World, deployment: string): Promise<void> 
 }
 
 describe("a release command", () => {
+  it("can be cancelled with the command in the status of a deployment that it blocks", async () => {
+    await using world = await World.open();
+    const { region, begin } = await withRelease(world, { keepsFiles: true });
+    const blocker = await begin(region.hangingReleases);
+    world.machine.builder.release = undefined;
+    const hotfix = await begin();
+    const facts = { words: { program: "slipway", flags: "" }, now: 0, url: "" };
+    const detail = (await world.views.deployment(hotfix)) ?? assert.fail("no deployment");
+    const status = describeDeployment(detail, facts, styleOf(false));
+    assert.match(status, new RegExp(`cancel blocker +slipway cancel ${blocker}`));
+    assert.deepEqual(
+      (await world.views.deployments()).flatMap((each) => behindText(each) || []),
+      [`, waiting for ${blocker}`],
+    );
+    await world.deployments.cancel(blocker, "ada");
+    await world.advance("5s");
+    assert.equal((await world.production()).live, hotfix);
+  });
+
   it("does not run after that of a newer deployment that goes live", async () => {
     await using world = await World.open();
     const { region, begin, unblock, released } = await withRelease(world);

@@ -5,7 +5,7 @@ import type { JSX } from "preact";
 
 import { labelsOf, workerLog } from "../../../model/workers.ts";
 import type { DeploymentDetail, DeploymentView } from "../../../operations/views.ts";
-import { behindText, waitForImage } from "../../../text/waiting.ts";
+import { behindText, releaseBlocker, waitForImage } from "../../../text/waiting.ts";
 import { DeletionOf } from "../deletion/deletion-notice.tsx";
 import { Page } from "../frame/page.tsx";
 import { useAnswer } from "../frame/session.ts";
@@ -180,6 +180,14 @@ function Waiting({ deployment }: { readonly deployment: DeploymentDetail }): JSX
     );
   }
   if (!isUnderWay(deployment) && status !== "deploying") return null;
+  const blocker = releaseBlocker(deployment);
+  if (blocker !== undefined)
+    return (
+      <p class="lead">
+        The deployment is waiting for the release command of {blocker}. To stop that command, run{" "}
+        <code>slipway cancel {blocker}</code>.
+      </p>
+    );
   const unwell = [
     ...new Set(instances.filter((each) => each.status !== "healthy").map(({ region }) => region)),
   ];
