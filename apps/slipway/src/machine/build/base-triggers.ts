@@ -1,7 +1,8 @@
 /** The ONBUILD triggers of base images. buildah runs them as they are, because they are not part of the translated Dockerfile. */
 
+import { parseBaseConfig } from "./base-config.ts";
 import { argsOf } from "./dockerfile-stages.ts";
-import { mountsOf, parseDockerfile, type Instruction } from "./dockerfile-syntax.ts";
+import { mountsOf } from "./dockerfile-syntax.ts";
 import { secretIdOf, type Translation } from "./dockerfile-translation.ts";
 
 const WARNINGS_MAX = 20;
@@ -24,7 +25,7 @@ export function baseTriggers(
   const warnings = new Set<string>();
   let allowsCache = true;
   for (const [base, config] of configs) {
-    const triggers = triggersIn(config);
+    const triggers = parseBaseConfig(config)?.triggers;
     allowsCache &&= triggers?.length === 0;
     for (const [name] of triggers?.flatMap(argsOf) ?? []) {
       const value = given.get(name);
@@ -44,13 +45,4 @@ export function baseTriggers(
     }
   }
   return { allowsCache, args, warnings: [...warnings].slice(0, WARNINGS_MAX) };
-}
-
-function triggersIn(text = ""): readonly Instruction[] | undefined {
-  try {
-    const { config } = JSON.parse(text) as { readonly config?: { readonly OnBuild?: readonly string[] } };
-    return parseDockerfile((config?.OnBuild ?? []).join("\n")).instructions;
-  } catch {
-    return undefined;
-  }
 }

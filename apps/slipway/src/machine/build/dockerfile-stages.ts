@@ -3,11 +3,13 @@
 import { posix } from "node:path";
 
 import {
+  evaluate,
   expand,
   jsonForm,
   mountsOf,
   splitPair,
   unquote,
+  VALUE_CHARACTERS_MAX,
   wordsOf,
   type Instruction,
 } from "./dockerfile-syntax.ts";
@@ -35,12 +37,12 @@ export interface Stages {
   readonly used: ReadonlySet<Stage>;
 }
 
-const VALUE_CHARACTERS_MAX = 4_096;
 /** Every stage gets a copy of the ARGs that it inherits, so their total can grow with the square of the file's size. */
 const INHERITED_CHARACTERS_MAX = 1_000_000;
 
 /**
  * `given` has the build arguments. `predefined` has the variables that need no ARG before the first FROM.
+ * `triggersOf` returns the ONBUILD triggers of a base image.
  *
  * @throws TerminalError "build_detect_failed" if the stages inherit too many ARGs.
  */
@@ -48,6 +50,7 @@ export function resolveStages(
   instructions: readonly Instruction[],
   given: ReadonlyMap<string, string> = new Map(),
   predefined: ReadonlyMap<string, string> = new Map(),
+  triggersOf: (image: string) => readonly Instruction[] = () => [],
 ): Stages {
   const preamble: Instruction[] = [];
   const globals = new Map(predefined);
@@ -80,7 +83,8 @@ export function resolveStages(
   for (const stage of used) {
     if (stage.parent !== undefined) used.add(stage.parent);
     const values = new Map(globals);
-    for (const instruction of [...(stage.parent?.args ?? []), ...stage.instructions]) {
+    const before = stage.parent === undefined ? triggersOf(stage.base) : stage.parent.args;
+    for (const instruction of [...before, ...stage.instructions]) {
       declareArgs(instruction, values, given);
       for (const from of originsOf(instruction).map((origin) => expand(origin, values))) {
         const other = named.get(from.toLowerCase()) ?? all[/^\d+$/.test(from) ? +from : -1];
@@ -98,8 +102,8 @@ export function declareArgs(
   given: ReadonlyMap<string, string>,
 ): void {
   for (const [name, fallback] of argsOf(instruction)) {
-    const value = given.get(name) ?? (fallback && expand(unquote(fallback), values));
-    // Each ARG can double the length of the previous one.
+    const value =
+      given.get(name) ?? (fallback && (evaluate(fallback, values) ?? expand(unquote(fallback), values)));
     if (value !== undefined) values.set(name, value.slice(0, VALUE_CHARACTERS_MAX));
   }
 }

@@ -148,6 +148,43 @@ export function expand(text: string, values: ReadonlyMap<string, string>): strin
   );
 }
 
+const QUOTED_PART = new RegExp(String.raw`\\(["\\$])|${VARIABLE.source}|\$\{`, "g");
+const WORD_PART = new RegExp(String.raw`\\(.)|'[^']*'|"(?:\\.|[^"\\])*"|${VARIABLE.source}|\$\{`, "g");
+/** Each ARG or ENV can multiply the length of the previous one. */
+export const VALUE_CHARACTERS_MAX = 4_096;
+
+/**
+ * Removes quotes and substitutes variables in one pass, so that `'$A'` and `\$A` stay literal. In `values`, undefined marks an unknown
+ * value. Returns undefined if the result is too long, or depends on an unknown value or on a form that `expand` does not support.
+ */
+export function evaluate(
+  text: string,
+  values: ReadonlyMap<string, string | undefined>,
+  parts = WORD_PART,
+): string | undefined {
+  const evaluatePart = ([all, escaped, bare, braced, operator, word = ""]: RegExpExecArray) => {
+    if (escaped !== undefined) return escaped;
+    if (all.startsWith("'")) return all.slice(1, -1);
+    if (all.startsWith('"')) return evaluate(all.slice(1, -1), values, QUOTED_PART);
+    const name = bare ?? braced;
+    const value = values.get(name ?? "");
+    if (name === undefined || (value === undefined && values.has(name))) return undefined;
+    if (operator === undefined) return value ?? "";
+    const isSet = value !== undefined && (value !== "" || !operator.startsWith(":"));
+    if (operator.endsWith("+")) return isSet ? evaluate(word, values) : "";
+    if (isSet) return value;
+    return operator.endsWith("-") ? evaluate(word, values) : undefined;
+  };
+  let [result, end] = ["", 0];
+  for (const match of text.matchAll(parts)) {
+    const part = evaluatePart(match);
+    if (part === undefined || result.length + part.length > VALUE_CHARACTERS_MAX) return undefined;
+    result += text.slice(end, match.index) + part;
+    end = match.index + match[0].length;
+  }
+  return result + text.slice(end);
+}
+
 const MOUNT_ALIASES: ReadonlyMap<string, string> = new Map([
   ["src", "source"],
   ["dst", "target"],

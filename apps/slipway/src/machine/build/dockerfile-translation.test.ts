@@ -48,11 +48,10 @@ it("translates a stage that is selected by an ARG of a later stage", () => {
   assert.deepEqual([...args.keys(), ...bases], ["TWO", "a", "b"]);
 });
 
-it("resolves --from with an inherited ARG, and repeats the ARG for buildah 1.28", () => {
+it("resolves --from with an inherited ARG, and repeats the ARG", () => {
   const text = "FROM a AS s\nFROM b AS parent\nARG S=s\nFROM parent\nCOPY --from=$S / /";
   const last = (minor: number) => translate(text, minor).instructions.slice(-2).map(printInstruction);
-  assert.deepEqual(last(28), ["ARG S=s", "COPY --from=s / /"]);
-  assert.deepEqual(last(43), ["FROM parent", "COPY --from=s / /"]);
+  for (const minor of [28, 43]) assert.deepEqual(last(minor), ["ARG S='s'", "COPY --from=s / /"]);
   assert.deepEqual([...translate(text).images], ["a", "b"]);
 });
 
@@ -60,7 +59,7 @@ it("bounds the work for a long chain of stages", () => {
   const chain = (length: number, body: string): string =>
     Array.from({ length }, (_, index) => `FROM s${index} AS s${index + 1}\n${body}`).join("\n");
   assert.equal(translate(chain(30_000, "USER 1"), 28).instructions.length, 60_000);
-  assert.equal(translate(chain(100, "ARG A=1"), 28).instructions.length, 100 + 5_050);
+  assert.equal(translate(chain(100, "ARG A=1"), 28).instructions.length, 3 * 100 - 1);
   assert.throws(() => translate(chain(30_000, "ARG A=1")), {
     code: "build_detect_failed",
     message: /inherit/,
@@ -134,6 +133,9 @@ it("warns about what differs from Docker", () => {
     ["FROM a\nRUN --mount=type=secret,id=A a", /not mounted/],
     ["FROM a\nRUN --mount=type=cache,from=b,target=/c a", /does not keep/],
     ["FROM a\nRUN --mount=target=/c,rw a", /see the writes/],
+    ["FROM a\nENV A=1\nARG A=${A#1}", /ARG A has no effect/],
+    ["FROM a AS s\nENV A=1\nONBUILD ARG A=2\nFROM s", /ONBUILD ARG A has no effect/],
+    ["FROM a AS s\nUSER 5\nONBUILD WORKDIR /w\nFROM s", /may belong to root/],
     ["FROM a\nVOLUME /v\nRUN a", /discards/],
   ] as const)
     assert.match(translate(text, 28).warnings.join(), warning);

@@ -1,11 +1,12 @@
 /**
  * Rewrites a Dockerfile so that the installed buildah gives it Docker's meaning, and collects what buildah cannot do.
- * Stages that the image does not depend on are passed through unchecked.
+ * Stages that the image does not depend on are emptied. They keep their place, because `--from` can name a stage by its index.
  */
 
 import { posix } from "node:path";
 
 import { PLATFORM } from "../images/inspect-image.ts";
+import { parseBaseConfig, type BaseConfig } from "./base-config.ts";
 import { FEATURES, type BuildahVersion, type Feature } from "./buildah-version.ts";
 import {
   argsOf,
@@ -27,6 +28,7 @@ import {
   type Instruction,
 } from "./dockerfile-syntax.ts";
 import { detectFailed } from "./manifest.ts";
+import { StageState } from "./stage-state.ts";
 
 export interface TranslationInput {
   /** The Dockerfile's name, for messages. */
@@ -38,6 +40,8 @@ export interface TranslationInput {
   readonly variables: Readonly<Record<string, string>>;
   /** Names of the variables that are not secrets. */
   readonly plain: readonly string[];
+  /** The JSON configurations of the base images that have been pulled, by their names in FROM. */
+  readonly configs?: ReadonlyMap<string, string | undefined>;
 }
 
 export interface Translation extends Dockerfile {
@@ -51,6 +55,8 @@ export interface Translation extends Dockerfile {
   readonly images: ReadonlySet<string>;
   /** The images that FROM names. Only their ONBUILD triggers run. */
   readonly bases: ReadonlySet<string>;
+  /** An ONBUILD trigger reads a stage. buildah does not see that dependency, and would skip the stage. */
+  readonly needsAllStages: boolean;
   readonly warnings: readonly string[];
 }
 
@@ -73,8 +79,6 @@ const KEEPS_VOLUME_WRITES_SINCE = 37;
 const RELEASES_ALL_LOCKS_SINCE = 29;
 /** Older versions substitute variables in the heredoc of a RUN before the shell reads it. */
 const KEEPS_HEREDOCS_SINCE = 36;
-/** In older versions, a stage does not inherit the ARGs of the stage that it is based on. */
-const INHERITS_ARGS_SINCE = 41;
 const FEATURE_OF_FLAG: ReadonlyMap<string, Feature> = new Map([
   ["network", "RUN --network=none"],
   ["checksum", "ADD --checksum"],
@@ -82,6 +86,7 @@ const FEATURE_OF_FLAG: ReadonlyMap<string, Feature> = new Map([
   ["exclude", "--exclude"],
   ["parents", "COPY --parents"],
 ]);
+const INHERITED_VALUES_MAX = 10_000_000;
 const PROBLEMS_SHOWN = 20;
 const [OS = "", ARCH = ""] = PLATFORM.split("/");
 const PLATFORM_ARGS: ReadonlyMap<string, string> = new Map(
@@ -109,6 +114,10 @@ class Translator {
   readonly #problems = new Set<string>();
   /** Each stage's working directory so far. Undefined while it depends on a base image. */
   readonly #workdirs = new Map<Stage | undefined, string | undefined>();
+  readonly #configs: ReadonlyMap<string, BaseConfig | undefined>;
+  readonly #states = new Map<Stage | undefined, StageState>();
+  #inheritedCharacters = 0;
+  #needsAllStages = false;
   /** State at the current instruction. */
   #line = 0;
   #stage: Stage | undefined = undefined;
@@ -120,7 +129,9 @@ class Translator {
     this.#file = parseDockerfile(input.text);
     const plain = Object.entries(input.variables).filter(([name]) => input.plain.includes(name));
     this.#given = new Map([...PLATFORM_ARGS, ...plain]);
-    this.#stages = resolveStages(this.#file.instructions, this.#given, PLATFORM_ARGS);
+    this.#configs = new Map([...(input.configs ?? [])].map(([base, text]) => [base, parseBaseConfig(text)]));
+    const triggersOf = (base: string) => this.#configs.get(base)?.triggers ?? [];
+    this.#stages = resolveStages(this.#file.instructions, this.#given, PLATFORM_ARGS, triggersOf);
     this.#stageNames = new Set(this.#stages.all.map(({ name }) => name));
   }
 
@@ -150,26 +161,67 @@ class Translator {
       secrets: this.#secrets,
       images: new Set([...this.#images, ...this.#bases]),
       bases: this.#bases,
+      needsAllStages: this.#needsAllStages,
     };
   }
 
   #translateStage(stage: Stage): readonly Instruction[] {
     const { globals, used } = this.#stages;
+    const alias = stage.name === undefined ? "" : ` AS ${stage.name}`;
     // Old versions substitute fewer variables in FROM than Docker does.
     const from = {
       ...stage.from,
       flags: stage.from.flags.map(({ name, value = "" }) => ({ name, value: expand(value, globals) })),
-      rest: `${stage.base}${stage.name === undefined ? "" : ` AS ${stage.name}`}`,
+      rest: stage.base + alias,
     };
-    if (!used.has(stage)) return [stage.base === "" ? stage.from : from, ...stage.instructions];
+    if (!used.has(stage)) return [{ ...from, flags: [], rest: `scratch${alias}` }];
     [this.#stage, this.#line, this.#values, this.#hasVolume] = [stage, from.line, new Map(globals), false];
     this.#workdirs.set(stage, stage.base === "scratch" ? "/" : this.#workdirs.get(stage.parent));
     if (stage.base === "") this.#reject("FROM names no image. Set its ARG with env set --plain.");
     if (stage.parent === undefined && stage.base !== "scratch") this.#bases.add(stage.base);
     const inherited = stage.parent?.args ?? [];
     for (const instruction of inherited) declareArgs(instruction, this.#values, this.#given);
-    const repeated = this.#input.version.minor < INHERITS_ARGS_SINCE ? inherited : [];
-    return [from, ...repeated, ...stage.instructions.map((instruction) => this.#instruction(instruction))];
+    const state = this.#stateOf(stage);
+    const triggers =
+      stage.parent?.instructions.filter(({ isTrigger }) => isTrigger) ??
+      this.#configs.get(stage.base)?.triggers ??
+      [];
+    for (const origin of triggers.flatMap(originsOf)) this.#checkTriggerOrigin(origin, stage);
+    const repeated = state.begin(from, triggers);
+    const accountsLine = stage.instructions.findLast(copiesAccounts)?.line ?? 0;
+    const own = stage.instructions.flatMap((each) =>
+      state.next(this.#instruction(each), each.line > accountsLine),
+    );
+    return [from, ...repeated, ...own, ...state.end(this.#line)];
+  }
+
+  #stateOf(stage: Stage): StageState {
+    const parent = this.#states.get(stage.parent);
+    this.#inheritedCharacters += parent?.size ?? 0;
+    if (this.#inheritedCharacters > INHERITED_VALUES_MAX)
+      throw detectFailed(
+        "The Dockerfile's stages inherit more than 10 MB of variables in total. Use fewer stages.",
+      );
+    const build = { given: this.#given, globals: this.#stages.globals };
+    const state = new StageState(parent ?? this.#configs.get(stage.base), build, (text) => this.#warn(text));
+    this.#states.set(stage, state);
+    return state;
+  }
+
+  /** buildah pulls an image if `origin` is not the exact name or the index of a stage that it has already built. */
+  #checkTriggerOrigin(origin: string, stage: Stage): void {
+    const { all } = this.#stages;
+    // The triggers of a stage are translated. Those of an image are not.
+    const name = stage.parent === undefined ? origin : this.#origin(origin);
+    const index = /^\d+$/.test(name)
+      ? Number(name)
+      : all.findIndex((each) => each.name === name.toLowerCase());
+    const reads = `an ONBUILD instruction of ${stage.base} reads from "${origin}"`;
+    if (name.includes("$")) this.#reject(`${reads}. Replace the variable with a name.`);
+    if (index === -1) return;
+    if (index >= all.indexOf(stage)) this.#reject(`${reads}. Define that stage before this FROM.`);
+    else if (name !== name.toLowerCase()) this.#reject(`${reads}. buildah requires the name in lower case.`);
+    this.#needsAllStages = true;
   }
 
   #instruction(instruction: Instruction): Instruction {
@@ -317,6 +369,11 @@ export function secretIdOf(mount: ReadonlyMap<string, string>): string {
   return (
     mount.get("source") ?? mount.get("id") ?? posix.basename(mount.get("target") ?? mount.get("env") ?? "")
   );
+}
+
+/** Until such an instruction has run, the name in USER may not exist. */
+function copiesAccounts({ keyword, rest }: Instruction): boolean {
+  return (keyword === "COPY" || keyword === "ADD") && /\b(passwd|group)\b|\/etc\/?("\s*])?$/.test(rest);
 }
 
 function mountFlag(mount: ReadonlyMap<string, string>): Flag {

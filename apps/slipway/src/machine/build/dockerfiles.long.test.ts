@@ -161,6 +161,51 @@ FROM a AS b\nFROM b\nRUN echo $A $B $C > made`;
         assert.equal(await own.made({ Dockerfile }, { variables: { B }, plain: ["B"] }), `default ${B} env`);
     });
 
+    it("inherits the value of an ARG, not its text", async () => {
+      const own = await open();
+      const Dockerfile = `FROM scratch AS a\nCOPY shell/ /\nENV V=1\nARG A="it's" B=app-\${V} C='$V' D="/srv"\nENV V=2
+FROM a\nENV E=$B\nWORKDIR $D\nRUN echo $A $E $C $PWD > /made`;
+      assert.equal(await own.made({ Dockerfile }), "it's app-1 $V /srv");
+    });
+
+    it("lets an ARG override an earlier ENV until the stage ends", async () => {
+      const own = await open();
+      const Dockerfile = `FROM scratch AS a\nCOPY shell/ /\nENV A="e 1" B=env C=env
+FROM a\nARG A=arg B C\nENV C=$C\nRUN echo $A $B $C > made`;
+      const built = await own.build({ Dockerfile }, { variables: { C: "given" }, plain: ["C"] });
+      assert.equal(await own.madeBy(built), "arg env given\n");
+      const { Env } = JSON.parse((await own.partsOf(built))[0]).config;
+      assert.deepEqual(Env.filter((each) => /^[ABC]=/.test(each)).toSorted(), ["A=e 1", "B=env", "C=given"]);
+    });
+
+    it("creates a WORKDIR for the current USER, and keeps the owner of an existing one", async () => {
+      const own = await open();
+      const Dockerfile = `${BASE}USER 5:6\nWORKDIR /a/b\nCOPY slipway.json .\nWORKDIR /c\nWORKDIR /bin
+RUN test -O /a -a -O /a/b -a -G /a/b -a -O /c -a ! -O /bin && echo owned`;
+      await own.build({ Dockerfile });
+      assert.ok(own.output.includes("owned"));
+    });
+
+    it("builds the stage that an ONBUILD trigger reads", { skip: registryMissing() }, async () => {
+      await using registry = await startRegistry("basic");
+      const own = await open({ registry: `${registry.host}/team`, registryAuth: registry.authFile });
+      // If the stage is skipped, buildah cannot pull this name: it is not a valid image name.
+      const base = "FROM scratch AS base\nCOPY slipway.json /\nONBUILD COPY --from=builder- /out /made\n";
+      await own.build({ Dockerfile: base }, { project: "base", deployment: "base" });
+      const image = `FROM ${registry.host}/team/shop:base\n`;
+      const stages = `${BASE}RUN exit 1\nFROM scratch AS builder-\nCOPY shell/ /\nRUN --mount=type=secret,id=S cat /run/secrets/S > /out\n`;
+      for (const [S, child] of Object.entries({ first: image, second: `${base}FROM base\n` })) {
+        const Dockerfile = `${stages}${child}COPY shell/ /\nRUN echo seen $(cat /made)`;
+        await own.build({ Dockerfile }, { variables: { S } });
+        assert.ok(own.output.includes(`seen ${S}`));
+      }
+      const Dockerfile = `${image}FROM scratch AS builder-\nCOPY --from=0 /made /out`;
+      await assert.rejects(own.build({ Dockerfile }), {
+        code: "build_detect_failed",
+        message: /before this FROM/,
+      });
+    });
+
     it("keeps a cache mount between the builds of one project's production", async () => {
       const own = await open();
       const seen = [];

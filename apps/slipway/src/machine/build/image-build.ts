@@ -27,13 +27,14 @@ import type { Build } from "./build.ts";
 import { BuildahStorages } from "./buildah-storages.ts";
 import { buildahVersion } from "./buildah-version.ts";
 import { DockerIgnore } from "./docker-ignore.ts";
-import { translateDockerfile, type Translation } from "./dockerfile-translation.ts";
+import { translateDockerfile, type Translation, type TranslationInput } from "./dockerfile-translation.ts";
 import { hasUnkeyedTrigger, printWithKeys } from "./layer-keys.ts";
 import { detectFailed } from "./manifest.ts";
 import { readProcfile } from "./procfile.ts";
 import { runStep } from "./run-step.ts";
 import { settingsOfImage } from "./settings-of-image.ts";
 import { quote } from "./site.ts";
+import { EMPTY_CONTEXT } from "./stage-state.ts";
 import { readText } from "./text-files.ts";
 import { unsetVariablesWarning } from "./unset-variables.ts";
 
@@ -67,9 +68,25 @@ export interface ImageBuildsOptions {
 interface Prepared {
   /** Of the Dockerfile, relative to the context. */
   readonly path: string;
+  readonly input: TranslationInput;
   readonly translation: Translation;
   /** A private directory outside the context. */
   readonly aside: string;
+}
+
+/** buildah with the storage and the logins of one build. */
+interface Buildah {
+  /** `command` is the text for the log. */
+  run(command: string, ...words: readonly string[]): Promise<void>;
+  /** Returns the image's JSON configuration. Undefined if the pull fails: the build then pulls again and reports the reason. */
+  pull(image: string): Promise<string | undefined>;
+}
+
+interface Pulled {
+  readonly buildah: Buildah;
+  /** Unlike the prepared translation, it accounts for `configs`. */
+  readonly translation: Translation;
+  readonly configs: ReadonlyMap<string, string | undefined>;
 }
 
 /** Builds images from Dockerfiles with buildah, and puts them into the registry. */
@@ -100,7 +117,8 @@ export class ImageBuilds {
     const procfile = readProcfile(directory, (warning) => log.write([`Warning: ${warning}`]));
     const unset = unsetVariablesWarning(directory, Object.keys(request.variables ?? {}));
     const path = posix.join(folder, dockerfile);
-    const translation = await this.#translate(build, path);
+    const input = await this.#inputOf(build, path);
+    const translation = translateDockerfile(input);
     const ignore = new DockerIgnore(root, path);
     const early = [
       ...duplicateKeyWarnings(readText(join(directory, SETTINGS_FILE))),
@@ -116,7 +134,7 @@ export class ImageBuilds {
       await mkdir(aside, { mode: PRIVATE_FOLDER });
       const signal = AbortSignal.any([build.signal, build.watch.signal]);
       const ofBases = await this.#patiently(log, signal, "The build begins again", () =>
-        this.#runBuildah(build, { path, translation, aside }).catch(throwWithBase),
+        this.#runBuildah(build, { path, input, translation, aside }).catch(throwWithBase),
       );
       const layout = new Layout(join(aside, "layout"));
       const manifest = await layout.top();
@@ -139,7 +157,7 @@ export class ImageBuilds {
     }
   }
 
-  async #translate({ request, root }: Build, name: string): Promise<Translation> {
+  async #inputOf({ request, root }: Build, name: string): Promise<TranslationInput> {
     const version = await buildahVersion(this.#environment);
     if (version === undefined)
       throw new TerminalError(
@@ -153,36 +171,36 @@ export class ImageBuilds {
       throw detectFailed(`${name} is larger than 1 MB. Move its scripts and data into files.`);
     const { variables = {}, plain = [] } = request;
     const isChroot = this.#environment["BUILDAH_ISOLATION"] === "chroot";
-    return translateDockerfile({
-      name,
-      isChroot,
-      text: readText(join(root, name)) ?? "",
-      version,
-      variables,
-      plain,
-    });
+    return { name, isChroot, text: readText(join(root, name)) ?? "", version, variables, plain };
   }
 
-  /** Returns the warnings about the base images. */
-  async #runBuildah(
+  /** Returns the warnings that depend on the base images. */
+  async #runBuildah(build: Build, prepared: Prepared): Promise<readonly string[]> {
+    const configs = new Map<string, string | undefined>();
+    for (let { translation } = prepared; ;) {
+      const known = translation;
+      const warnings = await this.#withBuildah(build, known, prepared.aside, async (buildah) => {
+        for (const base of known.bases) configs.set(base, await buildah.pull(base));
+        translation = translateDockerfile({ ...prepared.input, configs });
+        // An ONBUILD trigger can add a stage, whose images and secrets need other logins and another storage.
+        if (inputCount(translation) > inputCount(known)) return undefined;
+        return buildImage(build, prepared, { buildah, translation, configs });
+      });
+      if (warnings !== undefined) return warnings;
+    }
+  }
+
+  async #withBuildah<Result>(
     { request, root, log, watch, signal }: Build,
-    { path, translation, aside }: Prepared,
-  ): Promise<readonly string[]> {
+    translation: Translation,
+    aside: string,
+    work: (buildah: Buildah) => Promise<Result>,
+  ): Promise<Result> {
     const secrets = [...translation.secrets].toSorted(([a], [b]) => (a < b ? -1 : 1));
-    const [file, ignoreFile, id] = [join(aside, "Dockerfile"), join(aside, "ignore"), join(aside, "id")];
-    await writeFile(ignoreFile, ""); // The context is already pruned.
     for (const [name, value] of secrets) await writeFile(join(aside, `secret-${name}`), value);
     for (const name of [...translation.images].flatMap(nameOfBase))
       await this.#options.images.requireAccess(request.scope, name);
     const bases = await this.#basesFor(translation.images, aside, log);
-    const words = [
-      ...BUILD,
-      ...(await resourceLimits()),
-      ...secrets.map(([name]) => `--secret=id=${name},src=${join(aside, `secret-${name}`)}`),
-      `--iidfile=${id}`,
-      `--ignorefile=${ignoreFile}`,
-      `--file=${file}`,
-    ];
     // buildah's cache key omits secrets, so each set of values has a storage of its own.
     const digest = createHash("sha256").update(JSON.stringify(secrets)).digest("hex");
     const storage = `${cacheScope(request)}-${digest.slice(0, NAME_CHARACTERS)}`;
@@ -192,34 +210,12 @@ export class ImageBuilds {
         const commandLine = ["buildah", ...options, ...more].map(quote).join(" ");
         return runStep({ command, commandLine, directory: root, environment, log, watch, signal });
       };
-      const configs = new Map<string, string | undefined>();
-      for (const base of translation.bases) {
-        // If the pull fails, the build pulls again and reports the reason.
-        const isPulled = await run(`buildah pull ${base}`, ...PULL, base).then(
-          () => true,
-          () => false,
+      const pull = (image: string): Promise<string | undefined> =>
+        run(`buildah pull ${image}`, ...PULL, image).then(
+          () => configOf(image, options, environment),
+          () => undefined,
         );
-        configs.set(base, isPulled ? await configOf(base, options, environment) : undefined);
-      }
-      const triggers = baseTriggers(configs, translation, request.variables ?? {});
-      log.write(triggers.warnings.map((warning) => `Warning: ${warning}`));
-      const args = new Map([...translation.args, ...triggers.args]);
-      await writeFile(
-        file,
-        await printWithKeys(translation, { root, source: request.source, args, configs }),
-      );
-      const isFresh = request.isFresh === true || hasUnkeyedTrigger(translation) || !triggers.allowsCache;
-      const values = [...args].map(([name, value]) => `--build-arg=${name}=${value}`);
-      await run(
-        `buildah build --file ${path}`,
-        ...words,
-        ...values,
-        ...(isFresh ? ["--no-cache"] : []),
-        root,
-      );
-      const image = (await readFile(id, "utf8")).trim().replace("sha256:", "");
-      await run("buildah push", ...PUSH, image, `dir:${join(aside, "layout")}`);
-      return triggers.warnings;
+      return work({ run, pull });
     });
   }
 
@@ -263,6 +259,49 @@ export class ImageBuilds {
       await sleep(pauseMs, undefined, { signal }).catch(() => signal.throwIfAborted());
     }
   }
+}
+
+function inputCount({ images, bases, secrets }: Translation): number {
+  return images.size + bases.size + secrets.size;
+}
+
+/** Writes the image to "layout" in `aside`. Returns the warnings that the prepared translation did not have. */
+async function buildImage(
+  { request, root, log }: Build,
+  { path, aside, translation: early }: Prepared,
+  { buildah, translation, configs }: Pulled,
+): Promise<readonly string[]> {
+  const triggers = baseTriggers(configs, translation, request.variables ?? {});
+  const warnings = [
+    ...translation.warnings.filter((each) => !early.warnings.includes(each)),
+    ...triggers.warnings,
+  ];
+  log.write(warnings.map((warning) => `Warning: ${warning}`));
+  const [file, ignoreFile, id] = [join(aside, "Dockerfile"), join(aside, "ignore"), join(aside, "id")];
+  const args = new Map([...translation.args, ...triggers.args]);
+  await writeFile(ignoreFile, ""); // The context is already pruned.
+  await mkdir(join(aside, "empty"), { recursive: true });
+  await writeFile(file, await printWithKeys(translation, { root, source: request.source, args, configs }));
+  const isFresh = request.isFresh === true || hasUnkeyedTrigger(translation) || !triggers.allowsCache;
+  await buildah.run(
+    `buildah build --file ${path}`,
+    ...BUILD,
+    ...(await resourceLimits()),
+    ...[...translation.secrets.keys()].map(
+      (name) => `--secret=id=${name},src=${join(aside, `secret-${name}`)}`,
+    ),
+    ...[...args].map(([name, value]) => `--build-arg=${name}=${value}`),
+    ...(isFresh ? ["--no-cache"] : []),
+    ...(translation.needsAllStages ? ["--skip-unused-stages=false"] : []),
+    `--build-context=${EMPTY_CONTEXT}=${join(aside, "empty")}`,
+    `--iidfile=${id}`,
+    `--ignorefile=${ignoreFile}`,
+    `--file=${file}`,
+    root,
+  );
+  const image = (await readFile(id, "utf8")).trim().replace("sha256:", "");
+  await buildah.run("buildah push", ...PUSH, image, `dir:${join(aside, "layout")}`);
+  return warnings;
 }
 
 /** Throws what has ended a build, as `RegistryUnavailableError` if that was the absence of a base image's registry. */

@@ -1,0 +1,31 @@
+/** The parts of a base image's configuration that affect the instructions of a stage. */
+
+import { parseDockerfile, splitPair, type Instruction } from "./dockerfile-syntax.ts";
+
+export interface BaseConfig {
+  readonly env: ReadonlyMap<string, string>;
+  readonly user: string;
+  readonly triggers: readonly Instruction[];
+}
+
+interface Stored {
+  readonly config?: {
+    readonly Env?: readonly string[];
+    readonly User?: string;
+    readonly OnBuild?: readonly string[];
+  };
+}
+
+/** Undefined if `text` is not the JSON configuration of an image. */
+export function parseBaseConfig(text = ""): BaseConfig | undefined {
+  try {
+    const { config } = JSON.parse(text) as Stored;
+    return {
+      env: new Map((config?.Env ?? []).map(splitPair).map(([name, value = ""]) => [name, value])),
+      user: config?.User ?? "",
+      triggers: parseDockerfile((config?.OnBuild ?? []).join("\n")).instructions,
+    };
+  } catch {
+    return undefined;
+  }
+}

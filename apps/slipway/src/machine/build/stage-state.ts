@@ -1,0 +1,150 @@
+/**
+ * Tracks the variables and the user of a stage as BuildKit does, and produces the instructions that make buildah agree.
+ *
+ * - A stage inherits the values of its parent's ARGs. Depending on its version, buildah inherits nothing, or the unevaluated text.
+ * - The later of an ARG and an ENV with the same name applies until the stage ends. In buildah, the ENV always applies.
+ * - WORKDIR creates missing directories for the current USER. buildah may create them for root.
+ */
+
+import type { BaseConfig } from "./base-config.ts";
+import { argsOf } from "./dockerfile-stages.ts";
+import { evaluate, splitPair, wordsOf, type Instruction } from "./dockerfile-syntax.ts";
+
+/** The name of a build context that is an empty directory. */
+export const EMPTY_CONTEXT = "slipway-empty-directory";
+/** BuildKit's value for an image without PATH. */
+const DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+const ROOT = /^(root|0)?(:(root|0))?$/;
+
+/** A name maps to undefined if the variable is set and only buildah can compute its value. */
+type Values = Map<string, string | undefined>;
+
+export interface BuildValues {
+  /** The build arguments, which override defaults. */
+  readonly given: ReadonlyMap<string, string>;
+  /** The ARGs before the first FROM. */
+  readonly globals: ReadonlyMap<string, string>;
+}
+
+export class StageState {
+  readonly #build: BuildValues;
+  readonly #warn: (warning: string) => void;
+  /** The ENV of the resulting image. */
+  readonly #env: Values;
+  /** For each ARG with a value, the word that declares it again in a child stage. */
+  readonly #declarations: Map<string, string>;
+  /** What the next instruction sees. */
+  readonly #values: Values;
+  /** The names whose ENV temporarily holds the value of an ARG. */
+  readonly #shadowed = new Set<string>();
+  #user: string | undefined;
+
+  constructor(base: StageState | BaseConfig | undefined, build: BuildValues, warn: (text: string) => void) {
+    [this.#build, this.#warn] = [build, warn];
+    const isStage = base instanceof StageState;
+    this.#env = new Map(isStage ? base.#env : base?.env);
+    this.#declarations = new Map(isStage ? base.#declarations : []);
+    this.#values = new Map([...(isStage ? base.#values : [["PATH", DEFAULT_PATH] as const]), ...this.#env]);
+    this.#user = isStage ? base.#user : base?.user;
+  }
+
+  /** The number of characters that a child stage copies. */
+  get size(): number {
+    return [...this.#values].reduce((sum, [name, value = ""]) => sum + name.length + value.length, 0);
+  }
+
+  /** Applies the ONBUILD triggers of the base, which buildah runs unchanged. Returns the instructions that follow FROM. */
+  begin({ line }: Instruction, triggers: readonly Instruction[]): readonly Instruction[] {
+    const inherited = [...this.#declarations.keys()];
+    for (const trigger of triggers) {
+      if (trigger.keyword === "WORKDIR" && this.#owner() !== undefined)
+        this.#warn(
+          `if ONBUILD WORKDIR ${trigger.rest} creates the directory, it may belong to root instead of ${this.#user}.`,
+        );
+      for (const name of this.#apply(trigger))
+        this.#warn(`ONBUILD ARG ${name} has no effect, because an ENV has the same name.`);
+    }
+    return inherited.map((name) => generated(line, "ARG", this.#declarations.get(name) ?? name));
+  }
+
+  /** Returns the instruction with the ones that have to surround it. `hasAccounts` is false if /etc/passwd may be incomplete. */
+  next(instruction: Instruction, hasAccounts: boolean): readonly Instruction[] {
+    const { keyword, line, rest, isTrigger } = instruction;
+    if (isTrigger) return [instruction];
+    const owner = this.#owner();
+    if (keyword === "WORKDIR" && owner !== undefined && (hasAccounts || /^[\d:]+$/.test(owner))) {
+      // Copying an empty directory creates the missing directories, and leaves existing ones unchanged.
+      const flags = [
+        { name: "from", value: EMPTY_CONTEXT },
+        { name: "chown", value: owner },
+      ];
+      return [{ ...generated(line, "COPY", JSON.stringify(["/", `${rest}/`])), flags }, instruction];
+    }
+    const overrides = this.#apply(instruction).flatMap((name) => {
+      const word = assignment(name, this.#values.get(name));
+      if (word !== undefined && assignment(name, this.#env.get(name)) !== undefined) {
+        this.#shadowed.add(name);
+        return generated(line, "ENV", word);
+      }
+      this.#warn(`ARG ${name} has no effect, because an ENV has the same name. Rename the ARG.`);
+      return [];
+    });
+    return [instruction, ...overrides];
+  }
+
+  /** Returns the instructions that restore the image's ENV. */
+  end(line: number): readonly Instruction[] {
+    return [...this.#shadowed].map((name) =>
+      generated(line, "ENV", assignment(name, this.#env.get(name)) ?? ""),
+    );
+  }
+
+  /** Undefined for root. */
+  #owner(): string | undefined {
+    return ROOT.test(this.#user ?? "") ? undefined : this.#user;
+  }
+
+  /** Returns the names of the ARGs whose new value an ENV would hide from buildah. */
+  #apply(instruction: Instruction): readonly string[] {
+    const { keyword, rest } = instruction;
+    const { given, globals } = this.#build;
+    if (keyword === "USER") this.#user = evaluate(rest, this.#values);
+    if (keyword === "ENV")
+      for (const [name, value] of this.#evaluateEnv(rest)) {
+        this.#env.set(name, value);
+        this.#values.set(name, value);
+        this.#shadowed.delete(name);
+      }
+    return argsOf(instruction).flatMap(([name, text]) => {
+      if (text === undefined && !given.has(name) && !globals.has(name)) return [];
+      const value =
+        given.get(name) ?? (text === undefined ? globals.get(name) : evaluate(text, this.#values));
+      const isChanged = value === undefined || value !== this.#values.get(name);
+      const original = text === undefined ? name : `${name}=${text}`;
+      this.#values.set(name, value);
+      this.#declarations.set(name, given.has(name) ? name : (assignment(name, value) ?? original));
+      return isChanged && this.#env.has(name) ? [name] : [];
+    });
+  }
+
+  /** All values of one ENV instruction see the variables from before it. */
+  #evaluateEnv(rest: string): readonly (readonly [string, string | undefined])[] {
+    const words = wordsOf(rest);
+    const [first = ""] = words;
+    const pairs = first.includes("=") ? words.map(splitPair) : [[first, rest.slice(first.length).trim()]];
+    return pairs.map(([name = "", text = ""]) => [
+      evaluate(name, this.#values) ?? name,
+      evaluate(text, this.#values),
+    ]);
+  }
+}
+
+/** `NAME='value'`. Undefined if the value is unknown or does not fit on one line. */
+function assignment(name: string, value: string | undefined): string | undefined {
+  if (value === undefined || /[\r\n]/.test(value)) return undefined;
+  return `${name}='${value.replaceAll("'", `'"'"'`)}'`;
+}
+
+function generated(line: number, keyword: string, rest: string): Instruction {
+  return { line, isTrigger: false, keyword, flags: [], rest, heredocs: [] };
+}
