@@ -180,8 +180,8 @@ FROM a\nARG A=arg B C\nENV C=$C\nRUN echo $A $B $C > made`;
 
     it("creates a WORKDIR for the current USER, and keeps the owner of an existing one", async () => {
       const own = await open();
-      const Dockerfile = `${BASE}USER 5:6\nWORKDIR /a/b\nCOPY slipway.json .\nWORKDIR /c\nWORKDIR /bin
-RUN test -O /a -a -O /a/b -a -G /a/b -a -O /c -a ! -O /bin && echo owned`;
+      const Dockerfile = `${BASE}WORKDIR /r\nUSER 5:6\nWORKDIR /a/b\nCOPY slipway.json .\nWORKDIR /c\nWORKDIR /bin
+RUN test -O /a -a -O /a/b -a -G /a/b -a -O /c -a ! -O /bin -a -d /r -a ! -O /r && echo owned`;
       await own.build({ Dockerfile });
       assert.ok(own.output.includes("owned"));
     });

@@ -3,7 +3,7 @@
  *
  * - A stage inherits the values of its parent's ARGs. Depending on its version, buildah inherits nothing, or the unevaluated text.
  * - The later of an ARG and an ENV with the same name applies until the stage ends. In buildah, the ENV always applies.
- * - WORKDIR creates missing directories for the current USER. buildah may create them for root.
+ * - WORKDIR creates missing directories for the current USER. buildah leaves that to the next RUN or COPY, which chooses the owner.
  */
 
 import type { BaseConfig } from "./base-config.ts";
@@ -71,8 +71,9 @@ export class StageState {
   next(instruction: Instruction, hasAccounts: boolean): readonly Instruction[] {
     const { keyword, line, rest, isTrigger } = instruction;
     if (isTrigger) return [instruction];
-    const owner = this.#owner();
-    if (keyword === "WORKDIR" && owner !== undefined && (hasAccounts || /^[\d:]+$/.test(owner))) {
+    if (keyword === "WORKDIR" && rest !== "/") {
+      const user = this.#owner();
+      const owner = user !== undefined && (hasAccounts || /^[\d:]+$/.test(user)) ? user : "0:0";
       // Copying an empty directory creates the missing directories, and leaves existing ones unchanged.
       const flags = [
         { name: "from", value: EMPTY_CONTEXT },
