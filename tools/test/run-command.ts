@@ -27,6 +27,8 @@ export function runNode(
 ): Promise<CommandOutcome> {
   const env: NodeJS.ProcessEnv = { ...process.env, FORCE_COLOR: "0" };
   delete env["NODE_TEST_CONTEXT"];
+  // The SDK would report the commit of a CI run as the release name of every endpoint.
+  for (const name of ["GITHUB_SHA", "CI_COMMIT_SHA", "GIT_COMMIT"]) delete env[name];
   const child = spawn(process.execPath, [...args], {
     cwd: ROOT,
     detached: process.platform !== "win32",

@@ -15,6 +15,7 @@ test("the release name is the option, otherwise HOLDFAST_RELEASE, otherwise a Gi
   assert.equal(nameOf("v1", { HOLDFAST_RELEASE: "v2" }), "v1");
   assert.equal(nameOf("", { HOLDFAST_RELEASE: "v2\r\n", GIT_COMMIT: COMMIT }), "v2");
   assert.equal(nameOf(undefined, { GIT_COMMIT: "unknown", GITHUB_SHA: COMMIT }), "4f2a9c1d0011");
+  assert.equal(nameOf(undefined, { SOURCE_COMMIT: "0000000", RENDER_GIT_COMMIT: COMMIT }), "4f2a9c1d0011");
   assert.equal(nameOf(undefined, { HOLDFAST_RELEASE: "" }), undefined);
   for (const name of ["two words", "--force", "release-3", "dp_1", "x".repeat(101)])
     assert.throws(() => nameOf(name, {}), { name: "UsageError" }, name);

@@ -4,18 +4,20 @@ import { isReleaseName, RELEASE_NAME_RULE, type EndpointManifest } from "@holdfa
 
 import { UsageError } from "../errors.ts";
 
-/** Variables in which build systems and hosting platforms provide the Git commit, in order of precedence. */
+/**
+ * Variables that hold the Git commit, in order of precedence. Hosting platforms come first, because a generic name can be inherited
+ * from a base image. `HEROKU_SLUG_COMMIT` is omitted: it is deprecated, and can name an earlier deploy.
+ */
 const COMMIT_VARIABLES = [
-  "GIT_COMMIT",
-  "GIT_SHA",
-  "COMMIT_SHA",
-  "SOURCE_COMMIT",
   "VERCEL_GIT_COMMIT_SHA",
   "RENDER_GIT_COMMIT",
   "RAILWAY_GIT_COMMIT_SHA",
   "HEROKU_BUILD_COMMIT",
-  "HEROKU_SLUG_COMMIT",
   "CF_PAGES_COMMIT_SHA",
+  "GIT_COMMIT",
+  "GIT_SHA",
+  "COMMIT_SHA",
+  "SOURCE_COMMIT",
   "GITHUB_SHA",
   "CI_COMMIT_SHA",
 ];
