@@ -8,7 +8,7 @@ import type { Invocation } from "../rows.ts";
 import { releaseHistoryKey } from "../tables/tables.ts";
 import { endedByRequest } from "./ended-by-request.ts";
 import { setExtras, type Fold } from "./fold.ts";
-import { releaseHistory, releaseOn } from "./releases.ts";
+import { releaseOn } from "./releases.ts";
 
 /** Call when the handler or one of its steps has had a retryable error. An invocation counts once per release until it recovers. */
 export function countStall(fold: Fold, row: Invocation): void {
@@ -68,8 +68,9 @@ function outcomesOf(
   { tables }: Fold,
   { deployment, target: { service, handler } }: Readonly<Invocation>,
 ): { readonly release: number; readonly outcomes: HandlerOutcomes } | undefined {
-  if (!isSixthEdition(tables.settings) || releaseHistory(tables, service) === undefined) return undefined;
-  const release = releaseOn(tables.releases.edit(releaseHistoryKey(service)), deployment);
+  const key = releaseHistoryKey(service);
+  if (!isSixthEdition(tables.settings) || tables.releases.get(key) === undefined) return undefined;
+  const release = releaseOn(tables.releases.edit(key), deployment);
   if (release === undefined) return undefined;
   let outcomes = release.handlers.find((each) => each.handler === handler);
   if (outcomes === undefined) {

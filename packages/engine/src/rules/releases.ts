@@ -142,7 +142,7 @@ function addRelease(
 /** Drops the oldest entries, except the current release. The newest release also stays, so a number is never used twice. */
 function trim(history: ReleaseHistoryRow): void {
   const current = history.changes.at(-1)?.release;
-  if (history.releases.length > RELEASES_MAX) {
+  while (history.releases.length > RELEASES_MAX) {
     const oldest = history.releases.findIndex(({ number }) => number !== current);
     const [dropped] = history.releases.splice(oldest, 1);
     history.changes = history.changes.filter(({ release }) => release !== dropped?.number);
