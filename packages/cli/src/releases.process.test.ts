@@ -157,6 +157,18 @@ test("a confirmation is rejected if code was registered after the plan, also at 
   assert.equal(await answerOf("fees"), "v3");
 });
 
+test("after a forced registration of the earlier address, a rollback to it moves the invocations that are left", async (t) => {
+  const blue = new Address(t, "tolls");
+  const to = await blue.deploy("v1");
+  const from = await new Address(t, "tolls").deploy("bad2");
+  const stuck = await calls("tolls", "backing-off");
+  // The requests of version 0.1.0 for `deployments activate` and for a confirmed `services roll-back --to`.
+  await blue.deploy("v1");
+  const { going } = await admin().services.rollBack("tolls", { because: "broken", to, from });
+  assert.equal(going.count, 3);
+  for (const id of stuck) await reaches(id, "completed");
+});
+
 test("a service that has moved to its own deployment stays there, and an activation keeps the label", async (t) => {
   const url = await new Address(t, "cart", "search").start("v1");
   const { deployment } = await json("deployments", "register", url, "--release", "4f2a9c1d0011");

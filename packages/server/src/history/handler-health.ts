@@ -4,8 +4,11 @@ import type { HandlerOutcomes, OutcomeCounts } from "@holdfast/engine";
 
 export type HandlerHealth = {
   readonly outcomes: Readonly<HandlerOutcomes>;
-  /** "unproven": too few outcomes, or no earlier release to compare a high rate of terminal errors with. */
-  readonly verdict: "healthy" | "failing" | "unproven";
+  /**
+   * "waiting": calls have reached a wait and failures are normal, but the code after the wait may never have run. "unproven": too few
+   * outcomes, or no earlier release to compare a high rate of terminal errors with.
+   */
+  readonly verdict: "healthy" | "failing" | "waiting" | "unproven";
   /** The counts against which later releases are compared. Only for a healthy handler with successes. */
   readonly baseline?: OutcomeCounts;
   /** The number of its latest calls that have all failed, if that is more than chance explains. Otherwise 0. */
@@ -58,7 +61,7 @@ export function judgeHandler(
   if (kind === "stalled" || (kind === "failed" && usual !== undefined))
     return { ...common, verdict: "failing" };
   const onlyWaits = optimistic.succeeded > 0 && normal.length > 0;
-  return { ...common, verdict: onlyWaits ? "healthy" : "unproven" };
+  return { ...common, verdict: onlyWaits ? "waiting" : "unproven" };
 }
 
 function abnormalKind(

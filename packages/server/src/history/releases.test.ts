@@ -6,6 +6,7 @@ import { defaultFoldSettings } from "@holdfast/engine";
 
 import { service } from "../../../engine/src/testing/handlers.ts";
 import { World } from "../../../engine/src/testing/world.ts";
+import { legsOf, warningsOf } from "../admin/versions/roll-back-plan.ts";
 import { chooseTarget } from "../admin/versions/roll-back-target.ts";
 import { releasesOf } from "./releases.ts";
 
@@ -55,7 +56,7 @@ const HEALTH: ReadonlyArray<readonly [what: string, releases: readonly string[],
   ["a partial outage after a long good run", [GOOD, x("s", 100) + x("rrs", 100)], "healthy"],
   ["a few lucky calls before it fails", [GOOD, `sss${x("r", 100)}`], "failing"],
   ["the rate of the previous release's outage", [GOOD + x("t", 100), x("tts", 20)], "failing"],
-  ["workflows that only wait", [GOOD, x("w", 10)], "healthy"],
+  ["workflows that only wait", [GOOD, x("w", 10)], "unproven"],
   ["waiting workflows and early rejections", [x("sst", 20), x("wwt", 20)], "unproven"],
 ];
 
@@ -77,6 +78,39 @@ test("a rollback skips failing and unproven releases, and takes an unproven one 
   assert.throws(() => choose(worldOf(["rrr", "rrr"])), { code: "no-healthy-release" });
   assert.throws(() => choose(worldOf([GOOD])), { code: "no-earlier-deployment" });
   assert.throws(() => choose(worldOf([GOOD, "r"]), "v9"), { code: "release-not-found" });
+});
+
+test("a release whose calls have only reached a wait is a target only if no release is healthy", () => {
+  assert.deepEqual(choose(worldOf([GOOD, x("w", 10), "rrr"])), [1, 2]);
+  assert.deepEqual(choose(worldOf([x("w", 10), x("w", 10), "rrr"])), [2]);
+});
+
+function planOf(w: World, to?: string) {
+  const history = historyOf(w);
+  const { target } = chooseTarget(w.tables, history, to);
+  const row = w.tables.deployments.get(target.info.deployment) ?? assert.fail();
+  const engine = { tables: w.tables } as never;
+  const legs = legsOf(engine, history, target, row);
+  return {
+    sources: legs[0].sources.map(({ stored }) => stored.number),
+    warnings: warningsOf(engine, legs, row.manifest).join("\n"),
+  };
+}
+
+test("the plan warns if the target's last calls stalled, or if the failing handler is unproven on it", () => {
+  assert.equal(planOf(worldOf([`${GOOD}t`, "rrr"])).warnings, "");
+  assert.match(
+    planOf(worldOf([`${GOOD}rr`, "rrr"])).warnings,
+    /^The last 2 calls of shop\/buy on release-1 failed/,
+  );
+  assert.equal(
+    planOf(worldOf([GOOD, "lllwww", "rrr"])).warnings,
+    "Handler shop/buy is unproven on release-2. It last worked on release-1.",
+  );
+});
+
+test("a rollback to the current release takes the invocations of the previous one", () => {
+  assert.deepEqual(planOf(worldOf([GOOD, "rrr", ""]), "release-3").sources, [2]);
 });
 
 test("a rollback does not go further back than a healthy release that is gone", () => {
@@ -111,5 +145,6 @@ test("a reconstructed history uses the stored invocations, and does not guess af
   const stored = [group("a", "completed"), group("c", "completed")];
   assert.throws(() => choose(upgraded(["a", "b", "c", "b"]), undefined, stored), {
     code: "no-healthy-release",
+    hint: /To finish that rollback, add --to release-3/,
   });
 });

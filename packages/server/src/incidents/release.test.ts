@@ -46,12 +46,12 @@ class Releases {
     return at;
   }
 
-  async beginning(deployment: string, since: number) {
+  async beginning(deployment: string | readonly string[], since: number) {
     const charge = { service: "billing", handler: "charge" };
     const { words, rollBack } = await beginningOf(
       { engine: this.#engine as never },
       charge,
-      [deployment],
+      [deployment].flat(),
       since,
     );
     return [words, rollBack?.command?.match(/--to (\S+)/)?.[1]];
@@ -93,6 +93,31 @@ test("an outage is not blamed on a release that had worked, nor on one that was 
   ]);
   r.release("c", "v3", 0, 10);
   assert.deepEqual(await r.beginning("c", since), [`since ${sentenceTime(since)}`, undefined]);
+});
+
+test("two stalls with the same error on the previous release show an outage, also after a deployment in place", async () => {
+  for (const next of ["a", "b"]) {
+    const r = new Releases();
+    const since = r.release("a", "v1", 25, 2);
+    r.release(next, "v2", 0, 10);
+    assert.deepEqual(await r.beginning(["a", next], since), [`since ${sentenceTime(since)}`, undefined]);
+  }
+});
+
+test("a stall on the previous release does not excuse a release if it is old and isolated, or has another error", async () => {
+  const old = new Releases();
+  const since = old.release("a", "v1", 25, 1);
+  old.call(25, 0);
+  old.w.advance(60 * MINUTE);
+  old.release("b", "v2", 0, 10);
+  assert.equal((await old.beginning(["a", "b"], since))[1], "v1");
+  const other = new Releases();
+  other.release("a", "v1", 25, 0);
+  const at = other.release("b", "v2", 0, 10);
+  other.register("a", { intent: "activation" });
+  other.call(0, 1);
+  other.register("b", { intent: "activation" });
+  assert.equal((await other.beginning("b", at))[1], "v1");
 });
 
 test("a release that was rolled back is neither suggested nor blamed for a later incident", async () => {

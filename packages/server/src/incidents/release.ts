@@ -20,7 +20,7 @@ import type { Survey } from "./survey.ts";
 const SOON_MS = 15 * MINUTE;
 /** A handler that is rarely called may meet an outage on its first call, so a release is not blamed for failures that begin later. */
 const BLAMED_MS = DAY;
-/** How long the result of asking a target's address is reused, and how long one look waits for it. */
+/** How long the result of asking a target's address is reused, and how long one check for incidents waits for it. */
 const PROBE_KEPT_MS = 30_000;
 const PROBE_WAIT_MS = 2_000;
 
@@ -47,7 +47,7 @@ export async function beginningOf(
     ? current
     : releases.findLast(({ info }) => deployments.includes(info.deployment));
   if (failingOn === undefined) return plain;
-  const first = firstBroken(history, failingOn, handler, since);
+  const first = firstBroken(history, failingOn, { handler, deployments, since });
   if (first === undefined || since - first.stored.registeredAt > BLAMED_MS) {
     const afterMs = since - failingOn.stored.registeredAt;
     if (failingOn === releases[0] || afterMs < MINUTE || afterMs > SOON_MS) return plain;
@@ -87,8 +87,29 @@ function healthOn({ handlers }: JudgedRelease, handler: string): HandlerHealth |
 
 /** The incident already says that the handler fails, so a release on which it has never worked needs no further evidence. */
 function isBroken(health: HandlerHealth | undefined): boolean {
-  if (health === undefined || health.verdict === "healthy") return false;
+  if (health === undefined || health.verdict === "healthy" || health.verdict === "waiting") return false;
   return health.outcomes.failed + health.outcomes.stalled > 0;
+}
+
+/** The calls of an incident that have its most common error. */
+type Failures = { readonly handler: string; readonly deployments: readonly string[]; readonly since: number };
+
+/** True if the failures also affected `worked`, a release before `suspect` on which the handler had worked. */
+function isOutage(
+  worked: JudgedRelease,
+  { failingStreak, outcomes }: HandlerHealth,
+  suspect: JudgedRelease,
+  { deployments, since }: Failures,
+): boolean {
+  if (outcomes.lastFailureAt < since - MINUTE) return false;
+  if (failingStreak > 0) return true;
+  // Stalls are never business results, so one is enough. It must have the same error, and must not be an old, isolated case.
+  const { registeredAt } = suspect.stored;
+  const hasSameError =
+    since < registeredAt ||
+    (worked.info.status !== "overwritten" && deployments.includes(worked.info.deployment));
+  const isRecent = outcomes.streak > 0 || outcomes.lastFailureAt >= registeredAt - SOON_MS;
+  return outcomes.stalled > 0 && hasSameError && isRecent;
 }
 
 /**
@@ -98,9 +119,9 @@ function isBroken(health: HandlerHealth | undefined): boolean {
 function firstBroken(
   { releases }: ServiceReleases,
   failingOn: JudgedRelease,
-  handler: string,
-  since: number,
+  failures: Failures,
 ): JudgedRelease | undefined {
+  const { handler, since } = failures;
   if (!isBroken(healthOn(failingOn, handler))) return undefined;
   // Its successes may be unknown.
   if (failingOn.stored.reconstructed && since - failingOn.stored.registeredAt > SOON_MS) return undefined;
@@ -109,11 +130,10 @@ function firstBroken(
     // Its failures belong to an earlier incident.
     if (release.info.health === "rolled-back") continue;
     const health = healthOn(release, handler);
+    if (health === undefined) continue;
     if (isBroken(health)) first = release;
-    else if (health?.verdict === "healthy") {
-      const isOutage = health.failingStreak > 0 && health.outcomes.lastFailureAt >= since - MINUTE;
-      return isOutage ? undefined : first;
-    }
+    else if (isOutage(release, health, first, failures)) return undefined;
+    else if (health.verdict === "healthy") return first;
   }
   return first === releases[0] ? undefined : first;
 }
@@ -160,7 +180,7 @@ function isServed(engine: Engine, history: ServiceReleases, target: JudgedReleas
   const settle = (isThere: boolean): void => {
     clearTimeout(timer);
     resolve(isThere);
-    // A late response serves the next look.
+    // A late response serves the next check.
     probe.result = Promise.resolve(isThere);
   };
   verifyServed(engine, history, target).then(

@@ -51,14 +51,15 @@ export function legsOf(
 function legOf(history: ServiceReleases, target: JudgedRelease): Leg {
   const newest = new Map(history.releases.map((release) => [release.info.deployment, release]));
   newest.delete(target.info.deployment);
+  const left = leftBy({ history, target }).info.deployment;
   const sources = [...newest.values()]
-    .filter((release) => release === history.current || release.stored.number > target.stored.number)
+    .filter(({ stored }) => stored.deployment === left || stored.number > target.stored.number)
     .toSorted((a, b) => b.stored.number - a.stored.number);
   return { history, target, sources };
 }
 
 /** The release that the service leaves, or has left already. */
-export function leftBy({ history: { current, previous }, target }: Leg): JudgedRelease {
+export function leftBy({ history: { current, previous }, target }: Omit<Leg, "sources">): JudgedRelease {
   return current === target ? (previous ?? current) : current;
 }
 
@@ -102,6 +103,7 @@ export function warningsOf(
     history.current.handlers.every(({ failingStreak }) => failingStreak === 0);
   return [
     ...legs.flatMap((leg) => healthWarnings(leg, leg === legs[0])),
+    ...unprovenHandlers(legs[0]),
     ...(isNameLost
       ? [`${target.info.url} no longer reports a release name, so other code may be running there.`]
       : []),
@@ -124,13 +126,29 @@ function healthWarnings(
   if (info.health !== "healthy") return [`${subject} is ${info.health}: ${info.healthReason}.`];
   return handlers.flatMap(({ outcomes, verdict, failingStreak }) => {
     const calls = `of ${service}/${outcomes.handler}`;
-    if (verdict === "healthy" && failingStreak > 0)
+    // Unlike terminal errors, even one stall is abnormal.
+    const streak = failingStreak || Math.min(outcomes.streak, outcomes.stalled);
+    if (verdict === "healthy" && streak > 0)
       return [
-        `The last ${failingStreak} calls ${calls} on ${info.name} failed, after earlier calls had succeeded. ` +
+        `The last ${streak === 1 ? "call" : `${streak} calls`} ${calls} on ${info.name} failed, after earlier calls had succeeded. ` +
           "If a dependency is still down, the rollback will not help.",
       ];
     const failures = outcomes.failed + outcomes.stalled;
     if (verdict === "healthy" || failures === 0) return [];
     return [`${failures} of ${counted(totalOf(outcomes), "call")} ${calls} failed on ${info.name}.`];
+  });
+}
+
+/** A target can be healthy because of other handlers than the one that fails now. */
+function unprovenHandlers({ history: { service, releases, current }, target }: Leg): readonly string[] {
+  if (target.info.health !== "healthy") return [];
+  return current.handlers.flatMap(({ verdict, outcomes: { handler } }) => {
+    const hasWorked = ({ handlers }: JudgedRelease): boolean =>
+      handlers.some((own) => own.outcomes.handler === handler && own.verdict === "healthy");
+    const last = verdict === "failing" && !hasWorked(target) ? releases.findLast(hasWorked) : undefined;
+    if (last === undefined) return [];
+    return [
+      `Handler ${service}/${handler} is unproven on ${target.info.name}. It last worked on ${last.info.name}.`,
+    ];
   });
 }

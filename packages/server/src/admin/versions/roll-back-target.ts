@@ -57,9 +57,9 @@ export function lastHealthyBefore(history: ServiceReleases, broken: JudgedReleas
     return { target, why, skipped: between(history, target, current) };
   };
   // The current release may be the result of a rollback that is not in the history.
-  const candidates = earlier[0]?.mayBeRolledBack === true ? [] : earlier;
-  const healthy = candidates.find(({ info }) => info.health === "healthy");
-  const unproven = candidates.find(
+  if (earlier[0]?.mayBeRolledBack === true) throw mayBeBackAlready(history, earlier[0], broken);
+  const healthy = earlier.find(({ info }) => info.health === "healthy");
+  const unproven = earlier.find(
     ({ stored, info, mayBeRolledBack }) =>
       stored.number > (healthy?.stored.number ?? 0) &&
       info.health === "unproven" &&
@@ -86,6 +86,18 @@ export function lastHealthyBefore(history: ServiceReleases, broken: JudgedReleas
     return `${info.name} is ${info.health}${gone} (${info.healthReason})`;
   });
   throw new HoldfastError("no-healthy-release", { service, reason: reasons.join("; ") });
+}
+
+function mayBeBackAlready(
+  { service }: ServiceReleases,
+  left: JudgedRelease,
+  current: JudgedRelease,
+): HoldfastError {
+  const reason = `it may have been rolled back from ${left.info.name} before the history began`;
+  const hint =
+    `Nothing was changed. To finish that rollback, add --to ${current.reference}. ` +
+    `To choose another release, see holdfast services releases ${service}.`;
+  return new HoldfastError("no-healthy-release", { service, reason }, { hint });
 }
 
 function between(

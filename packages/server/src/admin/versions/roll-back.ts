@@ -123,7 +123,9 @@ function requireUnchanged(
 ): void {
   const { id, name, deployment } = history.current.info;
   if (expected === undefined || [id, name, deployment].includes(wholeDeploymentId(tables, expected))) return;
-  if (id !== target || !history.isRolledBack) throw contended(history);
+  // Clients that predate the release history send the deployment that the service has left already.
+  const isRepeated = history.isRolledBack || expected === history.previous?.info.deployment;
+  if (id !== target || !isRepeated) throw contended(history);
 }
 
 function contended({ service, current: { info } }: ServiceReleases): HoldfastError {
