@@ -5,7 +5,7 @@ import { HoldfastError, MINUTE, sentenceTime } from "@holdfast/protocol";
 
 import { endpoint, service } from "../../../engine/src/testing/handlers.ts";
 import { World } from "../../../engine/src/testing/world.ts";
-import { beginningOf } from "./release.ts";
+import { beginningOf, rollBackOfUnreachable } from "./release.ts";
 
 const manifest = endpoint([
   service("billing", ["charge"], { retryPolicy: { initialIntervalMs: 1e9, maxIntervalMs: 1e9 } }),
@@ -44,6 +44,10 @@ class Releases {
     const at = this.register(id, { label });
     this.call(succeeding, failing);
     return at;
+  }
+
+  async targetIfUnreachable() {
+    return (await rollBackOfUnreachable(this.#engine as never, "billing"))?.command?.match(/--to (\S+)/)?.[1];
   }
 
   async beginning(deployment: string | readonly string[], since: number) {
@@ -128,4 +132,16 @@ test("a release that was rolled back is neither suggested nor blamed for a later
   assert.equal((await r.beginning("b", since))[1], undefined);
   const later = r.release("b", "v3", 0, 12);
   assert.deepEqual(await r.beginning("b", later), [`since release v3 of ${sentenceTime(later)}`, "v1"]);
+});
+
+test("an unreachable release gets a rollback only if it has not proven healthy and the target responds", async () => {
+  const r = new Releases();
+  r.release("a", "v1", 12, 0);
+  r.release("b", "v2", 0, 0);
+  assert.equal(await r.targetIfUnreachable(), "v1");
+  r.call(12, 0);
+  assert.equal(await r.targetIfUnreachable(), undefined);
+  r.release("c", "v3", 0, 0);
+  r.down.add("http://b");
+  assert.equal(await r.targetIfUnreachable(), undefined);
 });

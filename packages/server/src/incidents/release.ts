@@ -60,25 +60,47 @@ export async function beginningOf(
   // After a hotfix that works, the calls that are left behind need a move, not a rollback.
   const isCurrentBroken = current === failingOn || isBroken(healthOn(current, handler));
   const target = isCurrentBroken ? await targetOf(engine, history, first, handler) : undefined;
-  if (target === undefined) return { words };
-  const rollBack: IncidentAction = {
+  return { words, ...(target && { rollBack: rollBackAction(history, target, `${handler} is failing`) }) };
+}
+
+/** For a service whose current deployment is unreachable: a rollback, if that is a new release that has not proven healthy. */
+export async function rollBackOfUnreachable(
+  engine: Engine,
+  service: string,
+): Promise<IncidentAction | undefined> {
+  const history = releasesOf(engine, service);
+  if (history === undefined || history.isRolledBack) return undefined;
+  const { current } = history;
+  const isNew = engine.now() - current.stored.registeredAt <= BLAMED_MS;
+  if (!isNew || current.info.health === "healthy") return undefined;
+  const target = targetBefore(history, current);
+  if (target === undefined || !(await isServed(engine, history, target))) return undefined;
+  return rollBackAction(history, target, `${current.info.name} is unreachable`);
+}
+
+function rollBackAction(
+  { service, current }: ServiceReleases,
+  target: JudgedRelease,
+  reason: string,
+): IncidentAction {
+  return {
     kind: "roll-back",
     service,
     from: current.info.deployment,
     to: target.info.deployment,
     label: target.info.name === target.info.id ? "Roll back" : `Roll back to ${target.info.name}`,
     page: pageOf(["services", service]),
-    command: command(
-      "services",
-      "rollback",
-      service,
-      "--to",
-      target.reference,
-      "--reason",
-      `${handler} is failing`,
-    ),
+    command: command("services", "rollback", service, "--to", target.reference, "--reason", reason),
   };
-  return { words, rollBack };
+}
+
+function targetBefore(history: ServiceReleases, broken: JudgedRelease): JudgedRelease | undefined {
+  try {
+    return lastHealthyBefore(history, broken).target;
+  } catch (error) {
+    if (error instanceof HoldfastError) return undefined;
+    throw error;
+  }
 }
 
 function healthOn({ handlers }: JudgedRelease, handler: string): HandlerHealth | undefined {
@@ -144,13 +166,8 @@ async function targetOf(
   first: JudgedRelease,
   handler: string,
 ): Promise<JudgedRelease | undefined> {
-  let target: JudgedRelease;
-  try {
-    ({ target } = lastHealthyBefore(history, first));
-  } catch (error) {
-    if (error instanceof HoldfastError) return undefined;
-    throw error;
-  }
+  const target = targetBefore(history, first);
+  if (target === undefined) return undefined;
   const served = engine.tables.deployments
     .get(target.info.deployment)
     ?.manifest.services.find(({ name }) => name === history.service);

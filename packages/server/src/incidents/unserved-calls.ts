@@ -13,6 +13,7 @@ import {
 import { isSilent } from "../admin/deployments/deployment-reach.ts";
 import { moveAction, openAction } from "./actions.ts";
 import { nameOf, pageOf, short, type Finding } from "./finding.ts";
+import { rollBackOfUnreachable } from "./release.ts";
 import type { Row, Seen, Survey } from "./survey.ts";
 
 /** A planned restart of handlers takes less than this. */
@@ -146,7 +147,9 @@ async function switchedOff(
   } = await survey.hit(seen, list, seen.length < ROWS ? 0 : Math.max(0, total - seen.length));
   const services = short([...new Set(seen.map((one) => one.service))].join(", "));
   const refusal = engine.health().deploymentRefusals?.get(id);
+  const rollBack = current.includes(service) ? await rollBackOfUnreachable(engine, service) : undefined;
   const actions: IncidentAction[] = [
+    ...(rollBack === undefined ? [] : [rollBack]),
     openAction("Inspect the deployment", pageOf(["services"]), "deployments", "describe", id),
     ...(url.startsWith(IN_PROCESS_SCHEME)
       ? []
