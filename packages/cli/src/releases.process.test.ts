@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 
-import { serve, service } from "@holdfast/sdk";
+import { serve, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { CommandRig } from "./testing/command-rig.ts";
@@ -18,6 +18,7 @@ const versionOf = (name: string, version: string) =>
   service(name, options, {
     run: async (ctx, input) => {
       if (input === "wait") await ctx.sleep("30d");
+      if (input.startsWith("reject ")) throw new TerminalError(input.slice("reject ".length));
       return ctx.run("work", () =>
         version.startsWith("bad") ? Promise.reject(new Error(version)) : version,
       );
@@ -167,6 +168,31 @@ test("after a forced registration of the earlier address, a rollback to it moves
   const { going } = await admin().services.rollBack("tolls", { because: "broken", to, from });
   assert.equal(going.count, 3);
   for (const id of stuck) await reaches(id, "completed");
+});
+
+test("the plan lists the errors that a restart would repeat, and no hint leads back to the broken release", async (t) => {
+  const to = await new Address(t, "tickets").deploy("v1");
+  const url = await new Address(t, "tickets").start("bad2", "bad2");
+  const more = [service("tickets", options, { run: () => {}, added: () => {} })];
+  await json("deployments", "register", url, "--no-check");
+  for (const error of ["card declined", "invalid barcode 11", "invalid barcode 12"]) {
+    const { invocationId } = await admin().services.send("tickets", "run", { input: `reject ${error}` });
+    await reaches(invocationId, "completed");
+  }
+  await json("deployments", "register", await new Address(t).start("bad3", "bad3", more), "--no-check");
+  assert.match(
+    await text("services", "rollback", "tickets", "--dry-run"),
+    /Errors: 2 with "invalid barcode 1\d", 1 with "card declined"\. A restart runs all of them/,
+  );
+  for (const words of [
+    ["services", "rollback", "tickets", ...YES],
+    ["deployments", "activate", to],
+  ])
+    assert.match((await refused(4, "breaking-change", ...words)).hint, /repeat the command with --breaking/);
+  await text("services", "rollback", "tickets", ...YES, "--breaking");
+  const [{ warnings }] = (await admin().deployments.register({ url })).changes;
+  assert.match(warnings[0], /bad2 at this address stays on standby: it was rolled back/);
+  assert.doesNotMatch(warnings[0], /activate/);
 });
 
 test("a service that has moved to its own deployment stays there, and an activation keeps the label", async (t) => {

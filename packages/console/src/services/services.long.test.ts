@@ -207,7 +207,7 @@ describe("services in the console", IN_BROWSER, () => {
     await press(page, "Roll back…");
     const dialog = page.getByRole("dialog");
     await dialog
-      .getByText("1 invocation has failed for good since the release. For example: no such")
+      .getByText("1 invocation has failed permanently since the release. For example: no such")
       .waitFor();
     await dialog.getByLabel("Why").fill("no fees");
     await press(dialog, "Roll back");

@@ -75,6 +75,8 @@ export type RollBack = {
     readonly tags: TagCounts;
     /** The failure of one of them. */
     readonly example?: string;
+    /** The most common errors, with one message for each. Business errors are included. */
+    readonly errors?: ReadonlyArray<{ readonly message: string; readonly count: number }>;
   };
   /** Pauses of these services, which go on. */
   readonly pauses: readonly LimitRuleInfo[];
@@ -155,9 +157,19 @@ export function rollBackCautions({ breaks, warnings, pauses }: RollBack): readon
 }
 
 /** Undefined if nothing has failed. */
-export function rollBackFailures({ failed: { count, tags, example } }: RollBack): string | undefined {
+export function rollBackFailures({ failed }: RollBack): string | undefined {
+  const { count, tags, example, errors = [] } = failed;
   if (count === 0) return undefined;
-  const why = example === undefined ? "" : ` For example: ${example}`;
+  const rest = errors.reduce((left, error) => left - error.count, count);
+  const parts = [
+    ...errors.map((error) => `${numberText(error.count)} with "${error.message}"`),
+    ...(rest > 0 ? [`${numberText(rest)} with other errors`] : []),
+  ];
+  const single = example === undefined ? "" : ` For example: ${example}`;
+  const why =
+    errors.length > 1
+      ? ` Errors: ${parts.join(", ")}. A restart runs all of them, including ordinary business failures.`
+      : single;
   return `${counted(count, "invocation has", "invocations have")} failed permanently since the release${whoseText(tags)}.${why}`;
 }
 

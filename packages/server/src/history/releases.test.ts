@@ -85,11 +85,11 @@ test("a release whose calls have only reached a wait is a target only if no rele
   assert.deepEqual(choose(worldOf([x("w", 10), x("w", 10), "rrr"])), [2]);
 });
 
-function planOf(w: World, to?: string) {
+function planOf(w: World, to?: string, deploymentsUnreachable: readonly string[] = []) {
   const history = historyOf(w);
   const { target } = chooseTarget(w.tables, history, to);
   const row = w.tables.deployments.get(target.info.deployment) ?? assert.fail();
-  const engine = { tables: w.tables } as never;
+  const engine = { tables: w.tables, health: () => ({ deploymentsUnreachable }) } as never;
   const legs = legsOf(engine, history, target, row);
   return {
     sources: legs[0].sources.map(({ stored }) => stored.number),
@@ -107,6 +107,12 @@ test("the plan warns if the target's last calls stalled, or if the failing handl
     planOf(worldOf([GOOD, "lllwww", "rrr"])).warnings,
     "Handler shop/buy is unproven on release-2. It last worked on release-1.",
   );
+});
+
+test("the plan does not say that an unreachable release looks healthy", () => {
+  const w = worldOf([GOOD, GOOD]);
+  assert.match(planOf(w).warnings, /looks healthy/);
+  assert.equal(planOf(w, undefined, [historyOf(w).current.info.deployment]).warnings, "");
 });
 
 test("a rollback to the current release takes the invocations of the previous one", () => {

@@ -105,6 +105,8 @@ function show(rollBack: RollBack, out: Output): void {
   for (const caution of rollBackCautions(rollBack)) out.print(out.paint("yellow", shownLine(caution)));
   const failures = rollBackFailures(rollBack);
   if (failures !== undefined) out.print(shownLine(failures));
+  if ((rollBack.failed.errors?.length ?? 0) > 1)
+    out.print("To restart only one kind of failure, see: holdfast invocations failures");
   printGroups(out, rollBack.staying);
   if (uncheckable(rollBack) > 0)
     out.print("\nIf both versions make the same calls of ctx, --unchecked moves these too.");

@@ -27,6 +27,7 @@ import {
 import { isAboutConnection } from "../../base/header-names.ts";
 import { iso } from "../../base/shown-time.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
+import { releasesOf } from "../../history/releases.ts";
 import { boolean, invalid, readFields, record, required, text } from "../../http/json-request.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
 import { declaredWarnings } from "../../schedules/schedule-review.ts";
@@ -34,6 +35,7 @@ import { jsonOf, param, queryBoolean, readQuery, type AdminAnswer, type AdminExc
 import { restateDeployment } from "../restate/deployment-view.ts";
 import { schedulesLeftRunning } from "../schedules/left-running.ts";
 import { allDeployments, requireDeployment, takingOver } from "./deployment-lookup.ts";
+import { switchRefusal } from "./releases.ts";
 
 export function listDeployments(exchange: AdminExchange): AdminAnswer {
   readQuery(exchange);
@@ -126,7 +128,7 @@ async function register(exchange: AdminExchange, url: string, given: Registratio
   );
   if (!outcome.ok) {
     const details = outcome.code === "breaking-change" ? { url, changes } : { url };
-    throw refusalOf(outcome, details);
+    throw release?.intent === undefined ? refusalOf(outcome, details) : switchRefusal(outcome, details);
   }
   const row = engine.tables.deployments.get(outcome.detail?.id ?? "");
   const replaced =
@@ -139,8 +141,7 @@ async function register(exchange: AdminExchange, url: string, given: Registratio
     created,
     ...(replaced && { replaced }),
     dryRun,
-    changes:
-      row !== undefined && outcome.detail?.unchanged === true ? noChanges(engine.tables, row) : changes,
+    changes: row !== undefined && outcome.detail?.unchanged === true ? noChanges(engine, row) : changes,
   };
   const headersOf = row === undefined ? [] : ["location", `/deployments/${row.id}`];
   return { status: created ? 201 : 200, body, headers: headersOf };
@@ -198,21 +199,34 @@ export function deploymentInfo(
  * The answer to a registration that was there before. It does not lead calls back to an older deployment, because a replica of that
  * version may register itself whenever it starts. Whoever meant to go back is told how.
  */
-function noChanges(tables: Tables, { id, manifest, revisions }: Readonly<DeploymentRow>): ServiceChange[] {
+function noChanges(
+  engine: EngineAccess,
+  { id, manifest, revisions }: Readonly<DeploymentRow>,
+): ServiceChange[] {
   return manifest.services.map((service) => {
     const { name } = service;
-    const newest = tables.service(name)?.deployment ?? id;
-    const warning = `new calls still go to the newer deployment ${newest}. To go back: holdfast deployments activate ${id}`;
     return {
       service: name,
       change: "unchanged",
       revision: revisions[name] ?? 0,
       handlersAdded: [],
       handlersRemoved: [],
-      warnings: newest === id ? [] : [warning],
+      warnings: standbyWarnings(engine, name, id),
       ...scheduleWarningsOf(service),
     };
   });
+}
+
+/** An activation is not suggested for a release that is known to be broken. */
+function standbyWarnings(engine: EngineAccess, service: string, id: string): string[] {
+  const current = engine.tables.service(service)?.deployment ?? id;
+  if (current === id) return [];
+  const info = releasesOf(engine, service)?.releases.findLast(({ stored }) => stored.deployment === id)?.info;
+  const advice =
+    info?.health === "rolled-back" || info?.health === "failing"
+      ? `Release ${info.name} at this address stays on standby: ${info.healthReason}`
+      : `To route them to this address: holdfast deployments activate ${id}`;
+  return [`new calls still go to deployment ${current}. ${advice}`];
 }
 
 /** Warnings about other services' schedules go to the first added service, which is the likely result of a rename. */

@@ -1,10 +1,12 @@
-/** `GET /services/{service}/releases` */
+/** `GET /services/{service}/releases`, and the errors of requests about releases. */
 
+import type { Outcome } from "@holdfast/engine";
 import { HoldfastError, releaseId, type ReleaseHistory } from "@holdfast/protocol";
 
 import { iso } from "../../base/shown-time.ts";
 import { releasesOf, type ReleaseSource, type ServiceReleases } from "../../history/releases.ts";
 import { findService } from "../../ingress/addressing.ts";
+import { refusalOf } from "../../ingress/outcome.ts";
 import { param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 
 export function listReleases(exchange: AdminExchange): AdminAnswer {
@@ -25,4 +27,14 @@ export function requireReleases(engine: ReleaseSource, name: string): ServiceRel
   const history = releasesOf(engine, service);
   if (history === undefined) throw new HoldfastError("service-not-found", { service });
   return history;
+}
+
+/** For a rejected rollback or activation. The usual hint, a forced registration, would mark the release as overwritten. */
+export function switchRefusal(
+  outcome: Outcome & { readonly ok: false },
+  details: Readonly<Record<string, unknown>>,
+): HoldfastError {
+  if (outcome.code !== "breaking-change") return refusalOf(outcome, details);
+  const hint = "Nothing was changed. To accept these changes, repeat the command with --breaking.";
+  return new HoldfastError(outcome.code, details, { message: outcome.message, hint });
 }

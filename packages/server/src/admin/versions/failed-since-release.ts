@@ -1,7 +1,7 @@
 /** Finds the invocations that failed permanently on the releases that a rollback leaves, and have to be restarted. */
 
 import { restartOf, type Invocation, type Tables } from "@holdfast/engine";
-import { shortText, TagTally, type RollBack } from "@holdfast/protocol";
+import { shortText, TagTally, withoutValues, type RollBack } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { checkedInvocation } from "../check/check.ts";
@@ -13,6 +13,9 @@ import type { Leg } from "./roll-back-plan.ts";
 /** As many as one filter takes. */
 const IDS_MAX = 1_000;
 const MESSAGE_LENGTH_MAX = 200;
+/** Distinct errors that are counted, and those that are reported. */
+const ERRORS_COUNTED = 1_000;
+const ERRORS_REPORTED = 5;
 
 export async function failedSinceRelease(
   engine: EngineAccess,
@@ -22,7 +25,7 @@ export async function failedSinceRelease(
   const sends = new Sends(tables);
   const ids = new Set<string>();
   const tags = new TagTally();
-  let example: string | undefined;
+  const errors = new Map<string, { readonly message: string; count: number }>();
   for (const { service, deployment, since } of legs.flatMap(periodsOf)) {
     for await (const matches of eachMatch(engine, { service, deployment, result: "failure" })) {
       for (const { id } of matches) {
@@ -33,15 +36,22 @@ export async function failedSinceRelease(
         if (top === undefined || ids.has(top.id) || whyCalledOff(tables, top) !== undefined) continue;
         ids.add(top.id);
         tags.add({ ...checkedInvocation(row).tags, ...checkedInvocation(top).tags });
-        example ??= shortText(failureOf(row)?.message ?? "", MESSAGE_LENGTH_MAX);
+        const message = shortText(failureOf(row)?.message ?? "", MESSAGE_LENGTH_MAX);
+        const key = withoutValues(message);
+        const error = errors.get(key);
+        if (error !== undefined) error.count += 1;
+        else if (errors.size < ERRORS_COUNTED) errors.set(key, { message, count: 1 });
       }
     }
   }
+  const common = [...errors.values()].toSorted((a, b) => b.count - a.count).slice(0, ERRORS_REPORTED);
+  const example = common[0]?.message;
   return {
     count: ids.size,
     ids: [...ids].slice(0, IDS_MAX),
     tags: tags.counts(),
     ...(example && { example }),
+    ...(common.length > 0 && { errors: common }),
   };
 }
 

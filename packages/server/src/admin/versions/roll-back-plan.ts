@@ -3,6 +3,7 @@
 import type { DeploymentRow } from "@holdfast/engine";
 import { counted, type EndpointManifest, type RollBack } from "@holdfast/protocol";
 
+import type { EngineAccess } from "../../engine/engine-access.ts";
 import { totalOf } from "../../history/handler-health.ts";
 import {
   releasesOf,
@@ -79,10 +80,11 @@ export function undoOf(legs: readonly Leg[]): RollBack["undo"] {
 
 /** `found`: what the target's address serves now. */
 export function warningsOf(
-  { tables }: ReleaseSource,
+  engine: Pick<EngineAccess, "tables" | "health">,
   legs: readonly [Leg, ...Leg[]],
   found: EndpointManifest,
 ): readonly string[] {
+  const { tables } = engine;
   const [{ history, target }] = legs;
   const isAlong = (name: string): boolean => legs.some((leg) => leg.history.service === name);
   const isServed = (name: string): boolean => found.services.some((service) => service.name === name);
@@ -100,7 +102,8 @@ export function warningsOf(
   const isCurrentHealthy =
     history.current !== target &&
     history.current.info.health === "healthy" &&
-    history.current.handlers.every(({ failingStreak }) => failingStreak === 0);
+    history.current.handlers.every(({ failingStreak }) => failingStreak === 0) &&
+    engine.health().deploymentsUnreachable?.includes(left) !== true;
   return [
     ...legs.flatMap((leg) => healthWarnings(leg, leg === legs[0])),
     ...unprovenHandlers(legs[0]),

@@ -7,9 +7,8 @@ import { iso } from "../../base/shown-time.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import type { ServiceReleases } from "../../history/releases.ts";
 import { boolean, invalid, readFields, text } from "../../http/json-request.ts";
-import { refusalOf } from "../../ingress/outcome.ts";
 import { requireDeployment, wholeDeploymentId } from "../deployments/deployment-lookup.ts";
-import { requireReleases } from "../deployments/releases.ts";
+import { requireReleases, switchRefusal } from "../deployments/releases.ts";
 import { jsonOf, param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { countInvocations } from "../invocations/invocation-counts.ts";
 import { description, pausesIn } from "../limit-rules.ts";
@@ -77,7 +76,7 @@ async function begin(exchange: AdminExchange) {
         const record = registrationOf(code, legs);
         const tried =
           record && (await engine.propose({ ...record, breaking: breaking || dryRun, dryRun: true }));
-        if (tried?.ok === false) throw refusalOf(tried, { url: to.url });
+        if (tried?.ok === false) throw switchRefusal(tried, { url: to.url });
         const planned = {
           dryRun,
           to: { id: to.id, url: to.url, createdAt: iso(to.createdAt) },
