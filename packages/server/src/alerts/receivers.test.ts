@@ -119,9 +119,32 @@ test("an invalid receiver stops the start, and the error contains no secret", ()
       },
     );
   }
-  assert.throws(() => loadConfig({ arguments: { "incidents.webhook": "https://ada:100%@a.test/" } }), {
-    message: "incidents.webhook has a user or password that is not percent-encoded",
-  });
+});
+
+test("every value of incidents.webhook that release 0.1.0 accepted still starts the server, and keeps its URL", () => {
+  const cases: Array<[text: string, url: string, warning?: RegExp]> = [
+    ["https://a.test/100%,x?to=a,b", "https://a.test/100%,x?to=a,b"],
+    [" https://a.test/long\n\t/path ", "https://a.test/long/path"],
+    ["https://a.test/night\u00a0shift", "https://a.test/night%C2%A0shift"],
+    ["https://a.test/?q=a team=hunter2", "https://a.test/?q=a%20team=hunter2", /unknown option/],
+    ["https://a.test/hook#hunter2@ops", "https://a.test/hook", /not percent-encoded/],
+    ["https://ada:100%hunter2@a.test/", "https://a.test/", /not percent-encoded/],
+    ["https://ada:%ffhunter2@a.test/", "https://a.test/", /not percent-encoded/],
+    ["https://a.test/v2/enqueue", "https://a.test/v2/enqueue", /no integration key/],
+    [
+      "https://events.pagerduty.com/v2/enqueue",
+      "https://events.pagerduty.com/v2/enqueue",
+      /no integration key/,
+    ],
+  ];
+  for (const [text, expected, warning = /^$/] of cases) {
+    const { values, warnings } = loadConfig({ arguments: { "incidents.webhook": text } });
+    const [{ url, format }] = readReceivers(values["incidents.webhook"], []);
+    assert.deepEqual([url.href, format], [expected, "webhook"]);
+    assert.match(warnings.join(), warning);
+    assert.doesNotMatch(warnings.join(), /hunter2/);
+  }
+  assert.equal(readReceivers("https://ada:100%+%23@a.test/", [])[0].credentials, "ada:100%+#");
 });
 
 test("a PagerDuty URL that is not the Events API gets a warning", () => {

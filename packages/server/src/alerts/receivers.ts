@@ -1,6 +1,7 @@
 /** Reads and validates the settings that name alert receivers. Any part of a value can be a secret, so no error repeats one. */
 
 import { createHash } from "node:crypto";
+import { unescape } from "node:querystring";
 
 import { ALERT_FORMATS, HoldfastError, type AlertFormat } from "@holdfast/protocol";
 
@@ -14,6 +15,7 @@ const OPTIONS = ["format", "severity", "key", "secret"];
 const SEVERITIES = ["ticket", "page", "none"] as const;
 const SECRET_PREFIX = "whsec_";
 const SECRET_BYTES_MIN = 24;
+const ENCODING_HINT = "Write % as %25, # as %23, / as %2F and ? as %3F.";
 
 export type Receiver = {
   readonly name: string;
@@ -37,10 +39,7 @@ export function readReceivers(
   list: readonly string[],
   warn: (text: string) => void = () => {},
 ): Receiver[] {
-  // This URL may contain spaces, as it could before the setting had options.
-  const webhook = single.trim().replace(/^[^]*?(?=\s+[\w-]+=|$)/, (url) => url.replaceAll(" ", "%20"));
-  const receivers =
-    webhook === "" ? [] : [readReceiver(DEFAULT_RECEIVER, webhook, "incidents.webhook", warn)];
+  const receivers = single.trim() === "" ? [] : [readWebhook(single, warn)];
   // A line break also separates entries, unless an option follows it.
   const separator = new RegExp(`\\n(?!\\s*(?:${OPTIONS.join("|")})=)`);
   const entries = list.flatMap((item) => item.split(separator));
@@ -76,6 +75,34 @@ export function readHttpUrl(where: string, text: string): URL {
     `${where} is not a valid HTTP URL`,
     "The URL must begin with https:// or http://. Percent-encode special characters in a password.",
   );
+}
+
+/** Release 0.1.0 started with any HTTP URL in this setting. Without options, a problem is therefore only a warning. */
+function readWebhook(text: string, warn: (text: string) => void): Receiver {
+  const where = "incidents.webhook";
+  const optionsAt = text.search(new RegExp(`\\s(?:${OPTIONS.join("|")})=|$`));
+  const [address, options] = [text.slice(0, optionsAt), text.slice(optionsAt).trimEnd()];
+  const url = readHttpUrl(where, address);
+  if (/\s\S+=/.test(address))
+    warn(
+      `${where} has an unknown option, which is sent as part of the URL. ` +
+        `The options are ${OPTIONS.join(", ")}. Write a space in a URL as %20`,
+    );
+  if (options !== "") return readReceiver(DEFAULT_RECEIVER, url.href + options, where, warn);
+  const { username, password } = url;
+  if (!isEncoded(url)) {
+    warn(`${where} may have a user or password that is not percent-encoded. ${ENCODING_HINT}`);
+    // A % that does not start an escape stands for itself.
+    url.username = encodeURIComponent(unescape(username));
+    url.password = encodeURIComponent(unescape(password));
+    url.hash = "";
+  }
+  if (detectFormat(url) !== "pagerduty") return readReceiver(DEFAULT_RECEIVER, url.href, where, warn);
+  warn(
+    `${where} has the path of PagerDuty's Events API but no integration key, so it gets generic JSON, which PagerDuty rejects. ` +
+      "Add key=KEY after the URL, or format=webhook for another receiver",
+  );
+  return readReceiver(DEFAULT_RECEIVER, `${url.href} format=webhook`, where, warn);
 }
 
 function readReceiver(name: string, text: string, where: string, warn: (text: string) => void): Receiver {
@@ -120,19 +147,21 @@ function readReceiver(name: string, text: string, where: string, warn: (text: st
 
 /** Removes the user and password from `url`. */
 function takeCredentials(url: URL, where: string): string | undefined {
-  const error = invalid(
-    `${where} has a user or password that is not percent-encoded`,
-    "Write % as %25, # as %23, / as %2F and ? as %3F.",
-  );
-  // After "user:123#abc@host", the parser has taken the user for the host.
-  if (url.hash.includes("@")) throw error;
+  if (!isEncoded(url))
+    throw invalid(`${where} has a user or password that is not percent-encoded`, ENCODING_HINT);
   const encoded = `${url.username}:${url.password}`;
   [url.username, url.password] = ["", ""];
+  return encoded === ":" ? undefined : decodeURIComponent(encoded);
+}
+
+function isEncoded({ username, password, hash }: URL): boolean {
   try {
-    return encoded === ":" ? undefined : decodeURIComponent(encoded);
+    decodeURIComponent(`${username}:${password}`);
   } catch {
-    throw error;
+    return false;
   }
+  // In "user:123#abc@host", the parser takes the user for the host.
+  return !hash.includes("@");
 }
 
 function readOptions(words: readonly string[], where: string) {
