@@ -1,4 +1,4 @@
-/** Reads and writes the documents of alerts. Changes that the engine cannot accept, as on a full disk, are written later. */
+/** Reads and writes the documents of alerts. Changes that the engine cannot accept, as on a full disk or under overload, are written later. */
 
 import type { DocumentChange } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
@@ -58,9 +58,10 @@ export class AlertStore {
     this.#put(LEGACY_KEY, legacyDocument.write(state));
   }
 
-  /** Writes all changes in one record, together with `others`. Does not wait. */
+  /** Writes all changes in one record, together with `others`. If the engine rejects it, the next call includes them. Does not wait. */
   flush(others: readonly DocumentChange[] = []): void {
-    const changes = [...others, ...Array.from(this.#unwritten, ([key, text]) => ({ key, text }))];
+    for (const { key, text } of others) this.#unwritten.set(key, text);
+    const changes = Array.from(this.#unwritten, ([key, text]) => ({ key, text }));
     if (changes.length === 0) return;
     try {
       this.#engine.submit({ kind: "keep-documents" }, () => {}, undefined, changes);
@@ -71,8 +72,8 @@ export class AlertStore {
   }
 
   /**
-   * Resolves with true when an alert may be sent: the log has it, and this server still leads. A full disk also allows it, because
-   * operators must learn of that incident.
+   * Resolves with true when an alert may be sent: the log has it, and this server still leads. If the disk is full or the engine
+   * is overloaded, the alert may be sent before it is stored, because operators must learn of that incident.
    */
   whenStored(signal: AbortSignal): Promise<boolean> {
     if (signal.aborted) return Promise.resolve(false);

@@ -107,6 +107,8 @@ export class IncidentWatch {
       if (this.#isClosed) throw new HoldfastError("shutting-down");
       const pending = ledger.prepareAcknowledgement(id, request, engine.now());
       if (pending === undefined) return ledger.get(id);
+      // Changes that the engine rejected earlier must not overwrite the acknowledgement later.
+      this.#store({ news: [], changes: [] });
       await engine.propose({ kind: "keep-documents" }, [pending.change, ...documents(ledger.get(id))]);
       pending.apply();
       if (!this.#isClosed) this.#followAcknowledgements();
