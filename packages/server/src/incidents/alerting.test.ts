@@ -33,3 +33,20 @@ test("an incident that began while the engine was overloaded is stored later, an
   );
   assert.deepEqual(await rig.sent(1), ["began server page"]);
 });
+
+test("each change of an acknowledgement is sent with its own id, and a restart repeats none", async (t) => {
+  const { rig, id } = await openWhileOverloaded(t);
+  await rig.acknowledge(id, { by: "ada" });
+  await rig.sent(2);
+  await rig.release("first", SERVICES);
+  assert.equal((await rig.after(1)).open[0].acknowledged.by, "ada");
+  await rig.unacknowledge(id);
+  await rig.sent(3);
+  await rig.acknowledge(id);
+  assert.deepEqual(
+    await rig.sent(4),
+    ["began", "acknowledged", "unacknowledged", "acknowledged"].map((event) => `${event} server page`),
+  );
+  assert.equal(new Set(rig.taken.map((alert) => alert.id)).size, 4);
+  assert.match(rig.taken[2].text, /^No longer acknowledged: .*\nThe database does not respond\n/);
+});

@@ -123,3 +123,14 @@ test("incidents that release 0.1.0 stored are read, and an unreadable one is rep
   for (const { id } of ledger.open())
     assert.equal(JSON.parse(documentText(rig.past.engine.tables, `incidents/${id}`)).version, 1);
 });
+
+test("an acknowledgement given before a higher severity is announced is repeated after that announcement", () => {
+  const ledger = emptyLedger();
+  const page = finding({ severity: "page" });
+  check(ledger, 0, finding({}));
+  assert.deepEqual(check(ledger, 1, finding({})), ["1 began"]);
+  check(ledger, 2, page);
+  ledger.prepareAcknowledgement(ledger.open()[0].id, {}, 0).apply();
+  assert.deepEqual(check(ledger, 2.5, page), ["2 acknowledged"]);
+  assert.deepEqual(check(ledger, 3, page), ["3 worsened", "4 acknowledged"]);
+});

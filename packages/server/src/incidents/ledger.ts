@@ -226,6 +226,8 @@ export class Ledger {
     if (counted === severity) return hasWorsened ? "worsened" : undefined;
     if (now - risenAt < announcedAfterMs(entry)) return undefined;
     entry.counted = severity;
+    // This event notifies responders again, so an acknowledgement that still applies has to follow it.
+    entry.isAcknowledgementSent = false;
     return counted === "ticket" ? "worsened" : "began";
   }
 

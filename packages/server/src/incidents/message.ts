@@ -28,7 +28,6 @@ export function currentAlertsOf(incident: Incident, consoleUrl: string): [Alert,
 
 function linesOf(event: News["event"], incident: Incident): string[] {
   const { severity, title, impact, cause, outlook, acknowledged } = incident;
-  if (event === "unacknowledged") return [`No longer acknowledged: ${inUtc(title)}`];
   const isClosed = event === "healed" && incident.requiresAcknowledgement === true;
   if (acknowledged !== undefined && (isClosed || event === "acknowledged"))
     return [
@@ -36,7 +35,9 @@ function linesOf(event: News["event"], incident: Incident): string[] {
       inUtc(acknowledgementText(acknowledged)),
     ];
   if (event === "healed") return [`Resolved: ${inUtc(title)}`, `It lasted ${inUtc(incidentTimes(incident))}`];
-  const headline = `${severity === "page" ? "Urgent" : "Can wait"}: ${inUtc(title)}`;
+  // PagerDuty opens a new alert for an unacknowledged incident, so that event also needs the details.
+  const urgency = severity === "page" ? "Urgent" : "Can wait";
+  const headline = `${event === "unacknowledged" ? "No longer acknowledged" : urgency}: ${inUtc(title)}`;
   return [headline, impact, cause, outlook && inUtc(outlook)].flatMap((line) => (line ? [line] : []));
 }
 
