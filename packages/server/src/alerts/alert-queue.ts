@@ -1,8 +1,8 @@
 /**
  * The alerts of one receiver, grouped by incident. It performs no I/O.
  *
- * Invariant: an incident that the receiver may know has a thread until the receiver has responded to its resolution. Alerts leave in
- * order, so the receiver can only know the incidents that are marked as delivered and the incident of the first alert.
+ * Invariant: an incident that the receiver may know has a thread until the receiver has responded to its resolution. Those are the
+ * incidents that are marked as delivered, the incident of the first alert, and the incident of the alert in flight.
  */
 
 import type { Alert } from "./alert.ts";
@@ -24,6 +24,8 @@ export class AlertQueue {
   #lastOrder = 0;
   /** Incidents that were dropped since the queue was last empty. */
   dropped = 0;
+  /** Set by the sender. Its thread is never dropped. */
+  inFlight: Alert | undefined;
 
   constructor(owner: QueueOwner, threads: readonly Thread[], save: SaveThread) {
     this.#owner = owner;
@@ -44,6 +46,14 @@ export class AlertQueue {
 
   first(): Alert | undefined {
     return this.#waiting()[0]?.pending[0]?.alert;
+  }
+
+  /** All pending alerts, oldest first. */
+  alerts(): Alert[] {
+    return this.threads()
+      .flatMap(({ pending }) => pending)
+      .toSorted((a, b) => a.order - b.order)
+      .map(({ alert }) => alert);
   }
 
   /** Queues an alert if it is news to this receiver. The severity filter only applies to the first alert of an incident. */
@@ -78,23 +88,31 @@ export class AlertQueue {
 
   append(alert: Alert): void {
     const thread = this.#threads.get(alert.incident) ?? this.#newThread(alert, false);
-    // Repeated acknowledgements must not grow a thread without bound. Its first alert stays, because it may be in flight.
-    const kept = thread.pending.filter((entry, index) => index === 0 || entry.alert.event !== alert.event);
+    // Repeated acknowledgements must not grow a thread without bound. Its first alert stays, because the receiver may have it.
+    const kept = thread.pending.filter(
+      (entry, index) => index === 0 || entry.alert === this.inFlight || entry.alert.event !== alert.event,
+    );
     const pending = [...kept, { order: ++this.#lastOrder, alert }];
     this.#put(alert.incident, { ...thread, latest: alert, pending });
     if (alert.event === "healed") this.#dropOldest();
   }
 
-  /** Removes an alert that the receiver has accepted or permanently rejected. */
-  complete(alert: Alert, isAccepted: boolean): void {
+  /**
+   * Removes an alert that the receiver has accepted or permanently rejected. An accepted alert or a resolution also removes the earlier
+   * alerts of its incident, which are now out of date. Returns those.
+   */
+  complete(alert: Alert, isAccepted: boolean): Alert[] {
     const thread = this.#threads.get(alert.incident);
-    if (thread === undefined) return;
-    const pending = thread.pending.filter((entry) => entry.alert !== alert);
+    if (thread === undefined) return [];
     const isResolution = alert.event === "healed";
+    const position = thread.pending.findIndex((entry) => entry.alert === alert);
+    const outdated = thread.pending.filter((_, index) => (isAccepted || isResolution) && index < position);
+    const pending = thread.pending.filter((entry) => entry.alert !== alert && !outdated.includes(entry));
     const isDelivered = !isResolution && (thread.isDelivered || isAccepted);
     if (isResolution && pending.length === 0) this.forget(alert.incident);
     else this.#put(alert.incident, { ...thread, pending, isDelivered });
     if (this.length === 0) this.dropped = 0;
+    return outdated.map((entry) => entry.alert);
   }
 
   #newThread(latest: Alert, isDelivered: boolean): Thread {
@@ -114,7 +132,7 @@ export class AlertQueue {
     if (excess <= 0) return;
     for (const { latest, isDelivered, pending } of this.#waiting().slice(1)) {
       if (excess <= 0) return;
-      if (isDelivered || latest.event !== "healed") continue;
+      if (isDelivered || latest.event !== "healed" || latest.incident === this.inFlight?.incident) continue;
       this.forget(latest.incident);
       excess -= pending.length;
       this.dropped += 1;

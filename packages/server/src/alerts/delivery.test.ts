@@ -60,6 +60,44 @@ test("a rejected alert is discarded, does not block the next one, and stays in t
   assert.deepEqual(rig.alerts.problems(), []);
 });
 
+test("alerts that always fail do not block later ones, and are still retried", async (t) => {
+  const { mock, rig } = await failing(t, { status: 403 });
+  mock.reply = ({ body }) => (body.incident === "new" ? undefined : { status: 403 });
+  await rig.retryUntil(() => mock.requests.length > 10);
+  rig.update(alertOf("new"));
+  await rig.retryUntil(() => mock.accepted.length === 1);
+  await rig.retryDelay();
+  assert.match(await rig.problem(), /2 alerts are queued.*status 403/);
+  mock.reply = () => undefined;
+  await rig.retryUntil(() => mock.accepted.length === 3);
+  assert.deepEqual([mock.ids(), rig.alerts.problems()], [["new-began", "a-began", "b-began"], []]);
+});
+
+test("a receiver that fails on one kind of event gets the resolution, and never the outdated alert after it", async (t) => {
+  const { mock, rig } = await failing(t, { status: 500 });
+  mock.reply = ({ body }) => (body.event === "acknowledged" ? { status: 500 } : undefined);
+  rig.update(alertOf("a", "acknowledged"), alertOf("b", "acknowledged"));
+  rig.update(alertOf("b", "healed"), alertOf("a", "healed"));
+  await rig.retryUntil(() => rig.threads().length === 0);
+  assert.deepEqual(mock.ids(), ["a-began", "b-began", "b-healed", "a-healed"]);
+  assert.match(await rig.problem(), /incident a was not delivered.*status 500/);
+});
+
+test("an alert is not sent after the rejected resolution that overtook it", async (t) => {
+  const { mock, rig } = await failing(t, { status: 500 });
+  mock.reply = ({ body }) => ({ status: body.event === "healed" ? 400 : 500 });
+  rig.update(alertOf("a", "healed"), alertOf("b", "healed"));
+  await rig.retryUntil(() => rig.threads().length === 0);
+});
+
+test("no alert overtakes the first while the receiver is unavailable", async (t) => {
+  for (const reply of [{ status: 503 }, { status: 429 }, { status: 500, headers: { "retry-after": "5" } }]) {
+    const { mock, rig } = await failing(t, reply);
+    await rig.retryUntil(() => mock.requests.length > 5);
+    assert.ok(mock.requests.every(({ body }) => body.id === "a-began"));
+  }
+});
+
 test("health says what to check for each kind of failure", async (t) => {
   for (const [status, message] of [
     [403, /denied access/],

@@ -16,6 +16,8 @@ const SHOWN_BYTES_MAX = 1_000;
 const RETRY_AFTER_MS_MAX = HOUR;
 /** These statuses are about the message, so a retry cannot succeed. After any other failure, the alert stays queued. */
 const REJECTIONS = new Set([400, 413, 422]);
+/** These statuses say that the receiver is busy or down, whatever the message is. */
+const UNAVAILABLE = new Set([408, 429, 503, 504]);
 
 export type Attempt = {
   readonly outcome: "accepted" | "rejected" | "failed";
@@ -26,6 +28,8 @@ export type Attempt = {
   /** What happened and what to check, as two sentences. Absent if the alert was accepted. */
   readonly error?: string;
   readonly retryAfterMs?: number | undefined;
+  /** True if the failure may be specific to this alert, as when a firewall blocks its text or the receiver throws on its event. */
+  readonly mayAcceptOthers?: boolean;
 };
 
 export type PostOptions = { readonly signal: AbortSignal; readonly timeoutMs?: number | undefined };
@@ -111,12 +115,14 @@ function classify({ status, headers }: Response, text: string, receiver: Receive
   const body = isRedirect ? "" : inOneLine(truncated(redact(text, receiver), SHOWN_BYTES_MAX));
   const effective = receiver.format === "teams" && status === 200 ? connectorStatus(text) : status;
   if (effective >= 200 && effective < 300) return { outcome: "accepted", status, body };
+  const delayMs = retryAfterMs(headers, text);
   return {
     outcome: REJECTIONS.has(effective) ? "rejected" : "failed",
     status,
     body,
     error: statusError(effective, receiver),
-    retryAfterMs: retryAfterMs(headers, text),
+    retryAfterMs: delayMs,
+    mayAcceptOthers: effective >= 400 && !UNAVAILABLE.has(effective) && delayMs === undefined,
   };
 }
 

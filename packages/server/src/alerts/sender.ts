@@ -1,6 +1,8 @@
 /**
  * Delivers the queue of one receiver in order, with retries. Delivery is at least once: after a crash between the response and its
  * record, the alert is sent again with the same id.
+ *
+ * An alert that keeps failing must not block the queue. After each of its retries, the later alerts are attempted until one fails.
  */
 
 import {
@@ -26,7 +28,7 @@ import type { Receiver } from "./receivers.ts";
 const RETRY_MS_MIN = 2 * SECOND;
 const RETRY_MS_MAX = MINUTE;
 const CLOSE_GRACE_MS = 2 * SECOND;
-/** Consecutive failures after which health reports the receiver. */
+/** Consecutive failures after which health reports the receiver, and later alerts may overtake the first. */
 const FAILURES_REPORTED = 3;
 /** A lost alert stays in the health report for at least this long, even if the receiver accepts the next one. */
 const REJECTION_REPORTED_MS = HOUR;
@@ -51,7 +53,9 @@ export class Sender {
   #sending: Promise<void> | undefined;
   #cancelRetry: (() => void) | undefined;
   #failures = 0;
-  /** The latest attempt of the queue. */
+  /** How often each alert has failed while overtaking. */
+  readonly #overtakeFailures = new WeakMap<Alert, number>();
+  /** The latest attempt of the first alert. */
   #last: Attempt | undefined;
   #rejection: { readonly attempt: Attempt; readonly incident: string; readonly at: number } | undefined;
 
@@ -112,18 +116,52 @@ export class Sender {
   }
 
   async #deliver(alert: Alert): Promise<void> {
-    if (!(await this.#store.whenStored(this.#closing.signal))) return this.#retryAfter(RETRY_MS_MIN);
-    const attempt = await this.#post(alert);
+    const attempt = await this.#send(alert);
+    if (attempt === undefined) return this.#retryAfter(RETRY_MS_MIN);
     this.#last = attempt;
-    if (attempt.outcome === "failed") {
-      const backoffMs = Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** this.#failures++);
-      return this.#retryAfter(Math.max(backoffMs, attempt.retryAfterMs ?? 0));
+    if (attempt.outcome !== "failed") {
+      this.#failures = 0;
+      return;
     }
-    this.#failures = 0;
-    if (attempt.outcome === "rejected")
-      this.#rejection = { attempt, incident: alert.incident, at: this.#options.clock.now() };
-    this.queue.complete(alert, attempt.outcome === "accepted");
+    const backoffMs = Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** this.#failures++);
+    const mayOvertake = this.#failures >= FAILURES_REPORTED && attempt.mayAcceptOthers === true;
+    const failed = mayOvertake ? await this.#overtake(alert) : attempt;
+    if (this.queue.first() === alert) this.#retryAfter(Math.max(backoffMs, failed?.retryAfterMs ?? 0));
+    else this.#failures = 0;
+  }
+
+  /** Returns the attempt that failed, if any. Alerts with the fewest failures go first, so several that fail cannot block a new one. */
+  async #overtake(first: Alert): Promise<Attempt | undefined> {
+    const failuresOf = (alert: Alert): number => this.#overtakeFailures.get(alert) ?? 0;
+    while (!this.#isClosed && this.queue.first() === first) {
+      const [next] = this.queue
+        .alerts()
+        .slice(1)
+        .toSorted((a, b) => failuresOf(a) - failuresOf(b));
+      if (next === undefined) break;
+      const attempt = await this.#send(next);
+      if (attempt !== undefined && attempt.outcome !== "failed") continue;
+      this.#overtakeFailures.set(next, failuresOf(next) + 1);
+      return attempt;
+    }
+    return undefined;
+  }
+
+  /** Makes one attempt, and removes the alert from the queue unless it has to be retried. Undefined if it may not be sent now. */
+  async #send(alert: Alert): Promise<Attempt | undefined> {
+    const { queue } = this;
+    queue.inFlight = alert;
+    const attempt = (await this.#store.whenStored(this.#closing.signal))
+      ? await this.#post(alert)
+      : undefined;
+    queue.inFlight = undefined;
+    if (attempt === undefined || attempt.outcome === "failed") return attempt;
+    const outdated = queue.complete(alert, attempt.outcome === "accepted");
+    const cause = attempt.outcome === "rejected" ? attempt : outdated.length > 0 ? this.#last : undefined;
+    if (cause !== undefined)
+      this.#rejection = { attempt: cause, incident: alert.incident, at: this.#options.clock.now() };
     this.#store.flush();
+    return attempt;
   }
 
   /** The thread is stored first, so that the test alert is resolved even if the server crashes after the trigger. */
@@ -200,6 +238,6 @@ function explanation({ error = "", body = "" }: Attempt): string {
 }
 
 function responseOf(request: AlertTestResponse["request"], attempt: Attempt): AlertTestResponse {
-  const { outcome: _outcome, retryAfterMs: _retryAfterMs, ...response } = attempt;
+  const { outcome: _outcome, retryAfterMs: _retryAfterMs, mayAcceptOthers: _others, ...response } = attempt;
   return { request, ...response };
 }
