@@ -11,7 +11,8 @@ export type AuditEntry = {
   readonly at: string;
   /** Of the token. Absent for `admin.token`, and where no token is needed. */
   readonly name?: string;
-  readonly role: Role;
+  /** "unknown" in the placeholder for an entry that cannot be read, whose action is "unreadable". */
+  readonly role: Role | "unknown";
   /** Address of the client. Absent for the server's own process. */
   readonly from?: string;
   /** E.g. "cancel" or "set state". */

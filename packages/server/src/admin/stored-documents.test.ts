@@ -85,10 +85,14 @@ test("audit entries of release 0.1.0 are listed", async () => {
   );
 });
 
-test("an unreadable audit entry fails the listing, and is removed only by retention", async () => {
+test("an unreadable audit entry is listed as a placeholder with any filter, and is removed only by retention", async () => {
   const key = "audit/0998106543999999-999999998-0";
   const { engine, audit } = await open({ [key]: UNREADABLE[0] });
-  await assert.rejects(audit.list({}, { limit: 10 }), { code: "document-unreadable" });
+  const listed = async (filter) => (await audit.list(filter, { limit: 10 })).items;
+  assert.deepEqual((await listed({})).map(({ action }) => action).toSorted(), ["cancel many", "unreadable"]);
+  const [placeholder, ...others] = await listed({ name: "bob" });
+  assert.deepEqual([placeholder.role, placeholder.target, others], ["unknown", key, []]);
+  assert.match(placeholder.detail, /version 99/);
   await audit.sweep();
   assert.equal(documentText(engine.tables, key), UNREADABLE[0]);
   engine.time += 2 * HOUR;

@@ -4,7 +4,7 @@
  */
 
 import { documentKey, type DocumentChange } from "@holdfast/engine";
-import { ROLES, type AuditEntry } from "@holdfast/protocol";
+import { HoldfastError, ROLES, type AuditEntry } from "@holdfast/protocol";
 
 import { iso } from "../base/shown-time.ts";
 import { shape, StoredDocument, type Shape } from "../base/stored-document.ts";
@@ -66,9 +66,12 @@ export function auditRemoval(id: string): DocumentChange {
   return { key: PREFIX + id, text: undefined };
 }
 
-/** `rowKey`: in the engine's table. Throws `document-unreadable`. */
+/** `rowKey`: in the engine's table. An entry that cannot be read becomes a placeholder, so that it hides neither itself nor others. */
 export function auditEntryIn(rowKey: string, text: string): AuditEntry {
   const id = rowKey.slice(AUDIT_ROWS.length);
   const at = LAST_TIME - Number(id.slice(0, TIME_DIGITS));
-  return { id, at: iso(at), ...ENTRY.read(PREFIX + id, text) };
+  const stored = ENTRY.tryRead(PREFIX + id, text);
+  if (!(stored instanceof HoldfastError)) return { id, at: iso(at), ...stored };
+  const unknown = { name: "unknown", role: "unknown", outcome: "unknown" } as const;
+  return { id, at: iso(at), ...unknown, action: "unreadable", target: PREFIX + id, detail: stored.message };
 }

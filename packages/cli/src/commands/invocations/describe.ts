@@ -74,10 +74,7 @@ export const describe: Command = defineCommand({
       );
       const [entries, audit] = out.isJson
         ? [[], []]
-        : await Promise.all([
-            isFull ? detail.journal : endsOf(client, detail),
-            auditOf(client, detail.id, out),
-          ]);
+        : await Promise.all([isFull ? detail.journal : endsOf(client, detail), auditOf(client, detail.id)]);
       out.result(detail, () => {
         show(detail, audit, out);
         if (detail.blockedBy !== undefined) showBlockers(detail.blockedBy, out);
@@ -105,15 +102,13 @@ async function endsOf(
 }
 
 /** What operators did to it, the oldest first. */
-async function auditOf({ admin }: Client, id: string, out: Output): Promise<readonly AuditEntry[]> {
+async function auditOf({ admin }: Client, id: string): Promise<readonly AuditEntry[]> {
   try {
     return (await admin.audit({ contains: id, limit: DEEDS_SHOWN })).items.toReversed();
   } catch (error) {
     // Older servers keep no record.
     if (error instanceof HoldfastClientError && error.code === "not-found") return [];
-    if (!(error instanceof HoldfastClientError) || error.code !== "document-unreadable") throw error;
-    out.warnings([`Operators' actions are not shown. ${error.message}`]);
-    return [];
+    throw error;
   }
 }
 

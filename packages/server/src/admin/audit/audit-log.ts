@@ -138,6 +138,8 @@ function isMeant(
   entry: AuditEntry,
   isLinked: (entry: AuditEntry) => boolean,
 ): boolean {
+  // An unreadable entry could match any filter.
+  if (entry.role === "unknown") return true;
   if (name !== undefined && entry.name !== name) return false;
   if (action !== undefined && entry.action !== action) return false;
   if (contains === undefined || isLinked(entry)) return true;
