@@ -1,4 +1,4 @@
-import { shownLine, type AlertTestResult } from "@holdfast/protocol";
+import type { AlertTestResult } from "@holdfast/protocol";
 
 import { changeOptions, defineCommand, type Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -27,11 +27,11 @@ export const test: Command = defineCommand({
 
 function show({ receiver, format, accepted, responses }: AlertTestResult, out: Output): void {
   const verdict = accepted ? out.paint("green", "accepted") : out.paint("red", "failed");
-  out.print(`${shownLine(`${receiver} (${format})`)}: ${verdict}`);
+  out.print(`${receiver} (${format}): ${verdict}`);
   for (const { request, status, body = "", error } of responses) {
     const label = request === "message" ? "" : `${request}: `;
     const response = status === undefined ? "no response" : `HTTP ${status} ${body}`.trim();
-    out.print(`  ${shownLine(label + response)}`);
-    if (error !== undefined) out.print(`  ${shownLine(error)}`);
+    out.print(`  ${label}${response}`);
+    if (error !== undefined) out.print(`  ${error}`);
   }
 }
