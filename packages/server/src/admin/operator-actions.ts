@@ -4,7 +4,7 @@ import { HoldfastError, type AuditEntry, type BulkProgress } from "@holdfast/pro
 
 import type { Operator } from "./operators.ts";
 
-export type OperatorAction = Partial<Operator> & {
+export type OperatorAction = Partial<Pick<AuditEntry, keyof Operator>> & {
   /** E.g. "cancel"; of a request that was refused "POST /invocations/inv_1…/cancel". */
   readonly action: string;
   readonly target?: string;
