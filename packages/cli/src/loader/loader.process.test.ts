@@ -79,6 +79,19 @@ export const result = [globalThis.count, Object.keys(new Input()), import.meta.m
   assert.deepEqual(result, [1, ["note"], false]);
 });
 
+test("does not compile a dynamically imported file that Node can load", async () => {
+  const result = await resultOf({
+    "package.json": { type: "module" },
+    "tsconfig.json": { extends: "./absent", compilerOptions: { target: "es2020" } },
+    "input.ts": "export class Input { note?: string; }",
+    "a.ts": 'export { Input } from "./input.ts";',
+    "b.ts": "export class Input { id?: string; }",
+    "services.ts": `const modules = [await import("./a.ts"), await import(new URL("b.ts", import.meta.url).href)];
+export const result = modules.flatMap(({ Input }) => Object.keys(new Input()));${SERVICE}`,
+  });
+  assert.deepEqual(result, ["note", "id"]);
+});
+
 test("compiles a file that only a dynamic import reaches", async () => {
   const result = await resultOf({
     "lazy.ts": "export enum Lazy { Yes = 7 }",

@@ -8,7 +8,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 
 import { Compiler } from "./compiler.ts";
 import { commonJsFacade, jsonFacade } from "./generated-modules.ts";
-import { nativeFiles } from "./native-files.ts";
+import { nativeFiles, nativeFilesSync } from "./native-files.ts";
 import { isInstalled, Projects, type OnFile } from "./projects.ts";
 import { firstMissing, Resolver, type Format } from "./resolver.ts";
 import { isCompilable, isSdk, Sources } from "./sources.ts";
@@ -33,7 +33,8 @@ export async function registerProject(entry: string, onFile: OnFile): Promise<Mo
 }
 
 class Hooks {
-  readonly #native: ReadonlySet<string>;
+  readonly #native: Set<string>;
+  readonly #probed = new Set<string>();
   /** Holdfast's own modules. */
   readonly #ownUrls = new Set([COMPILER_IMPORTER]);
   readonly #onFile: OnFile;
@@ -41,16 +42,28 @@ class Hooks {
   readonly #sources: Sources;
   readonly #compiler: Compiler;
 
-  constructor(entry: string, native: ReadonlySet<string>, onFile: OnFile) {
+  constructor(entry: string, native: readonly string[], onFile: OnFile) {
     const projects = new Projects(onFile);
-    this.#native = native;
+    this.#native = new Set(native);
     this.#onFile = onFile;
     this.#resolver = new Resolver(projects, entry);
     this.#sources = new Sources(projects, this.#resolver, onFile);
     this.#compiler = new Compiler(projects, this.#resolver, this.#sources);
   }
 
+  /** A native file may import another one dynamically, which the first probe did not see. */
   readonly resolve: ResolveHookSync = (specifier, context, next) => {
+    const resolved = this.#resolve(specifier, context, next);
+    const { url } = resolved;
+    const isFromNative = this.#native.has(context.parentURL ?? "");
+    if (isFromNative && url.startsWith("file:") && this.#isCompiled(url) && !this.#probed.has(url)) {
+      this.#probed.add(url);
+      for (const native of nativeFilesSync(url)) this.#native.add(native);
+    }
+    return resolved;
+  };
+
+  readonly #resolve: ResolveHookSync = (specifier, context, next) => {
     const { parentURL = "" } = context;
     if (!parentURL.startsWith("file:") || module.isBuiltin(specifier) || /^(data|file):/.test(specifier))
       return next(specifier, context);

@@ -2,7 +2,10 @@
  * Determines whether Node can run a file without a compiler. Such a project may be deployed that way, so it must not be compiled: a
  * compiler removes unused imports and can initialize class fields differently.
  */
-import { Worker } from "node:worker_threads";
+import { MessageChannel, receiveMessageOnPort, Worker } from "node:worker_threads";
+
+/** Only reached if the thread crashes without running its exit handler. */
+const BLOCKED_MS_MAX = 60_000;
 
 /**
  * Links the module graph in a thread, because Node caches a failed import. The first import throws, so no user code is evaluated.
@@ -11,7 +14,13 @@ import { Worker } from "node:worker_threads";
  */
 const PROBE = String.raw`
 const { enableCompileCache, registerHooks } = process.getBuiltinModule("node:module");
-const { parentPort, workerData } = process.getBuiltinModule("node:worker_threads");
+const { entry, port, done } = process.getBuiltinModule("node:worker_threads").workerData;
+function finish(result) {
+  port.postMessage(result);
+  Atomics.store(done, 0, 1);
+  Atomics.notify(done, 0);
+}
+process.on("exit", () => finish([]));
 enableCompileCache();
 const urls = [];
 let needsCommonJs = false;
@@ -27,20 +36,42 @@ registerHooks({
     return loaded;
   },
 });
-const graph = 'import "data:text/javascript,throw null"; import ' + JSON.stringify(workerData);
+const graph = 'import "data:text/javascript,throw null"; import ' + JSON.stringify(entry);
 import("data:text/javascript," + encodeURIComponent(graph)).catch((error) =>
-  parentPort.postMessage(error === null && !needsCommonJs ? urls : []),
+  finish(error === null && !needsCommonJs ? urls : []),
 );
 `;
 
 /** The URLs of the ES modules that `url` imports statically, including itself. Empty unless Node can load all of them. */
-export async function nativeFiles(url: string): Promise<ReadonlySet<string>> {
-  const worker = new Worker(PROBE, { eval: true, workerData: url, stdout: true, stderr: true });
+export async function nativeFiles(url: string): Promise<readonly string[]> {
+  const { worker, port } = startProbe(url);
   const urls = await new Promise<readonly string[]>((resolve) => {
-    worker.once("message", resolve);
+    port.once("message", resolve);
     worker.once("error", () => resolve([]));
-    worker.once("exit", () => resolve([]));
   });
   await worker.terminate();
-  return new Set(urls);
+  return urls;
+}
+
+/** For module hooks, which cannot await. Call it only after `nativeFiles` has found files: it cannot tell that a thread failed to start. */
+export function nativeFilesSync(url: string): readonly string[] {
+  const { worker, port, done } = startProbe(url);
+  Atomics.wait(done, 0, 0, BLOCKED_MS_MAX);
+  const urls = (receiveMessageOnPort(port)?.message ?? []) as readonly string[];
+  void worker.on("error", () => {}).terminate();
+  return urls;
+}
+
+function startProbe(entry: string) {
+  const { port1, port2 } = new MessageChannel();
+  const done = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+  const workerData = { entry, port: port2, done };
+  const worker = new Worker(PROBE, {
+    eval: true,
+    workerData,
+    transferList: [port2],
+    stdout: true,
+    stderr: true,
+  });
+  return { worker, port: port1, done };
 }
