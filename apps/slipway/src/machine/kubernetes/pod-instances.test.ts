@@ -189,10 +189,21 @@ describe("the wait for a new pod", () => {
   it("suggests the path of a readiness probe that succeeds while the default health check fails", () => {
     const { report, wait, first } = open();
     report(pod("new", { app: { readinessProbe: HTTP } }));
-    first().reason = "it answers its health check with 503";
+    Object.assign(first(), { reason: "it answers its health check with 503", isListening: true });
     assert.match(wait().reason, /with 503\. .*\/healthz.*To check \/readyz instead, set "health"/);
-    first().silentSince = 0;
+    first().isListening = false;
     assert.doesNotMatch(wait().reason, /"health"/);
+  });
+
+  it("does not blame the network if the pod accepts connections", async () => {
+    await using server = createServer(({ socket }) => socket.destroy());
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const { instances, report, wait, first } = open(server.address().port);
+    report(pod("new"));
+    instances.check();
+    await until(() => first().misses > 0);
+    assert.match(wait().reason, /"protocol": "h2c".*set "health"/);
+    assert.doesNotMatch(wait().reason, /route|network/);
   });
 
   it("counts minReadySeconds again if the pod was unready between two reports", (t) => {

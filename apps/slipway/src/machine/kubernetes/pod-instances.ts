@@ -42,6 +42,8 @@ export interface PodInstance {
   isStalled: boolean;
   /** What the last health check found, if it failed. */
   reason: string | undefined;
+  /** Whether the last failed health check could connect. */
+  isListening: boolean;
   misses: number;
   /** When the first of the current run of checks without a response began. */
   silentSince: number | undefined;
@@ -116,7 +118,7 @@ export class PodInstances {
   /** Begins the health checks that are due. */
   check(): void {
     for (const instance of this.#instances.values()) {
-      const { program, pod, checkAt } = instance;
+      const { program, pod, checkAt, hasServed } = instance;
       const address = addressOf(instance);
       if (address === undefined || Date.now() < checkAt || containerOf(pod)?.state?.running === undefined)
         continue;
@@ -124,8 +126,8 @@ export class PodInstances {
       const { host, health: path, protocol } = program.spec;
       const begunAt = Date.now();
       void Promise.all([
-        probe({ port: address.port, host, path, protocol }, [address.host]),
-        instance.silentSince === undefined || isOnNetwork(address),
+        probe({ port: address.port, host, path, protocol, isStarting: !hasServed }, [address.host]),
+        (hasServed && instance.silentSince === undefined) || isOnNetwork(address),
       ]).then(([result, isReachable]) => this.#judge(instance, { address, begunAt, result, isReachable }));
     }
   }
@@ -153,7 +155,8 @@ export class PodInstances {
     if (result.kind !== "healthy") {
       instance.misses += 1;
       if (result.kind === "absent" || instance.misses >= MISSES_MAX) instance.isAnswering = false;
-      instance.reason = failureOf(instance, check.address, result);
+      instance.reason = failureOf(instance, check, result);
+      instance.isListening = result.kind !== "absent" && isReachable;
     } else if (!isDoubtful) {
       instance.isAnswering = containerOf(instance.pod)?.state?.running !== undefined;
       instance.reason = undefined;
@@ -186,13 +189,16 @@ function update(instance: PodInstance, pod: ClusterObject): void {
 
 function failureOf(
   { pod, hasServed }: PodInstance,
-  { host, port }: Address,
+  { address: { host, port }, isReachable }: Check,
   result: Exclude<ProbeResult, { kind: "healthy" }>,
 ): string {
   const found = result.kind === "absent" ? `nothing listens on its port ${port}` : result.reason;
-  if (result.kind !== "unhealthy" && !hasServed && containerOf(pod)?.ready === true)
+  const isReady = !hasServed && containerOf(pod)?.ready === true;
+  if (result.kind === "silent" && !isReachable && isReady)
     return `its node reaches it, but at ${host}, port ${port}, ${found}. Slipway needs a route to the pods' addresses, and no network policy in its way`;
-  return result.kind === "absent" ? `${found}. It has to listen on 0.0.0.0 and PORT` : found;
+  if (result.kind !== "absent") return found;
+  const policy = isReady ? ". If it does, a network policy may be rejecting Slipway's connections" : "";
+  return `${found}. It has to listen on 0.0.0.0 and PORT${policy}`;
 }
 
 /** A refused connection counts: it is a response from the pod's network stack. */
@@ -225,6 +231,7 @@ function newInstance(
     isUnresponsive: false,
     isStalled: false,
     reason: undefined,
+    isListening: false,
     misses: 0,
     silentSince: undefined,
     answeredAt: isAnswering ? Date.now() : 0,

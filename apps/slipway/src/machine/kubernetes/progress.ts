@@ -3,7 +3,7 @@
 import { PATCH_FILE } from "../../model/cluster-patch.ts";
 import { conditionOf, containerOf, type ClusterObject } from "./kinds.ts";
 import type { Namespace } from "./namespace.ts";
-import type { Program } from "./objects.ts";
+import { portOf, type Program } from "./objects.ts";
 import { endsOf, statusOf, type PodInstance } from "./pod-instances.ts";
 import {
   areContainersReady,
@@ -146,22 +146,31 @@ function findingsOfHealth({
   pod,
   reason,
   isAnswering,
+  isListening,
   silentSince,
 }: PodInstance): readonly (string | undefined)[] {
   const probe = failingProbeOf(pod);
   const path = program.spec.health === undefined ? readinessPathOf(pod) : undefined;
-  if (probe === undefined && reason !== undefined && silentSince === undefined && path !== undefined)
+  if (probe === undefined && reason !== undefined && isListening && path !== undefined)
     return [
       reason,
       "Its readinessProbe succeeds, but Slipway's own health check requests /healthz, or / if that returns 404",
       `To check ${path} instead, set "health" to that path in slipway.json`,
+    ];
+  if (probe === undefined && reason !== undefined && isListening && silentSince !== undefined)
+    return [
+      reason,
+      'It accepts connections. If its responses are slow, set "health" in slipway.json to a faster path',
     ];
   if (probe === undefined)
     return [
       reason ?? (isAnswering ? "the cluster does not report its pod as ready" : "it has not answered yet"),
     ];
   const advice = `If it needs more time to start, add a startupProbe to ${PATCH_FILE}`;
-  return [reason, probe, startupAllowanceMs(pod) === 0 ? advice : undefined];
+  const port = isAnswering
+    ? `It passes Slipway's health check on port ${portOf(program.spec)}, so check the probe's port and path`
+    : undefined;
+  return [reason, probe, port, startupAllowanceMs(pod) === 0 ? advice : undefined];
 }
 
 function sentences(parts: readonly (string | undefined)[]): string {

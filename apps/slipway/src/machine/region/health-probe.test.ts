@@ -2,7 +2,11 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { createServer as createHttp2Server } from "node:http2";
+import { createServer as createTcpServer } from "node:net";
 import { it } from "node:test";
+import { createServer as createTlsServer } from "node:tls";
+
+import { makeCertificate } from "@holdfast/testkit";
 
 import { probe } from "./health-probe.ts";
 
@@ -12,6 +16,30 @@ it("a health check that is refused names the host that it has asked for", async 
   const ask = (path: string) => probe({ port: server.address().port, host: "shop.localhost", path });
   assert.match((await ask("/400")).reason, /with 400\. .* allow shop\.localhost$/);
   assert.match((await ask("/500")).reason, /with 500$/);
+});
+
+it("a starting server that responds with 400 is unhealthy only if it speaks TLS", async () => {
+  const { cert, key } = makeCertificate({ names: ["shop.localhost"] });
+  const secure = createTlsServer({ cert, key }, (socket) => socket.on("error", () => undefined).resume());
+  let hasTls = true;
+  // Like Go and nginx, it responds to a plain request in plain text.
+  await using server = createTcpServer((socket) => {
+    socket
+      .on("error", () => undefined)
+      .once("readable", () => {
+        const start = socket.read();
+        if (start === null) return;
+        if (!hasTls || start.toString().startsWith("GET"))
+          return void socket.resume().end("HTTP/1.0 400 Bad Request\r\n\r\n");
+        socket.unshift(start);
+        secure.emit("connection", socket);
+      });
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const ask = () => probe({ port: server.address().port, host: "shop.localhost", isStarting: true });
+  assert.match((await ask()).reason, /requires TLS/);
+  hasTls = false;
+  assert.equal((await ask()).kind, "healthy");
 });
 
 it("a gRPC server is as healthy as its health service says, and healthy without one", async () => {

@@ -1,4 +1,5 @@
 import { request } from "node:http";
+import { connect } from "node:tls";
 
 import type { Address } from "../../model/interfaces/region.ts";
 import { HEADERS_BYTES_MAX } from "../headers-limit.ts";
@@ -16,8 +17,11 @@ const LOOPBACKS = ["127.0.0.1", "::1"];
 /** For the errors of a server that speaks the other protocol. */
 const HINTS: Readonly<Record<string, string>> = {
   HPE_INVALID_CONSTANT: '. If it speaks gRPC or HTTP/2, its slipway.json needs "protocol": "h2c"',
+  ECONNRESET: '. If it speaks gRPC or HTTP/2, its slipway.json needs "protocol": "h2c"',
   ERR_HTTP2_ERROR: '. Its slipway.json says "protocol": "h2c", so it has to speak HTTP/2 without TLS',
 };
+/** How TLS servers respond to a plain request. */
+const TLS_SYMPTOMS = new Set([STATUS_CLIENT_ERROR, "ECONNRESET", "HPE_INVALID_CONSTANT"]);
 
 export type ProbeResult =
   | { readonly kind: "healthy"; readonly address: Address }
@@ -34,11 +38,13 @@ export interface ProbeTarget {
   /** Default: /healthz, or the front page where there is no /healthz. */
   readonly path: string | undefined;
   readonly protocol?: Address["protocol"];
+  /** Set until the instance has been healthy once. The check then also detects a server that requires TLS. */
+  readonly isStarting?: boolean;
 }
 
 /** Asks once. Any answer from 200 to 499 counts, and up to 399 if the path was chosen for this. */
 export async function probe(
-  { port, host: hostHeader, path, protocol }: ProbeTarget,
+  { port, host: hostHeader, path, protocol, isStarting }: ProbeTarget,
   hosts: readonly string[] = LOOPBACKS,
 ): Promise<ProbeResult> {
   const tooHigh = path === undefined ? STATUS_SERVER_ERROR : STATUS_CLIENT_ERROR;
@@ -46,6 +52,11 @@ export async function probe(
   for (const host of hosts) {
     const address = protocol === undefined ? { host, port } : { host, port, protocol };
     const status = await ask(address, hostHeader, path);
+    if (isStarting === true && TLS_SYMPTOMS.has(status) && (await acceptsTls(address)))
+      return {
+        kind: "unhealthy",
+        reason: `it requires TLS on port ${port}. Slipway terminates TLS at its edge, so the application must serve plain HTTP`,
+      };
     if (typeof status === "number" && status >= STATUS_OK && status < tooHigh) {
       return { kind: "healthy", address };
     }
@@ -57,11 +68,28 @@ export async function probe(
     } else if (status !== "ECONNREFUSED" && host === hosts[0]) {
       result = {
         kind: "silent",
-        reason: `it does not answer its health check (${status})${HINTS[status] ?? ""}`,
+        reason: `it does not answer its health check (${status})${hintFor(status, protocol)}`,
       };
     }
   }
   return result;
+}
+
+function hintFor(code: string, protocol: Address["protocol"]): string {
+  return protocol === "h2c" && code === "ECONNRESET" ? "" : (HINTS[code] ?? "");
+}
+
+/** Sends no data, so the certificate does not matter. An alert also comes from a TLS server. */
+function acceptsTls({ host, port }: Address): Promise<boolean> {
+  const socket = connect({ host, port, rejectUnauthorized: false });
+  const timer = setTimeout(() => socket.destroy(), PROBE_TIMEOUT_MS);
+  return new Promise<boolean>((resolve) => {
+    socket.once("secureConnect", () => resolve(true)).once("close", () => resolve(false));
+    socket.on("error", ({ code = "" }: NodeJS.ErrnoException) => resolve(/^ERR_SSL_.*_ALERT_/.test(code)));
+  }).finally(() => {
+    clearTimeout(timer);
+    socket.destroy();
+  });
 }
 
 async function ask(address: Address, hostHeader: string, path: string | undefined): Promise<number | string> {

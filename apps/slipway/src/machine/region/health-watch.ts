@@ -90,7 +90,7 @@ async function untilHealthy(
   let others: readonly number[] = [];
   const begunAt = clock.now();
   for (let searchedAt = begunAt; !ended.aborted;) {
-    const result = await check(program);
+    const result = await check(program, true);
     if (ended.aborted) return;
     if (result.kind === "healthy") {
       if (program.healthcheck !== undefined)
@@ -158,8 +158,8 @@ async function repeatHealthcheck(
   }
 }
 
-function check({ spec, port }: WatchedProgram): ReturnType<typeof probe> {
-  return probe({ port, host: spec.host, path: spec.health, protocol: spec.protocol });
+function check({ spec, port }: WatchedProgram, isStarting = false): ReturnType<typeof probe> {
+  return probe({ port, host: spec.host, path: spec.health, protocol: spec.protocol, isStarting });
 }
 
 function portsOf({ pid, home }: WatchedProgram): readonly number[] {
