@@ -8,6 +8,8 @@ import type { PATCH_KINDS, PatchedContainer, PatchedPod } from "./patch/fields.t
 export const PATCH_FILE = "slipway.kubernetes.yaml";
 /** Name of the application's container in each pod. */
 export const APP_CONTAINER = "app";
+/** The annotation that names the container which kubectl uses by default. */
+export const DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container";
 /** Stands for the deployed image in a container other than the application's. It is not a valid image name. */
 export const APP_IMAGE = "<app>";
 /** Name of the application's port. Probes and hooks can use it even if the patch renames the port. */

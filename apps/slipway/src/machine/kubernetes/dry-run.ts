@@ -16,7 +16,7 @@ import { KINDS, LABELS, type ClusterObject } from "./kinds.ts";
 import { selects } from "./label-selector.ts";
 import type { Namespace } from "./namespace.ts";
 import { objectsOf, programOf, type Program, type Site, type WantedObject } from "./objects.ts";
-import { overrideWarnings } from "./overrides.ts";
+import { overrideFindings } from "./overrides.ts";
 
 const RETRY_MS = 2_000;
 /** Admission has rejected the object. Other responses with status 403 are about Slipway's rights or the namespace. */
@@ -97,9 +97,11 @@ async function attempt(
   const findings: Findings = { problems: new Map(), warnings: new Map(), delays: new Map() };
   const missing = await missingGrants(options.namespace, web, options.signal);
   for (const { reason } of missing) findings.problems.set(reason, []);
-  if (missing.length === 0)
-    for (const warning of await overrideWarnings(options.namespace, web, options.signal))
-      findings.warnings.set(warning, []);
+  if (missing.length === 0) {
+    const { problems, warnings } = await overrideFindings(options.namespace, web, options.signal);
+    for (const problem of problems) findings.problems.set(problem, []);
+    for (const warning of warnings) findings.warnings.set(warning, []);
+  }
   const lacksAccount = missing.some(({ kind }) => kind === "ServiceAccount");
   const mayGetRoom = replacesLive || options.hasRival();
   const submitted = new Set<string>();

@@ -12,7 +12,7 @@ import { clusterTermsOf, planOf, termsOf } from "../../model/plan.ts";
 import { settingsOfImage } from "../build/settings-of-image.ts";
 import { missingGrants } from "./grants.ts";
 import { objectsOf, programOf } from "./objects.ts";
-import { overrideWarnings } from "./overrides.ts";
+import { overrideFindings } from "./overrides.ts";
 import { TEAM_MANIFESTS } from "./testing/team-manifests.ts";
 
 const SITE = { region: "eu", identity: "secret", graceMs: 30_000 };
@@ -199,6 +199,126 @@ describe("an existing manifest", () => {
   });
 });
 
+describe("the traffic port of a manifest", () => {
+  const port = (name, containerPort) => ({ name, containerPort });
+  const probe = (scheme) => ({ readinessProbe: { httpGet: { port: "https", scheme } } });
+  function planFor(fields, servicePort) {
+    const server = complete("shop", { containers: [{ name: "shop", image: "old", ...fields }] });
+    const selector = { app: "shop" };
+    server.spec.template.metadata = { labels: selector };
+    const spec = { selector, ports: [servicePort] };
+    const service = { apiVersion: "v1", kind: "Service", metadata: { name: "shop" }, spec };
+    return planWith([server, ...(servicePort ? [service] : [])], { imageConfig: {} });
+  }
+
+  it("must not require TLS", () => {
+    const ports = [port("https", 8443)];
+    const message = /port 8443 serves HTTPS/;
+    assert.throws(() => planFor({ ports, ...probe("HTTPS") }), { code: "settings_invalid", message });
+    const partial = planWith([inApp({ ports, ...probe("HTTPS") })], { imageConfig: { port: 8443 } });
+    assert.match(warningsOf(partial), message);
+    assert.match(warningsOf(planFor({ ports })), /indicates TLS/);
+    assert.match(warningsOf(planFor({}, { port: 8443, appProtocol: "https" })), /indicates TLS/);
+    assert.doesNotMatch(warningsOf(planFor({ ports, ...probe("HTTP") })), /TLS/);
+    const both = planFor({ ports: [...ports, port("api", 81)], ...probe("HTTPS") });
+    assert.equal(both.settings.port, 81);
+    assert.match(warningsOf(both), /8443 appears to require TLS/);
+  });
+
+  it("suggests h2c for HTTP/2", () => {
+    assert.match(warningsOf(planFor({ ports: [port("grpc", 81)] })), /"protocol": "h2c"/);
+    assert.match(warningsOf(planFor({}, { port: 81, appProtocol: "kubernetes.io/h2c" })), /"h2c"/);
+    assert.doesNotMatch(warningsOf(planFor({ ports: [port("grpc-web", 81)] })), /h2c/);
+  });
+
+  it("follows the Service instead of the name http, with a warning", () => {
+    const ports = [port("api", 8080), port("http", 8081), port("metrics", 9090)];
+    const plans = [8080, "http", "metrics"].map((targetPort) => planFor({ ports }, { targetPort }));
+    assert.deepEqual(
+      plans.map((plan) => `${plan.settings.port} ${warningsOf(plan).includes("A Service targets")}`),
+      ["8080 true", "8081 false", "8081 false"],
+    );
+  });
+
+  it("must match a PORT from envFrom that a probe uses", async () => {
+    const fields = { envFrom: [{ secretRef: { name: "a" } }], readinessProbe: { httpGet: { port: 4000 } } };
+    const namespace = { pathOf: () => "", api: { call: async () => ({ data: { PORT: btoa("4000") } }) } };
+    const find = (document, port) =>
+      overrideFindings(namespace, {
+        deployment: "a",
+        port,
+        cluster: { patch: planWith([document]).settings.kubernetes },
+      });
+    const server = complete("shop", { containers: [{ name: "shop", ...fields }] });
+    assert.match((await find(server, 8080)).problems.join(), /Set "port": 4000/);
+    assert.deepEqual(await find(server, 4000), { problems: [], warnings: [] });
+    const partial = await find(inApp(fields), 8080);
+    assert.deepEqual(partial.problems, []);
+    assert.match(partial.warnings.join(), /Set "port": 4000/);
+  });
+});
+
+describe("the containers of a manifest", () => {
+  const named = (name, fields) => complete(name, { containers: [{ name, image: "shop:1", ...fields }] });
+
+  it("run their args with the image's ENTRYPOINT, as process 1", () => {
+    const args = ["sleep", "9"];
+    const summaryOf = (plan, role) => {
+      const {
+        containers: [app],
+        shareProcessNamespace,
+      } = podOf(plan, role).spec;
+      return [app.command, app.args, shareProcessNamespace];
+    };
+    const plan = planWith([named("shop"), named("mail", { args })], MAIL);
+    assert.deepEqual(summaryOf(plan, "worker"), [undefined, args, false]);
+    assert.deepEqual(summaryOf(plan, "web"), [undefined, undefined, false]);
+    assert.deepEqual(summaryOf(plan, "release"), [["migrate"], undefined, true]);
+    assert.match(warningsOf(plan), /args replaces the start command of the process "mail"/);
+    const shared = planWith([named("shop", { args }), ofPods({ shareProcessNamespace: true })], MAIL);
+    assert.deepEqual(summaryOf(shared, "web"), [undefined, args, true]);
+    const partial = planWith([{ ...inApp({ args }), metadata: { name: "mail" } }], MAIL);
+    assert.deepEqual(summaryOf(partial, "worker"), [["mail"], args, true]);
+    assert.match(warningsOf(partial), /args are appended/);
+  });
+
+  it("keep their order", () => {
+    const containers = ["proxy", "shop", "logs"].map((name) => ({ name, image: name }));
+    const plan = planWith([complete("shop", { containers })], MAIL);
+    for (const { metadata, spec } of [podOf(plan), podOf(plan, "worker")]) {
+      assert.deepEqual(
+        spec.containers.map(({ image }) => image),
+        ["proxy", IMAGE, "logs"],
+      );
+      assert.equal(metadata.annotations["kubectl.kubernetes.io/default-container"], "app");
+    }
+  });
+
+  it("cannot give a worker unrelated software", () => {
+    const planFor = (image) => planWith([named("shop"), named("mail", { image })], MAIL);
+    assert.throws(() => planFor("redis:7"), { code: "settings_invalid", message: /"redis:7" differs/ });
+    assert.match(warningsOf(planFor("shop:assets")), /"shop:assets" differs/);
+    assert.doesNotMatch(warningsOf(planFor("shop:1")), /differs/);
+  });
+
+  it("keep the annotations that name them, or get a warning", () => {
+    const annotationsFor = (name) => ({
+      [`ad.datadoghq.com/${name}.logs`]: "[{}]",
+      [`co.elastic.logs.${name}/enabled`]: "true",
+      "instrumentation.opentelemetry.io/container-names": `shop-proxy,${name}`,
+      "vault.hashicorp.com/agent-inject-containers": name,
+      "vault.hashicorp.com/role": "shop",
+      "fluentbit.io/parser-shop": "json",
+      "tracing.example/containers": "shop",
+    });
+    const server = named("shop");
+    server.spec.template.metadata = { annotations: annotationsFor("shop") };
+    const plan = planWith([server]);
+    assert.partialDeepStrictEqual(podOf(plan).metadata.annotations, annotationsFor("app"));
+    assert.match(warningsOf(plan), /"shop": "fluentbit.io\/parser-shop", "tracing.example\/containers"\./);
+  });
+});
+
 describe("a partial patch", () => {
   it("keeps a sidecar with a warning, and lets it end with a command", () => {
     const plan = planWith([ofPods({ containers: [{ name: "shop", image: "registry.example/shop:1" }] })]);
@@ -312,7 +432,7 @@ it("warns about the variables and pull secrets of referenced objects that Slipwa
     ofPods({ serviceAccountName: "shop", imagePullSecrets: [{ name: "a" }] }),
   ];
   assert.match(
-    (await overrideWarnings(namespace, { cluster: { patch } })).join("\n"),
+    (await overrideFindings(namespace, { deployment: "a", cluster: { patch } })).warnings.join("\n"),
     /^Slipway overrides REGION from the ConfigMap shop\..*\n.*ServiceAccount shop\. If a container needs b,.*$/,
   );
 });

@@ -1,9 +1,12 @@
 /** Finds settings in the objects that a patch refers to, which Slipway's own fields of a pod override. */
 
-import { appContainersOf, fieldsAt, itemsOf } from "../../model/cluster-patch.ts";
+import { appContainersOf, documentsFor, fieldsAt, itemsOf, type Fields } from "../../model/cluster-patch.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
+import { probePortsOf } from "../../model/patch/ports.ts";
 import { referencesOf, type Reference } from "../../model/patch/references.ts";
+import type { Findings } from "../../model/patch/translate.ts";
 import type { Namespace } from "./namespace.ts";
+import { portOf } from "./objects.ts";
 
 /** Slipway sets these in `env`, which takes precedence over `envFrom`. */
 const OWN_VARIABLES = ["PORT", "REGION", "DEPLOYMENT"];
@@ -12,31 +15,45 @@ const SOURCES = [
   ["secretRef", "Secret"],
 ] as const;
 
-/** The caller has verified the grants. Each warning is a sentence without its final period. */
-export async function overrideWarnings(
+/** The caller has verified the grants. Each message lacks its final period. */
+export async function overrideFindings(
   namespace: Namespace,
-  { cluster }: InstanceSpec,
+  web: InstanceSpec,
   signal: AbortSignal,
-): Promise<readonly string[]> {
-  const { patch = [] } = cluster ?? {};
+): Promise<Findings> {
+  const { patch = [] } = web.cluster ?? {};
   const read = ({ kind, name }: Reference): Promise<unknown> =>
     namespace.api.call(namespace.pathOf(kind, name), { signal });
-  const warnings: string[] = [];
-  for (const { env, envFrom } of appContainersOf(patch))
-    for (const source of itemsOf(envFrom))
+  const [problems, warnings]: [string[], string[]] = [[], []];
+  const servers = appContainersOf(documentsFor(patch, "Deployment", "web"));
+  let sourcedPort: { readonly port: number; readonly source: string } | undefined;
+  for (const app of appContainersOf(patch))
+    for (const source of itemsOf(app.envFrom))
       for (const [field, kind] of SOURCES) {
         const { name } = fieldsAt(source, field);
         if (typeof name !== "string") continue;
         const prefix = typeof source["prefix"] === "string" ? source["prefix"] : "";
-        const keys = Object.keys(fieldsAt(await read({ kind, name }), "data")).map((key) => prefix + key);
-        const lost = OWN_VARIABLES.filter(
-          (own) => keys.includes(own) && !itemsOf(env).some((each) => each["name"] === own),
+        const data = Object.entries(fieldsAt(await read({ kind, name }), "data"));
+        const values = new Map(data.map(([key, value]) => [prefix + key, String(value)]));
+        const port = Number(
+          Buffer.from(values.get("PORT") ?? "", kind === "Secret" ? "base64" : "utf8").toString(),
         );
+        const lost = OWN_VARIABLES.filter(
+          (own) => values.has(own) && !setsVariable(app, own) && !(own === "PORT" && port === portOf(web)),
+        );
+        if (values.has("PORT") && servers.includes(app)) sourcedPort = { port, source: `${kind} ${name}` };
         if (lost.length > 0)
           warnings.push(
             `Slipway overrides ${lost.join(", ")} from the ${kind} ${name}. To keep a value, also set it under "env" in the patch`,
           );
       }
+  if (sourcedPort !== undefined && isProbedInVain(sourcedPort.port, servers, web)) {
+    // An earlier release accepted partial patches, so these get only a warning.
+    const isComplete = patch.some(({ sharedWith }) => sharedWith !== undefined);
+    (isComplete ? problems : warnings).push(
+      `A probe uses port ${sourcedPort.port}, the PORT in the ${sourcedPort.source}, but Slipway sets PORT to ${portOf(web)}. Set "port": ${sourcedPort.port} in slipway.json, or set PORT under "env" in the patch`,
+    );
+  }
   const listed = new Set<unknown>(
     patch.flatMap(({ spec }) => spec?.template?.spec?.imagePullSecrets ?? []).map(({ name }) => name),
   );
@@ -48,5 +65,19 @@ export async function overrideWarnings(
         `A pod that gets Slipway's pull secret does not get those of the ServiceAccount ${account.name}. If a container needs ${unlisted.join(", ")}, add it to "imagePullSecrets" in the patch`,
       );
   }
-  return warnings;
+  return { problems, warnings };
+}
+
+function setsVariable({ env }: Fields, variable: string): boolean {
+  return itemsOf(env).some(({ name }) => name === variable);
+}
+
+/** Whether a probe expects the application on `port`, although the application gets another PORT. */
+function isProbedInVain(port: number, servers: readonly Fields[], web: InstanceSpec): boolean {
+  if (port === portOf(web) || servers.some((app) => setsVariable(app, "PORT"))) return false;
+  const names = servers
+    .flatMap(({ ports }) => itemsOf(ports))
+    .filter(({ containerPort }) => containerPort === port)
+    .map(({ name }) => name);
+  return probePortsOf(servers).some((each) => each === port || names.includes(each));
 }

@@ -3,6 +3,7 @@
 import {
   APP_IMAGE,
   APP_PORT,
+  DEFAULT_CONTAINER,
   documentsFor,
   fieldsAt,
   itemsOf,
@@ -67,8 +68,28 @@ export function patchedTemplate(program: Program, base: PodTemplate, port: numbe
   const pod = mapContainers(finish(withoutRoot(withUsers, base.spec)), (each) =>
     each["image"] === APP_IMAGE ? { ...each, image } : each,
   );
-  if (program.role === "web") return { ...merged, spec: mapApp(pod, (app) => withPortResolved(app, port)) };
-  return { ...merged, spec: program.role === "worker" ? pod : forCommand(pod, documents) };
+  const resolved = program.role === "web" ? mapApp(pod, (app) => withPortResolved(app, port)) : pod;
+  return inManifestOrder({ ...merged, spec: isCommand ? forCommand(pod, documents) : resolved }, documents);
+}
+
+/**
+ * Moves the application's container after those that precede it in a document. The kubelet starts containers in order, and waits for
+ * each `postStart` hook.
+ */
+function inManifestOrder(template: PodTemplate, documents: readonly PatchDocument[]): PodTemplate {
+  const earlier = documents.flatMap(({ spec }) => {
+    const names: readonly unknown[] = (spec?.template?.spec?.containers ?? []).map(({ name }) => name);
+    return names.slice(0, Math.max(0, names.indexOf(CONTAINER)));
+  });
+  // Merging keeps the application's container first.
+  const [app, ...others] = itemsOf(template.spec["containers"]);
+  const position = others.findLastIndex(({ name }) => earlier.includes(name)) + 1;
+  if (app === undefined || position === 0) return template;
+  const annotations = { [DEFAULT_CONTAINER]: CONTAINER, ...fieldsAt(template.metadata, "annotations") };
+  return {
+    metadata: { ...template.metadata, annotations },
+    spec: { ...template.spec, containers: others.toSpliced(position, 0, app) },
+  };
 }
 
 /** Omits what a shared document says about the server. A sidecar's probes may depend on the server, too. */

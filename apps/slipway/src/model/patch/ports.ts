@@ -12,11 +12,13 @@ import {
   type PatchDocument,
 } from "../cluster-patch.ts";
 import { selects } from "./processes.ts";
+import { protocolMismatch, protocolOf } from "./protocols.ts";
 import type { ReadDocument } from "./read-patch.ts";
-import { isCompleteDeployment, mapFields } from "./translate.ts";
+import { isCompleteDeployment, mapFields, type Findings } from "./translate.ts";
 
 const TRAFFIC_NAMES: readonly unknown[] = ["http", "web"];
 const OTHER_NAME = /metric|prom|admin|manage|debug|health|jmx/;
+const TO_CHANGE = 'To change that, set "port" in slipway.json.';
 const PORT_MAX = 65_535;
 
 export interface KnownPorts {
@@ -31,39 +33,38 @@ export function choosePort(
   skipped: readonly Fields[],
   { setting, image }: KnownPorts,
 ): { readonly port: number | undefined; readonly warnings: readonly string[] } {
-  const web = documentsFor(
-    documents.map(({ document }) => document),
-    "Deployment",
-    "web",
-  );
-  const server = documents.find(
-    ({ source, document }) => web.includes(document) && isCompleteDeployment(source),
-  );
+  const { web, server, servicePorts } = webOf(documents, skipped);
   const apps = appContainersOf(web);
-  const declared = apps
-    .flatMap(({ ports }) => itemsOf(ports))
-    .filter(({ protocol, containerPort }) => (protocol ?? "TCP") === "TCP" && isPort(containerPort));
+  const declared = tcpPortsOf(apps);
   const numberOf = (port: unknown): unknown =>
     declared.find(({ name, containerPort }) => name === port || containerPort === port)?.["containerPort"];
   const named = declared.find(({ name }) => TRAFFIC_NAMES.includes(name))?.["containerPort"];
-  const variable = Number(
-    apps.flatMap(({ env }) => itemsOf(env)).findLast(({ name }) => name === "PORT")?.["value"],
-  );
-  const targets = server === undefined ? [] : serviceTargets(skipped, server.document);
+  const variable = portVariableOf(apps);
+  const isOther = (port: unknown): boolean =>
+    declared.some(({ name, containerPort }) => containerPort === port && OTHER_NAME.test(String(name)));
+  const targets = servicePorts.map(({ targetPort, port }) => targetPort ?? port);
   const proxy = proxyOf(web, targets.length === 0 && named === undefined ? TRAFFIC_NAMES : targets);
+  const served = targets
+    .map((target) => numberOf(target) ?? (proxy === undefined ? target : undefined))
+    .filter(isPort);
+  const main = proxy === undefined ? served.filter((each) => !isOther(each)) : [];
   const candidates =
     server === undefined
       ? [image === undefined ? named : undefined]
       : [
           variable,
+          ...(main.some((each) => each === named) ? [] : main),
           named,
-          ...targets.map((target) => numberOf(target) ?? (proxy === undefined ? target : undefined)),
+          ...served,
           numberOf(image ?? 0),
-          declared.find(({ name }) => !OTHER_NAME.test(String(name)))?.["containerPort"],
-        ];
-  const stated = candidates.find(isPort);
+          ...declared.map(({ containerPort }) => containerPort).filter((each) => !isOther(each)),
+        ].filter(isPort);
+  const isPlain = (each: unknown): boolean => protocolOf(each, web, servicePorts).tls === undefined;
+  const stated = [isPort(variable) ? candidates[0] : candidates.find(isPlain), ...candidates].find(isPort);
   const probed =
-    server !== undefined && (setting ?? stated ?? image) === undefined ? probedPort(apps) : undefined;
+    server !== undefined && (setting ?? stated ?? image) === undefined
+      ? probePortsOf(apps).find(isPort)
+      : undefined;
   const port = setting === undefined ? (stated ?? probed) : undefined;
   const used = setting ?? port ?? image;
   const origin = setting === undefined ? "which the image exposes" : 'the "port" in slipway.json';
@@ -76,12 +77,20 @@ export function choosePort(
     );
   if (probed !== undefined)
     warnings.push(
-      `Neither the patch nor the image declares a port, so Slipway sends traffic to the probe's port ${probed} and passes it in PORT. To change that, set "port" in slipway.json.`,
+      `Neither the patch nor the image declares a port, so Slipway sends traffic to the probe's port ${probed} and passes it in PORT. ${TO_CHANGE}`,
     );
   const isInDoubt = [named, variable].some((each) => isPort(each) && each !== used);
   if (port === undefined && others.length > 0 && (isInDoubt || used === undefined || !others.includes(used)))
     warnings.push(
-      `The patch declares port ${others.join(", ")}, but Slipway sends traffic to ${destination}. To change that, set "port" in slipway.json.`,
+      `The patch declares port ${others.join(", ")}, but Slipway sends traffic to ${destination}. ${TO_CHANGE}`,
+    );
+  if (port !== undefined && main.length > 0 && (!main.includes(port) || (named ?? port) !== port))
+    warnings.push(
+      `A Service targets port ${main.join(", ")}, but the container also declares port ${main.includes(port) ? String(named) : port}. Slipway sends traffic to port ${port}. ${TO_CHANGE}`,
+    );
+  if (port !== undefined && stated !== candidates[0])
+    warnings.push(
+      `Port ${String(candidates[0])} appears to require TLS, so Slipway sends traffic to port ${port}. ${TO_CHANGE}`,
     );
   if (proxy !== undefined && setting === undefined)
     warnings.push(
@@ -90,28 +99,63 @@ export function choosePort(
   return { port, warnings };
 }
 
-function probedPort(apps: readonly Fields[]): number | undefined {
+function tcpPortsOf(apps: readonly Fields[]): readonly Fields[] {
+  return apps
+    .flatMap(({ ports }) => itemsOf(ports))
+    .filter(({ protocol, containerPort }) => (protocol ?? "TCP") === "TCP" && isPort(containerPort));
+}
+
+/** NaN unless `env` has a literal PORT. */
+function portVariableOf(apps: readonly Fields[]): number {
+  return Number(apps.flatMap(({ env }) => itemsOf(env)).findLast(({ name }) => name === "PORT")?.["value"]);
+}
+
+/** The numbers and names of the ports that the probes of containers use. */
+export function probePortsOf(apps: readonly Fields[]): readonly unknown[] {
   return apps
     .flatMap((app) => PROBES.map((probe) => fieldsAt(app, probe)))
     .flatMap((probe) => ["httpGet", "tcpSocket", "grpc"].map((kind) => fieldsAt(probe, kind)["port"]))
-    .find(isPort);
+    .filter((port) => port !== undefined);
 }
 
 function isPort(value: unknown): value is number {
   return typeof value === "number" && Number.isInteger(value) && value > 0 && value <= PORT_MAX;
 }
 
-/** Names and numbers of the ports that Services in the file send traffic to. */
-function serviceTargets(skipped: readonly Fields[], server: PatchDocument): readonly unknown[] {
-  return skipped
+/** The documents of the web process, its complete manifest, and the TCP ports of the Services in the file that select it. */
+function webOf(documents: readonly ReadDocument[], skipped: readonly Fields[]) {
+  const web = documentsFor(
+    documents.map(({ document }) => document),
+    "Deployment",
+    "web",
+  );
+  const complete = documents.filter(
+    ({ source, document }) => web.includes(document) && isCompleteDeployment(source),
+  );
+  const servicePorts = skipped
     .map((each) => fieldsAt(each, "spec"))
-    .filter(
-      (spec) =>
-        Object.keys(fieldsAt(spec, "selector")).length > 0 && selects(fieldsAt(spec, "selector"), server),
-    )
+    .filter((spec) => Object.keys(fieldsAt(spec, "selector")).length > 0)
+    .filter((spec) => complete.some(({ document }) => selects(fieldsAt(spec, "selector"), document)))
     .flatMap(({ ports }) => itemsOf(ports))
-    .filter(({ name, protocol = "TCP" }) => protocol === "TCP" && !OTHER_NAME.test(String(name)))
-    .map(({ targetPort, port }) => targetPort ?? port);
+    .filter(({ name, protocol = "TCP" }) => protocol === "TCP" && !OTHER_NAME.test(String(name)));
+  return { web, server: complete[0], servicePorts };
+}
+
+/** `port` gets the traffic. HTTPS is a problem only in a complete manifest, because an earlier release accepted partial patches. */
+export function protocolFindings(
+  documents: readonly ReadDocument[],
+  skipped: readonly Fields[],
+  port: number | undefined,
+  setting: string,
+): Findings {
+  if (port === undefined) return { problems: [], warnings: [] };
+  const { web, server, servicePorts } = webOf(documents, skipped);
+  const protocol = protocolOf(port, web, servicePorts);
+  const message = protocolMismatch(port, protocol, setting);
+  const messages = message === undefined ? [] : [message];
+  return server !== undefined && protocol.tls === "probed"
+    ? { problems: messages, warnings: [] }
+    : { problems: [], warnings: messages };
 }
 
 /** The name of a sidecar that listens on one of the targets. */

@@ -2,7 +2,13 @@
 
 import { fieldsAt, invalidPatch, without, type Fields, type PatchDocument } from "../cluster-patch.ts";
 import { notesOf, type ReadDocument, type ReadPatch } from "./read-patch.ts";
-import { isCompleteDeployment, withAppRenamed } from "./translate.ts";
+import {
+  appContainerOf,
+  imageBaseName,
+  isCompleteDeployment,
+  withAppRenamed,
+  type Findings,
+} from "./translate.ts";
 
 /**
  * Returns the documents with the names of processes in place of their own names.
@@ -24,7 +30,7 @@ export function assignProcesses(read: ReadPatch, workers: readonly string[]): re
     if (process === undefined || (process === "web" && each.document.spec?.replicas === 0)) {
       problems.push(
         process === undefined
-          ? `${each.label}: Slipway cannot tell which process this document is for. Name it after one of the processes (${processes.join(", ")}), add a worker with its name under "processes" in slipway.json, or remove it.`
+          ? `${each.label}: Slipway cannot tell which process this document is for. Name it after one of the processes (${processes.join(", ")}), add a worker with its name under "processes" in slipway.json, or remove it. Workers run the deployed image, so apply a Deployment of other software with kubectl instead.`
           : `${each.label}: spec.replicas must be at least 1 for the web process.`,
       );
       return [];
@@ -45,6 +51,33 @@ export function assignProcesses(read: ReadPatch, workers: readonly string[]): re
   });
   if (problems.length > 0) throw invalidPatch(problems, notesOf(read.documents));
   return assigned;
+}
+
+/** Every process runs the deployed image. Reports workers whose complete manifest names a different image than the server's. */
+export function workerImageFindings(
+  documents: readonly ReadDocument[],
+  deployed: string | undefined,
+): Findings {
+  const findings: Findings = { problems: [], warnings: [] };
+  const complete = documents
+    .filter(({ source }) => isCompleteDeployment(source))
+    .map(({ label, source, document }) => ({
+      label,
+      isServer: document.metadata?.name === "web",
+      image: appContainerOf(source, new Set())?.["image"],
+    }));
+  const server = complete.find(({ isServer }) => isServer)?.image;
+  for (const { label, isServer, image } of complete) {
+    if (isServer || image === undefined || image === server) continue;
+    const isRelated = [server, deployed].some((each) => imageBaseName(each) === imageBaseName(image));
+    if (isRelated && server === undefined) continue;
+    const fact = `${label}: Its image ${JSON.stringify(image)} differs from the server's, but Slipway runs every worker with the deployed image.`;
+    const advice =
+      "If it needs its own image, remove this document and its worker, and apply it with kubectl.";
+    if (isRelated || server === undefined) findings.warnings.push(`${fact} ${advice}`);
+    else findings.problems.push(`${fact} ${advice} Otherwise, give it the server's image.`);
+  }
+  return findings;
 }
 
 /** "shop-mail" is for the worker "mail". If exactly one other name remains, it is for the web process. */

@@ -1,10 +1,11 @@
 /** Combines a patch with what the build has found. The result is stored in the plan, so a version never changes afterwards. */
 
-import { documentsFor, PATCH_FILE, without, type PatchDocument } from "../cluster-patch.ts";
+import { documentsFor, invalidPatch, PATCH_FILE, without, type PatchDocument } from "../cluster-patch.ts";
 import type { Built } from "../interfaces/builder.ts";
-import { choosePort, resolvePortNames } from "./ports.ts";
-import { assignProcesses } from "./processes.ts";
-import { readDocuments } from "./read-patch.ts";
+import { resolveCommands } from "./commands.ts";
+import { choosePort, protocolFindings, resolvePortNames } from "./ports.ts";
+import { assignProcesses, workerImageFindings } from "./processes.ts";
+import { notesOf, readDocuments } from "./read-patch.ts";
 import { documentWarnings, skippedWarnings } from "./warnings.ts";
 
 const WARNINGS_MAX = 50;
@@ -25,7 +26,8 @@ export function resolvePatch(built: Built, hasCluster: boolean): ResolvedPatch {
   );
   const documents = assigned.map((each) => resolvePortNames(each, assigned));
   const patch = documents.map(({ document }) => document);
-  const kubernetes = patch.map((each) =>
+  const commands = resolveCommands(documents, built);
+  const kubernetes = [...commands.defaults, ...patch].map((each) =>
     each.spec ? { ...each, spec: without(each.spec, ["replicas"]) } : each,
   );
   if (!hasCluster) {
@@ -36,8 +38,17 @@ export function resolvePatch(built: Built, hasCluster: boolean): ResolvedPatch {
     setting: settings.port,
     image: built.imageConfig?.port,
   });
+  const port = settings.port ?? ports.port ?? built.imageConfig?.port;
+  const findings = [
+    protocolFindings(documents, read.skipped, port, settings.protocol),
+    workerImageFindings(documents, built.image),
+  ];
+  const problems = findings.flatMap((each) => each.problems);
+  if (problems.length > 0) throw invalidPatch(problems, notesOf(read.documents));
   const warnings = [
+    ...findings.flatMap((each) => each.warnings),
     ...ports.warnings,
+    ...commands.warnings,
     ...documents.flatMap((each) =>
       [...each.warnings, ...documentWarnings(each, patch, built)].map(
         (warning) => `${each.label}: ${warning}`,

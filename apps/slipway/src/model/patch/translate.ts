@@ -3,6 +3,7 @@
 import {
   APP_CONTAINER,
   APP_IMAGE,
+  DEFAULT_CONTAINER,
   fieldsAt,
   isFields,
   itemsOf,
@@ -10,6 +11,7 @@ import {
   type Fields,
 } from "../cluster-patch.ts";
 import { SUBSTITUTE_ID } from "../image-user.ts";
+import { annotationsNaming, withAnnotationsRenamed } from "./annotations.ts";
 
 /** Collects complete sentences about one document. */
 export interface Findings {
@@ -17,7 +19,6 @@ export interface Findings {
   readonly warnings: string[];
 }
 
-const DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container";
 /** Written by the API server. They describe the original object. */
 const RECORDED = "uid resourceVersion generation creationTimestamp managedFields selfLink".split(" ");
 const RECORDED_ANNOTATION =
@@ -95,7 +96,15 @@ function translateTemplate(document: Fields, sidecars: ReadonlySet<unknown>, fin
     ...(isFields(metadata) && { metadata: metadataOf(metadata, ["name", "namespace"]) }),
     ...(isFields(spec) && { spec: translatePod(spec, app, isCompleteDeployment(document), findings) }),
   };
-  return withAppRenamed(translated, app?.["name"]);
+  const name = app?.["name"];
+  const renamed = withAppRenamed(translated, name);
+  if (typeof name !== "string" || name === APP_CONTAINER) return renamed;
+  const stale = annotationsNaming(fieldsAt(renamed, "metadata", "annotations"), name);
+  if (stale.length > 0)
+    findings.warnings.push(
+      `These annotations may refer to the container ${JSON.stringify(name)}: ${stale.map((key) => JSON.stringify(key)).join(", ")}. If they do, change the name in them to "${APP_CONTAINER}".`,
+    );
+  return renamed;
 }
 
 /** Updates the fields that refer to the application's container by its original name. */
@@ -103,9 +112,8 @@ export function withAppRenamed(value: unknown, name: unknown): unknown {
   if (name === undefined || name === APP_CONTAINER) return value;
   const holders = { resourceFieldRef: "containerName", containerResource: "container" };
   return mapFields(value, (fields, holder) => {
-    const key = Object.entries({ ...holders, annotations: DEFAULT_CONTAINER }).find(
-      ([at]) => at === holder,
-    )?.[1];
+    if (holder === "annotations") return withAnnotationsRenamed(fields, name);
+    const key = Object.entries(holders).find(([at]) => at === holder)?.[1];
     return key !== undefined && fields[key] === name ? { ...fields, [key]: APP_CONTAINER } : fields;
   });
 }

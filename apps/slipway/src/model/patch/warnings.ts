@@ -42,10 +42,6 @@ export function documentWarnings(
   const { document } = read;
   if (document.kind === "HorizontalPodAutoscaler") return autoscalerWarnings(document, patch, built);
   const own = document.kind === "Job" ? jobWarnings(document) : sharingWarnings(read, built);
-  const process = document.metadata?.name ?? "web";
-  const start = process === "web" ? built.start : built.workers?.find(({ name }) => name === process)?.start;
-  if (document.kind === "Deployment" && start && fieldsSet(document, ["command"]).length > 0)
-    own.push(`The container's command replaces the start command of the process "${process}".`);
   return [...own, ...containerWarnings(read, built)];
 }
 

@@ -1,0 +1,53 @@
+/** Decides how the `command` and `args` of a patch combine with the start command of a process. */
+
+import { APP_CONTAINER, appContainersOf, documentsFor, type PatchDocument } from "../cluster-patch.ts";
+import type { Built } from "../interfaces/builder.ts";
+import type { PatchedPod } from "./fields.ts";
+import type { ReadDocument } from "./read-patch.ts";
+import { isCompleteDeployment } from "./translate.ts";
+
+export interface ResolvedCommands {
+  /** These documents precede all others, so the patch can override them. */
+  readonly defaults: readonly PatchDocument[];
+  readonly warnings: readonly string[];
+}
+
+export function resolveCommands(documents: readonly ReadDocument[], built: Built): ResolvedCommands {
+  const patch = documents.map(({ document }) => document);
+  const defaults: PatchDocument[] = [];
+  const warnings: string[] = [];
+  for (const { name, start } of [{ name: "web", start: built.start }, ...(built.workers ?? [])]) {
+    const own = documentsFor(patch, "Deployment", name).filter(
+      ({ metadata }) => (metadata?.name ?? "web") === name,
+    );
+    const complete = documents
+      .filter(({ document, source }) => own.includes(document) && isCompleteDeployment(source))
+      .map(({ document }) => document);
+    const hasCommand = sets(own, "command");
+    const usesEntrypoint = !hasCommand && sets(complete, "args");
+    const target = `the start command of the process "${name}"`;
+    if (start && hasCommand) warnings.push(`The container's command replaces ${target}.`);
+    else if (start && usesEntrypoint)
+      warnings.push(`The image's ENTRYPOINT with the container's args replaces ${target}.`);
+    else if (start && sets(own, "args"))
+      warnings.push(`The container's args are appended to ${target}. To replace it, set "command".`);
+    if (complete.length === 0 || (start && !hasCommand && !usesEntrypoint)) continue;
+    // This command was written for kubectl, where it runs as process 1. Null removes Slipway's command.
+    const spec = {
+      shareProcessNamespace: false,
+      ...(usesEntrypoint && { containers: [{ name: APP_CONTAINER, command: null }] }),
+    };
+    defaults.push({
+      kind: "Deployment",
+      metadata: { name },
+      spec: { template: { spec: spec as PatchedPod } },
+    });
+  }
+  return { defaults, warnings };
+}
+
+function sets(documents: readonly PatchDocument[], field: string): boolean {
+  const values = appContainersOf(documents).map((app) => (app as Readonly<Record<string, unknown>>)[field]);
+  const last = values.findLast((value) => value !== undefined);
+  return Array.isArray(last) && last.length > 0;
+}

@@ -1,0 +1,57 @@
+/** Compares the protocol that a patch declares for the traffic port with the one that Slipway uses. */
+
+import { fieldsAt, itemsOf, PROBES, type Fields, type PatchDocument } from "../cluster-patch.ts";
+
+/** For a port's name or `appProtocol`. A name may have a suffix, as in "https-api". */
+const TLS = /^(https|tls|grpcs|kubernetes\.io\/wss)($|-)/i;
+const H2C = /^(h2c|http2|grpc(?!-web)|kubernetes\.io\/h2c)($|-)/i;
+const TLS_ADVICE =
+  'Slipway terminates TLS at its edge and sends plain HTTP to the application. Serve plain HTTP on that port, or set "port" in slipway.json to a port that does.';
+
+export interface PortProtocol {
+  /** "probed": a probe uses HTTPS. "declared": only a name or an `appProtocol` indicates TLS. */
+  readonly tls: "probed" | "declared" | undefined;
+  readonly isH2c: boolean;
+}
+
+/** `servicePorts`: the ports of the Services that select the server. */
+export function protocolOf(
+  port: unknown,
+  web: readonly PatchDocument[],
+  servicePorts: readonly Fields[],
+): PortProtocol {
+  const containers = web.flatMap(({ spec }) => itemsOf(spec?.template?.spec?.containers));
+  const names = containers
+    .flatMap(({ ports }) => itemsOf(ports))
+    .filter(({ containerPort }) => containerPort === port)
+    .map(({ name }) => name);
+  const isThisPort = (each: unknown): boolean => each !== undefined && [port, ...names].includes(each);
+  const schemes = containers
+    .flatMap((container) => PROBES.map((probe) => fieldsAt(container, probe, "httpGet")))
+    .filter((request) => isThisPort(request["port"]))
+    .map(({ scheme }) => scheme);
+  // The name of a Service's port does not count, because a load balancer may terminate TLS.
+  const labels = [
+    ...names,
+    ...servicePorts
+      .filter((each) => isThisPort(each["targetPort"] ?? each["port"]))
+      .map(({ appProtocol }) => appProtocol),
+  ].map(String);
+  const isH2c = labels.some((label) => H2C.test(label));
+  if (schemes.some((scheme) => scheme !== "HTTPS")) return { tls: undefined, isH2c };
+  if (schemes.length > 0) return { tls: "probed", isH2c };
+  return { tls: labels.some((label) => TLS.test(label)) ? "declared" : undefined, isH2c };
+}
+
+/** A complete message, or undefined if the protocols agree. `setting` is "protocol" in slipway.json. */
+export function protocolMismatch(
+  port: number,
+  { tls, isH2c }: PortProtocol,
+  setting: string,
+): string | undefined {
+  if (tls === "probed") return `A probe shows that port ${port} serves HTTPS. ${TLS_ADVICE}`;
+  if (tls === "declared") return `The name or appProtocol of port ${port} indicates TLS. ${TLS_ADVICE}`;
+  return isH2c && setting !== "h2c"
+    ? `The name or appProtocol of port ${port} indicates HTTP/2 or gRPC, but Slipway sends HTTP/1.1. To use HTTP/2, set "protocol": "h2c" in slipway.json.`
+    : undefined;
+}
