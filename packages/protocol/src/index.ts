@@ -533,6 +533,7 @@ export {
 export { pauseLine } from "./admin/limit-rules.ts";
 export {
   acknowledgementText,
+  continuationText,
   INCIDENT_KINDS,
   INCIDENT_SEVERITIES,
   incidentCountsText,

@@ -1,5 +1,5 @@
 /** The page that an alert links to. It remains available after the incident is resolved. */
-import { incidentTimes } from "@holdfast/protocol";
+import { incidentTimes, type Incident } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
 import { Page, unanswered } from "../frame/page.tsx";
@@ -9,6 +9,11 @@ import { IncidentFacts, Said } from "./incident.tsx";
 import { useIncidents } from "./use-incidents.ts";
 
 const STATES = { page: "Urgent", ticket: "Can wait", note: "Low priority" };
+
+function stateOf({ severity, healedAt, continuedIn }: Incident): string {
+  if (healedAt === undefined) return `${STATES[severity]},`;
+  return `${continuedIn === undefined ? "Resolved" : "Closed"}. It lasted`;
+}
 
 export function IncidentPage({ id }: { readonly id: string }): JSX.Element {
   const answer = useIncidents();
@@ -29,8 +34,12 @@ export function IncidentPage({ id }: { readonly id: string }): JSX.Element {
       same={{ cli: ["incidents", "--all"], path: "/incidents" }}
     >
       <p class="lead">
-        {incident !== undefined && (
-          <Said>{`${incident.healedAt === undefined ? `${STATES[incident.severity]},` : "Resolved. It lasted"} ${incidentTimes(incident)}. `}</Said>
+        {incident !== undefined && <Said>{`${stateOf(incident)} ${incidentTimes(incident)}. `}</Said>}
+        {incident?.continuedIn !== undefined && (
+          <>
+            The problem continues in{" "}
+            <a href={linkTo(["incidents", incident.continuedIn])}>another incident</a>.{" "}
+          </>
         )}
         <a href={linkTo([])}>All incidents</a>
       </p>

@@ -83,6 +83,8 @@ export type Incident = {
   readonly since: string;
   /** Absent while the incident is open. A resolved incident is described as it was at its worst. */
   readonly healedAt?: string;
+  /** The id of the incident that had taken over some of the affected calls when this one ended. Only with `healedAt`. */
+  readonly continuedIn?: string;
   /** Removed when the incident gets worse. */
   readonly acknowledged?: IncidentAcknowledgement;
   /** The damage is permanent, so the incident stays open until an acknowledgement closes it. */
@@ -140,6 +142,11 @@ export function withClockTimes(sentence: string, now: number): string {
 export function incidentTimes({ since, healedAt }: Pick<Incident, "since" | "healedAt">): string {
   const from = sentenceTime(Date.parse(since));
   return healedAt === undefined ? `since ${from}` : `from ${from} to ${sentenceTime(Date.parse(healedAt))}`;
+}
+
+/** Undefined unless another incident has taken over calls of this one. */
+export function continuationText({ continuedIn }: Incident): string | undefined {
+  return continuedIn && `The problem continues in incident ${continuedIn}`;
 }
 
 export function needsAttention({ severity, acknowledged }: Incident): boolean {

@@ -50,7 +50,8 @@ export async function findBacklogs(
     if (hung === undefined || running > hung.calls || oldest.status !== "ready") findings.push(backlog);
     else {
       const impact = `${counted(backlog.calls, "call is", "calls are")} waiting for a slot`;
-      findings.push({ ...hung, severity: backlog.severity, calls: backlog.calls, impact });
+      const { severity, calls: count, callIds = [] } = backlog;
+      findings.push({ ...hung, severity, calls: count, callIds, impact });
     }
   }
   return findings;
@@ -147,6 +148,7 @@ function findingOf(
     cause: short(`The longest-delayed call is waiting for ${reason}`),
     outlook: start + adviceOf(example, starvation),
     calls: Math.max(total, calls.length),
+    callIds: calls.map(({ id }) => id),
     tags,
     page: pageOf(["invocations"], list),
     actions: [

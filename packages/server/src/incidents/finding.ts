@@ -30,14 +30,16 @@ export type DetectorState = {
   readonly isFinal?: true;
 };
 
-export type Finding = Omit<Incident, "id" | "since" | "healedAt" | "acknowledged"> & {
+export type Finding = Omit<Incident, "id" | "since" | "healedAt" | "continuedIn" | "acknowledged"> & {
   /** The same in every check that finds the same incident. */
   readonly identity: string;
   readonly since: number;
   /** The incident is only a note until it has been seen for this long, ms. */
   readonly graceMs?: number;
-  /** No alert is sent. */
+  /** No alert is sent. Only incidents that release 0.1.0 stored have this. */
   readonly isUnsent?: true;
+  /** The affected invocations that were read. They identify a problem that continues under another identity. */
+  readonly callIds?: readonly string[];
   readonly state?: DetectorState;
 };
 
@@ -70,7 +72,7 @@ export function mergeFindings(findings: readonly Finding[]): Finding[] {
 
 /** The worse finding provides the title, the cause and the outlook. */
 function merge(worse: Finding, other: Finding): Finding {
-  const { graceMs = 0, isUnsent, state: _state, ...kept } = worse;
+  const { graceMs = 0, state: _state, ...kept } = worse;
   const impact = [worse.impact, other.impact].filter(Boolean).join("; ");
   const labels = new Set(worse.actions.map(({ label }) => label));
   return {
@@ -79,7 +81,7 @@ function merge(worse: Finding, other: Finding): Finding {
     calls: worse.calls + other.calls,
     ...(impact === "" ? {} : { impact }),
     graceMs: Math.min(graceMs, other.graceMs ?? 0),
-    ...(isUnsent === true && other.isUnsent === true ? { isUnsent } : {}),
+    callIds: [...(worse.callIds ?? []), ...(other.callIds ?? [])],
     actions: [...worse.actions, ...other.actions.filter(({ label }) => !labels.has(label))],
   };
 }

@@ -216,3 +216,21 @@ test("a problem that comes and goes is sent once, a short absence of handlers an
   assert.deepEqual(kinds({ open }), ["disk ticket", "paused-runs note", "pause note"]);
   assert.equal(open[0].title, "The disk will be full in about 2d");
 });
+
+test("an incident whose calls become part of an outage is closed with a reference to it, and is not called resolved", async (t) => {
+  const sync = handler({ retry: { attempts: 1 } }, () => Promise.reject(new Error("down")));
+  const crm = service("crm", { sync });
+  const rig = await WatchRig.start(t, [crm]);
+  await rig.past.client.send(crm.sync);
+  await rig.after(0);
+  assert.deepEqual(await rig.kindsAfter(0.1), ["poisoned ticket"]);
+  await Promise.all([1, 2, 3].map(() => rig.past.client.send(crm.sync)));
+  await rig.after(2);
+  await rig.release("first", [crm]);
+  const { open, healed } = await rig.after(6);
+  assert.deepEqual([kinds({ open }), healed.map((one) => one.continuedIn)], [["failing page"], [open[0].id]]);
+  assert.doesNotMatch(JSON.stringify(open), /callIds/);
+  // A restart may repeat an alert.
+  const { text } = await until(() => rig.taken.find(({ event }) => event === "healed"), "the closing alert");
+  assert.match(text, new RegExp(`^Closed: .*\\nThe problem continues in incident ${open[0].id}`));
+});

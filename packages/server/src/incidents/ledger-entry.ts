@@ -17,6 +17,8 @@ export type Acknowledgement = {
   readonly calls: number;
 };
 
+type StoredFinding = Omit<Finding, "callIds">;
+
 export type Entry = {
   readonly id: string;
   readonly seenAt: number;
@@ -25,7 +27,10 @@ export type Entry = {
   /** When the incident reached this severity. */
   risenAt: number;
   /** The finding with the most calls. */
-  worst: Finding;
+  worst: StoredFinding;
+  /** The first `callIds` of the most recent finding. */
+  callIds?: readonly string[];
+  continuedIn?: string | undefined;
   /** The severity that has lasted long enough to be announced. */
   counted?: IncidentSeverity | undefined;
   storedAt?: number;
@@ -53,7 +58,7 @@ const state = object<DetectorState>({
   isFinal: flag,
 });
 
-const finding = object<Finding>({
+const finding = object<StoredFinding>({
   identity: string,
   kind: oneOf(...INCIDENT_KINDS),
   severity,
@@ -87,6 +92,8 @@ export const ENTRY_DOCUMENT: StoredDocument<Entry> = new StoredDocument({
     severity,
     risenAt: number,
     worst: finding,
+    callIds: optional(array(string)),
+    continuedIn: text,
     counted: optional(severity),
     storedAt: optional(number),
     healedAt: optional(number),

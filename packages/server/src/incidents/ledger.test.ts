@@ -37,7 +37,6 @@ test("adding a finding never lowers the severity of an incident or delays it, in
         calls: below(100),
         since: below(1_000),
         ...(below(4) === 0 ? { graceMs: 2 * MINUTE } : {}),
-        ...(below(4) === 0 ? { isUnsent: true } : {}),
       }),
     );
     for (const merged of mergeFindings(findings)) {

@@ -5,6 +5,8 @@
  * shown as resolved as soon as a check no longer finds it, but is closed only after five more minutes: if it returns before then, it is
  * the same incident and nothing is announced. The severity of an open incident only rises.
  *
+ * An incident whose calls now belong to another incident also ends, but is not called resolved: it refers to the other incident.
+ *
  * A finding with `requiresAcknowledgement` is stored and announced immediately, and an acknowledgement closes it. Until then its
  * detector repeats it in every check.
  */
@@ -24,6 +26,8 @@ const QUIET_MS = 5 * MINUTE;
 const STORED_FOR_MS = 5 * MINUTE;
 /** A new finding is ignored when this many incidents are not closed. Minor ones therefore never keep out a worse one. */
 const LASTING_MAX = { note: 100, ticket: 200, page: 400 };
+/** Calls that are remembered to find the incident that takes them over. */
+const CALL_IDS_MAX = 20;
 const OVER_MAX = 100;
 const OVER_KEPT_MS = 30 * DAY;
 /** An acknowledged incident has become worse when its calls have grown by this factor, and at least by this number. */
@@ -48,6 +52,8 @@ export class Ledger {
   readonly #lasting = new Map<string, Entry>();
   /** The findings of the last check, by identity. */
   #found = new Map<string, Finding>();
+  /** The id of the worst incident that affects an invocation, as of the last check. */
+  readonly #incidentOfCall = new Map<string, string>();
   /** Closed incidents, most recently resolved first. */
   #over: Entry[] = [];
   readonly #grown = new WeakSet<Entry>();
@@ -83,6 +89,7 @@ export class Ledger {
     const update: Update = { news: [], changes: [] };
     const findings = mergeFindings(all);
     this.#found = new Map(findings.map((finding) => [finding.identity, finding]));
+    this.#incidentOfCall.clear();
     for (const finding of findings.toSorted(worstFirst)) this.#see(finding, now);
     for (const [identity, entry] of this.#lasting) {
       const before = { ...entry };
@@ -198,7 +205,7 @@ export class Ledger {
     return entry;
   }
 
-  #see(finding: Finding, now: number): void {
+  #see({ callIds = [], ...finding }: Finding, now: number): void {
     const { identity, since, graceMs = 0, requiresAcknowledgement } = finding;
     let entry = this.#lasting.get(identity);
     if (entry === undefined) {
@@ -208,6 +215,8 @@ export class Ledger {
       this.#lasting.set(identity, entry);
     }
     entry.since = Math.min(entry.since, since);
+    entry.callIds = callIds.slice(0, CALL_IDS_MAX);
+    for (const id of callIds) if (!this.#incidentOfCall.has(id)) this.#incidentOfCall.set(id, entry.id);
     if (finding.calls > entry.worst.calls) this.#grown.add(entry);
     if (finding.calls >= entry.worst.calls) entry.worst = finding;
     if (now - entry.seenAt >= graceMs && rank(finding.severity) < rank(entry.severity)) {
@@ -220,6 +229,7 @@ export class Ledger {
     // A severity is announced only when it has lasted without a break.
     if (entry.healedAt !== undefined) entry.risenAt = now;
     entry.healedAt = undefined;
+    entry.continuedIn = undefined;
     const { counted, severity, risenAt, worst } = entry;
     const hasWorsened = isWorseThanAcknowledged(entry, this.#found.get(worst.identity) ?? worst);
     if (hasWorsened) Object.assign(entry, { acknowledgement: undefined, isAcknowledgementSent: false });
@@ -233,6 +243,7 @@ export class Ledger {
 
   #resolve(entry: Entry, now: number): News["event"] | undefined {
     entry.healedAt ??= now;
+    entry.continuedIn = entry.callIds?.map((id) => this.#incidentOfCall.get(id)).find(Boolean);
     // A server that has just started does not know yet which deployments are unreachable.
     if (now - Math.max(entry.healedAt, this.#startedAt) < QUIET_MS) return undefined;
     this.#close(entry);
@@ -276,9 +287,16 @@ export class Ledger {
     return old.map(entryRemoval);
   }
 
-  #incidentOf({ id, since, severity, worst, healedAt, acknowledgement }: Entry): Incident {
-    const finding = healedAt === undefined ? (this.#found.get(worst.identity) ?? worst) : worst;
-    const { identity: _identity, graceMs: _grace, isUnsent: _isUnsent, state: _state, ...shown } = finding;
+  #incidentOf({ id, since, severity, worst, healedAt, continuedIn, acknowledgement }: Entry): Incident {
+    const finding: Finding = healedAt === undefined ? (this.#found.get(worst.identity) ?? worst) : worst;
+    const {
+      identity: _identity,
+      graceMs: _grace,
+      isUnsent: _isUnsent,
+      callIds: _callIds,
+      state: _state,
+      ...shown
+    } = finding;
     let incident: Incident = { id, ...shown, severity, since: iso(since) };
     if (acknowledgement !== undefined) {
       const { severity: _severity, calls: _calls, at, ...who } = acknowledgement;
@@ -286,7 +304,7 @@ export class Ledger {
     }
     if (healedAt === undefined) return incident;
     const { outlook: _outlook, ...past } = incident;
-    return { ...past, healedAt: iso(healedAt), actions: [] };
+    return { ...past, healedAt: iso(healedAt), ...(continuedIn && { continuedIn }), actions: [] };
   }
 }
 

@@ -58,6 +58,7 @@ function findingOf(survey: Survey, rule: LimitRule, held: readonly Waiting[]): F
     ...(description === "" ? {} : { cause: short(description) }),
     outlook: `${refuse === true ? "Callers receive 503" : "Calls are queued"} until you end the pause`,
     calls,
+    callIds: held.map(({ id }) => id),
     tags: tagsOf(held, { status: "ready,queued" }),
     actions: [
       openAction(

@@ -82,7 +82,7 @@ async function suspects(survey: Survey): Promise<readonly Queue[]> {
   return queues.toSorted((a, b) => a.since - b.since).slice(0, CHAINS_MAX);
 }
 
-async function aboutQueue(survey: Survey, { object, length, since }: Queue, { text }: BlockedBy) {
+async function aboutQueue(survey: Survey, { object, holder, length, since }: Queue, { text }: BlockedBy) {
   const { service, key, scope } = splitObjectKey(object);
   const inScope = scope === undefined ? {} : { scope };
   const queued = await firstInQueue(survey.engine, object, QUEUED_READ);
@@ -97,6 +97,7 @@ async function aboutQueue(survey: Survey, { object, length, since }: Queue, { te
     impact: `${counted(length, "call")}${whose(tags, length > QUEUED_READ)} ${length === 1 ? "is" : "are"} waiting for ${service}/${short(key)}`,
     cause: short(text.replaceAll("`", "")),
     calls: length,
+    callIds: [holder, ...queued.map(({ id }) => id)],
     tags,
     page: pageOf(["objects", service, key], inScope),
   };

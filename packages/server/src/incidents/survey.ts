@@ -42,7 +42,7 @@ export type Seen = {
   readonly queued: number;
 };
 
-export type Hit = Pick<Finding, "calls" | "tags" | "page"> & {
+export type Hit = Pick<Finding, "calls" | "callIds" | "tags" | "page"> & {
   /** "90 calls from 20 customers" */
   readonly who: string;
   /** "; 90 calls to orders are blocked by them", or "". */
@@ -126,6 +126,7 @@ export class Survey {
     const atLeast = unread > 0 || !isWhole ? "at least " : "";
     return {
       calls: own.length + unread + behind,
+      callIds: [...own, ...callers].map(({ id }) => id),
       tags,
       page: pageOf(["invocations"], list),
       who: counted(own.length + unread, "call") + whose(tags, unread > 0),

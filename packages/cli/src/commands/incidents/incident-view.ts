@@ -1,6 +1,7 @@
 /** Prints one incident. */
 import {
   acknowledgementText,
+  continuationText,
   incidentTimes,
   needsAttention,
   shownLine,
@@ -21,13 +22,15 @@ export function sentence(text: string, out: Output): string {
 export function showIncident(incident: Incident, out: Output, isComplete = false): void {
   const { id, severity, title, impact, tags, cause, outlook, actions, acknowledged, healedAt } = incident;
   const { invocations = [], schedules = [], calls } = incident;
-  const state = healedAt !== undefined ? "Resolved: " : severity === "page" ? "Urgent: " : "";
+  const ended = incident.continuedIn === undefined ? "Resolved: " : "Closed: ";
+  const state = healedAt !== undefined ? ended : severity === "page" ? "Urgent: " : "";
   const seen = incident.requiresAcknowledgement === true ? ` --calls ${calls}` : "";
   const isOpen = healedAt === undefined && needsAttention(incident);
   out.heading(state + sentence(title, out));
   const lines = [
     ["Incident", `${id}, ${withClockTimes(incidentTimes(incident), out.now)}`],
     ["Status", acknowledged && withClockTimes(acknowledgementText(acknowledged), out.now)],
+    ["Outcome", continuationText(incident)],
     ["Impact", impact],
     ...tags.map(({ name, distinct, values }) => {
       const more = distinct > values.length ? `, and ${distinct - values.length} more` : "";
