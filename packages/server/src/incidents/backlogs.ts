@@ -122,16 +122,22 @@ function findingOf(
 ): Finding {
   const { engine, now } = survey;
   const { service } = oldest;
-  const example = starvation?.victims[0] ?? oldest;
+  const affected = starvation?.victims ?? calls;
+  // The longest-delayed calls are the next to start, and may have started during this check.
+  const example =
+    affected.find(({ id, status }) => engine.tables.invocations.get(id)?.status === status) ??
+    starvation?.victims[0] ??
+    oldest;
   const list = { service, status: STATUSES.join() };
   const total = survey.count((group) => group.service === service && STATUSES.includes(group.status));
   const isSample = calls.length < total;
-  const affected = starvation?.victims ?? calls;
   const tags = tagsOf(affected, list);
   const row = engine.tables.invocations.get(example.id);
   const wait = row?.status === "ready" ? limitWaitText(engine.tables, row, now) : undefined;
   const reason =
-    wait?.detail ?? `the lock of ${service}/${example.target.key}, which runs one call at a time`;
+    example.status === "queued"
+      ? `the lock of ${service}/${example.target.key}, which runs one call at a time`
+      : (wait?.detail ?? "a concurrency or rate limit");
   const waited = formatDuration(now - example.since, 2);
   const start = wait?.until === undefined ? "" : `That call starts at ${sentenceTime(wait.until)} or later. `;
   return {
@@ -153,8 +159,9 @@ function findingOf(
     page: pageOf(["invocations"], list),
     actions: [
       describeAction("Inspect the longest wait", example.id),
-      ...(wait === undefined ? [] : [RULES_ACTION]),
+      ...(example.status === "queued" ? [] : [RULES_ACTION]),
     ],
+    state: { waitedMs: now - example.since },
   };
 }
 

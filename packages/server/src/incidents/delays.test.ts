@@ -3,7 +3,10 @@ import { test } from "node:test";
 
 import { handler, object, service, TerminalError } from "@holdfast/sdk";
 
+import { findBacklogs } from "./backlogs.ts";
+import { Survey } from "./survey.ts";
 import { WatchRig } from "./testing/watch-rig.ts";
+import { readWaitingCalls } from "./waiting-calls.ts";
 
 const tags = (customer: string) => ({ customer });
 const repeat = (count: number, send: (n: number) => Promise<unknown>) =>
@@ -35,7 +38,22 @@ test("with scopes, the same backlog starves nobody: it is a note, and a ticket a
   assert.deepEqual(await rig.kindsAfter(3), ["backlog note"]);
   const [{ severity, title }] = (await rig.after(10)).open;
   assert.match(`${severity}: ${title}`, /^ticket: Calls to mail have been waiting to start for up to 1\dm/);
-  assert.deepEqual(await rig.kindsAfter(10), []);
+  const { open, healed } = await rig.after(10);
+  assert.deepEqual(open, []);
+  assert.match(healed[0].title, /for up to 2\dm/);
+});
+
+test("a backlog names its rule when its oldest call starts during the check", async (t) => {
+  const rig = await WatchRig.start(t, [mail]);
+  await rig.setRule("handler:mail/*", ONE_A_MINUTE);
+  await repeat(12, () => rig.past.client.send(mail.send, "big"));
+  await rig.after(6);
+  rig.watch.close();
+  const survey = new Survey(rig.past.engine, new Map());
+  const waiting = await readWaitingCalls(survey);
+  await rig.past.advanceTo(rig.past.clock.now() + 60_000);
+  const [{ cause }] = await findBacklogs(survey, waiting, []);
+  assert.match(cause, /the rule "mail\/\*" allows/);
 });
 
 test("calls that wait for the slot of a hung step belong to its incident", async (t) => {

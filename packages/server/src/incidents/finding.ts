@@ -25,6 +25,8 @@ export type MissedRange = {
 export type DetectorState = {
   /** The normal duration before a slowdown, ms. */
   readonly baselineMs?: number;
+  /** The longest wait in a backlog, ms. It measures how bad the backlog is, in place of `calls`. */
+  readonly waitedMs?: number;
   readonly missed?: readonly MissedRange[];
   /** The finding is about completed invocations only. */
   readonly isFinal?: true;

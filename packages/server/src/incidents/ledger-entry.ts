@@ -26,7 +26,7 @@ export type Entry = {
   severity: IncidentSeverity;
   /** When the incident reached this severity. */
   risenAt: number;
-  /** The finding with the most calls. */
+  /** The finding with the most calls, or with the longest wait. */
   worst: StoredFinding;
   /** The first `callIds` of the most recent finding. */
   callIds?: readonly string[];
@@ -50,6 +50,7 @@ const [text, flag] = [optional(string), optional(oneOf(true))];
 
 const state = object<DetectorState>({
   baselineMs: optional(number),
+  waitedMs: optional(number),
   missed: optional(
     array(
       object<MissedRange>({ schedule: string, first: number, last: number, count: number, isMore: boolean }),

@@ -217,8 +217,8 @@ export class Ledger {
     entry.since = Math.min(entry.since, since);
     entry.callIds = callIds.slice(0, CALL_IDS_MAX);
     for (const id of callIds) if (!this.#incidentOfCall.has(id)) this.#incidentOfCall.set(id, entry.id);
-    if (finding.calls > entry.worst.calls) this.#grown.add(entry);
-    if (finding.calls >= entry.worst.calls) entry.worst = finding;
+    if (extentOf(finding) > extentOf(entry.worst)) this.#grown.add(entry);
+    if (extentOf(finding) >= extentOf(entry.worst)) entry.worst = finding;
     if (now - entry.seenAt >= graceMs && rank(finding.severity) < rank(entry.severity)) {
       if (entry.severity === (entry.counted ?? "note")) entry.risenAt = now;
       entry.severity = finding.severity;
@@ -306,6 +306,10 @@ export class Ledger {
     const { outlook: _outlook, ...past } = incident;
     return { ...past, healedAt: iso(healedAt), ...(continuedIn && { continuedIn }), actions: [] };
   }
+}
+
+function extentOf({ state, calls }: Finding): number {
+  return state?.waitedMs ?? calls;
 }
 
 function announcedAfterMs({ severity, worst }: Entry): number {
