@@ -3,6 +3,7 @@
  * invocation or an occurrence again: only a person can know whether repeating its side effects is safe.
  */
 
+import { pausesOf, type Tables } from "@holdfast/engine";
 import type { IncidentAction } from "@holdfast/protocol";
 
 import { command, nameOf, pageOf, type Handler } from "./finding.ts";
@@ -58,6 +59,10 @@ export function moveAction(selection: Selection): IncidentAction {
 
 export function cancelAction(label: string, id: string): IncidentAction {
   return { kind: "cancel", label, filter: { ids: [id] }, command: command("invocations", "cancel", id) };
+}
+
+export function isPaused(tables: Tables, { service, handler }: Handler): boolean {
+  return pausesOf(tables, { service, handler, key: "", kind: "plain" }).length > 0;
 }
 
 export function pauseAction({ service, handler }: Handler): IncidentAction {

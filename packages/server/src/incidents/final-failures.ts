@@ -5,7 +5,7 @@ import { HOUR, counted, sentenceTime, type HistorySeries, type IncidentSeverity 
 
 import { iso } from "../base/shown-time.ts";
 import { hasExpired } from "../metrics/handler-meters.ts";
-import { openAction, pauseAction, RULES_ACTION } from "./actions.ts";
+import { isPaused, openAction, pauseAction, RULES_ACTION } from "./actions.ts";
 import {
   failingIdentity,
   mostCommon,
@@ -63,7 +63,11 @@ export async function findFinalFailures(survey: Survey, usual: Usual): Promise<F
     if (cause !== undefined) causes.set(`call ${nameOf(of)}`, cause);
   }
   const findings = withoutPassedOn(causes);
-  return [...findings, ...unresolved(survey, recent, findings)];
+  return [...findings, ...unresolved(survey, recent, findings)].map((finding) => {
+    const { service = "", handler = "", actions } = finding;
+    if (!isPaused(engine.tables, { service, handler })) return finding;
+    return { ...finding, actions: actions.filter(({ kind }) => kind !== "pause") };
+  });
 }
 
 /** A handler that only passes on a callee's failure belongs to the callee's finding, which takes over its severity. */

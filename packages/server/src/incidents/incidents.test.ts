@@ -234,3 +234,21 @@ test("an incident whose calls become part of an outage is closed with a referenc
   const { text } = await until(() => rig.taken.find(({ event }) => event === "healed"), "the closing alert");
   assert.match(text, new RegExp(`^Closed: .*\\nThe problem continues in incident ${open[0].id}`));
 });
+
+test("during a pause, incidents do not suggest a pause, and say which calls its end does not resume", async (t) => {
+  const crm = service("crm", {
+    sync: handler({ retry: { attempts: 1 } }, () => Promise.reject(new Error("down"))),
+    push: () => Promise.reject(new TerminalError("down")),
+  });
+  const rig = await WatchRig.start(t, [crm]);
+  for (let n = 0; n < 6; n++) await Promise.all([crm.sync, crm.push].map((one) => rig.past.client.send(one)));
+  const pauses = ({ open }) => open.flatMap(({ actions }) => actions).filter(({ kind }) => kind === "pause");
+  assert.equal(pauses(await rig.after(2)).length, 2);
+  await rig.setRule("handler:crm/*", { concurrency: 0 });
+  const report = await rig.after(0);
+  assert.deepEqual(pauses(report), []);
+  assert.equal(
+    report.open.find((one) => one.handler === "sync").outlook,
+    "The handler is paused. 6 calls are also paused individually, and must be resumed separately",
+  );
+});

@@ -1,6 +1,5 @@
 /** Finds open calls that are failing or paused: a handler that fails for many callers, a few poisoned calls, or a stuck undo step. */
 
-import { pausesOf } from "@holdfast/engine";
 import {
   DAY,
   HOUR,
@@ -13,6 +12,7 @@ import {
 import {
   bulkAction,
   describeAction,
+  isPaused,
   listAction,
   moveAction,
   pauseAction,
@@ -132,9 +132,9 @@ async function manyFail(
   const current = survey.engine.tables.service(handler.service)?.deployment;
   const areLeftBehind = calls.every(({ deployment }) => deployment !== current);
   const others = calls.length - usual.length;
-  const isPaused = pausesOf(survey.engine.tables, { ...handler, key: "", kind: "plain" }).length > 0;
+  const isHandlerPaused = isPaused(survey.engine.tables, handler);
   // A pause stops every caller, so it is suggested only if the handler fails for all of them.
-  const mayPause = severity === "page" && !isPaused && !areLeftBehind;
+  const mayPause = severity === "page" && !isHandlerPaused && !areLeftBehind;
   return {
     identity: failingIdentity(handler),
     kind: "failing",
@@ -144,9 +144,7 @@ async function manyFail(
     title: `${nameOf(handler)} has been failing ${words}`,
     impact: `${who} ${calls.length + unread === 1 ? "is" : "are"} failing${areLeftBehind ? " on code that new calls no longer use" : ""}${behind}`,
     cause: `${usual.at(-1)?.cause}${others === 0 ? "" : ` (and ${counted(others, "call")} with other errors)`}`,
-    outlook: isPaused
-      ? "The handler is paused. Retries continue when the pause ends"
-      : outlookOf(calls, survey.now),
+    outlook: isHandlerPaused ? outlookDuringPause(calls) : outlookOf(calls, survey.now),
     ...hit,
     actions: [
       ...(rollBack === undefined ? [] : [rollBack]),
@@ -270,6 +268,13 @@ function retryActions(handler: Handler, calls: readonly Stopped[], unread: numbe
       ? []
       : [bulkAction("resume", "Resume after the cause is fixed", selectionOf(handler, resumed, unread))]),
   ];
+}
+
+function outlookDuringPause(calls: readonly Stopped[]): string {
+  const paused = calls.filter(({ pause }) => pause !== undefined).length;
+  if (paused === 0) return "The handler is paused. Retries continue when the pause ends";
+  const separately = `${counted(paused, "call is", "calls are")} also paused individually, and must be resumed separately`;
+  return `The handler is paused. ${separately}${paused < calls.length ? ". The others are retried when the pause ends" : ""}`;
 }
 
 function outlookOf(calls: readonly Stopped[], now: number): string {
