@@ -4,6 +4,8 @@ import { failureGroupOf, failureSeen } from "@holdfast/engine";
 import { HOUR, counted, sentenceTime, type HistorySeries, type IncidentSeverity } from "@holdfast/protocol";
 
 import { iso } from "../base/shown-time.ts";
+import { totalOf } from "../history/handler-health.ts";
+import { releasesOf, type JudgedRelease } from "../history/releases.ts";
 import { hasExpired } from "../metrics/handler-meters.ts";
 import { isPaused, openAction, pauseAction, RULES_ACTION } from "./actions.ts";
 import {
@@ -53,7 +55,7 @@ export async function findFinalFailures(survey: Survey, usual: Usual): Promise<F
     const older = endedOf(await usual.week(now), of).filter(({ at }) => at <= before);
     // A handler that rejects most calls may be working as designed. One whose calls expire is not.
     const shareWithoutPast = engine.meters.of(of).expired >= FAILED_MIN ? SHARE_MIN : SHARE_WITHOUT_PAST;
-    const surge = surgeIn(endedOf(recent, of), older, shareWithoutPast, known);
+    const surge = surgeIn(endedOf(recent, of), older, shareWithoutPast, known) ?? surgeOnRelease(survey, of);
     if (surge !== undefined) surges.push([of, surge]);
   }
   const worst = surges.toSorted(([, a], [, b]) => b.share - a.share).slice(0, HANDLERS_MAX);
@@ -129,6 +131,20 @@ function surgeIn(
     if (ended >= (failed === 0 ? ENDED_MIN / 2 : ENDED_MIN)) break;
   }
   return undefined;
+}
+
+/** The history's intervals cannot separate a release from calls shortly before it. The outcome counts of the release can. */
+function surgeOnRelease({ engine, now }: Survey, { service, handler }: Handler): Surge | undefined {
+  const { current, releases = [] } = releasesOf(engine, service) ?? {};
+  const healthOn = (release: JudgedRelease | undefined) =>
+    release?.handlers.find(({ outcomes }) => outcomes.handler === handler);
+  const health = healthOn(current);
+  if (health?.verdict !== "failing" || now - health.outcomes.lastFailureAt > RECENT_MS) return undefined;
+  const failed = Math.min(health.failingStreak, health.outcomes.failed);
+  const usual = releases.map((release) => healthOn(release)?.baseline).findLast(Boolean);
+  if (failed < FAILED_MIN || usual === undefined) return undefined;
+  const usualShare = usual.failed / totalOf(usual);
+  return { at: health.outcomes.streakSince, ended: failed, failed, share: 1, usualShare };
 }
 
 function unusualShare(usual: number, ended: number): number {

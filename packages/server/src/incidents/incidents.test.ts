@@ -252,3 +252,24 @@ test("during a pause, incidents do not suggest a pause, and say which calls its 
     "The handler is paused. 6 calls are also paused individually, and must be resumed separately",
   );
 });
+
+test("a release that fails every call permanently pages, although the service has only a minute of history", async (t) => {
+  const rig = await WatchRig.start(
+    t,
+    shop(() => undefined),
+  );
+  await order(rig, times(25, "early"));
+  await rig.after(1);
+  let error = new TerminalError("no such column");
+  await rig.release(
+    "second",
+    shop(() => error),
+  );
+  await order(rig, times(12, "late"));
+  const { open } = await rig.after(1);
+  assert.deepEqual(kinds({ open }), ["failing page"]);
+  assert.match(open[0].impact, /^12 calls from 12 customers failed permanently .*100%, normally 0%/);
+  error = undefined;
+  await order(rig, "ada");
+  assert.deepEqual(await rig.kindsAfter(1), []);
+});
