@@ -15,6 +15,7 @@ import {
   isPaused,
   listAction,
   moveAction,
+  openAction,
   pauseAction,
   type Selection,
 } from "./actions.ts";
@@ -164,7 +165,8 @@ async function fewFail(
   const { who, behind, queued, ...hit } = await survey.hit(calls, listOf(handler), unread);
   const since = Math.min(...calls.map((one) => one.since));
   const count = calls.length + unread;
-  const [first] = calls.toSorted((a, b) => Number(isAbandoned(b)) - Number(isAbandoned(a)));
+  const first = calls.find((one) => one.mayCrash) ?? calls.find(isAbandoned) ?? calls[0];
+  const mayCrash = first?.mayCrash === true;
   const isLate = survey.now - since >= (queued > 0 ? BLOCKED_MS : RETRIED_MS);
   const pausedAt = Math.min(...calls.map(({ pause }) => pause?.at ?? Infinity));
   const state = calls.every(isAbandoned)
@@ -173,20 +175,28 @@ async function fewFail(
   return {
     identity: `poisoned ${nameOf(handler)}`,
     kind: "poisoned",
-    severity: isLate || calls.some(isAbandoned) ? "ticket" : "note",
+    severity: isLate || mayCrash || calls.some(isAbandoned) ? "ticket" : "note",
     ...handler,
     since,
     title: `${counted(count, "call")} to ${nameOf(handler)} ${count === 1 ? "has" : "have"} been ${state}`,
     impact: who + behind,
-    cause: mostCommon(calls, ({ group }) => group)[0]?.cause ?? "",
+    cause: mayCrash
+      ? `${first.id} has lost its connection in several attempts in a row. The call may be crashing the handlers' process, which also interrupts other calls`
+      : (mostCommon(calls, ({ group }) => group)[0]?.cause ?? ""),
     outlook: outlookOf(calls, survey.now),
     ...hit,
     ...(count === 1 && first !== undefined ? { page: pageOf(["invocations", first.id]) } : {}),
     actions: [
       ...(first === undefined ? [] : [describeAction(count === 1 ? "Inspect it" : "Inspect one", first.id)]),
-      ...retryActions(handler, calls, unread),
+      ...(mayCrash ? crashActions(first) : retryActions(handler, calls, unread)),
     ],
   };
+}
+
+/** A retry could crash the process again. */
+function crashActions({ id, pause }: Stopped): IncidentAction[] {
+  if (pause !== undefined) return [];
+  return [openAction("Pause the call", pageOf(["invocations", id]), "invocations", "pause", id)];
 }
 
 /** The engine has paused the call, so nothing happens to it until a person acts. */

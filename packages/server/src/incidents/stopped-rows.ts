@@ -17,6 +17,8 @@ import { isOf, type Row, type Seen, type Survey } from "./survey.ts";
 /** A call that has been failing for less than this may have met only a transient error. */
 export const LASTING_MS: number = MINUTE;
 export const STOPPED: readonly string[] = ["backing-off", "paused"];
+/** A restart of the handlers interrupts a call less often than this in a row. */
+const CRASHES_MIN = 3;
 /** The mean of the random factor that the engine applies to each retry delay. */
 const SPREAD = 7 / 6;
 
@@ -31,6 +33,8 @@ export type Stopped = Seen & {
   /** `code`: that of the error, or "paused" if an operator paused the call. */
   readonly pause: { readonly at: number; readonly code: string } | undefined;
   readonly isUndoing: boolean;
+  /** Its attempts keep losing their connection, as they do if the call ends the handlers' process. */
+  readonly mayCrash: boolean;
   readonly end: RetriesEnd | undefined;
 };
 type RetriesEnd = { readonly at: number; readonly how: "pause" | "kill" };
@@ -95,6 +99,9 @@ function stoppedOf(
     failedOn: (STOPPED.includes(row.status) ? row.deployment : row.recordedOn || row.deployment) ?? "",
     pause: pause && { at: pause.at, code: pause.code },
     isUndoing: openSteps(row).some(isUndoName),
+    mayCrash:
+      newestFailure(row)?.code === "connection-lost" &&
+      Math.max(row.retryCount, row.failuresSinceCommand) >= CRASHES_MIN,
     end: pause === undefined ? retriesEnd(tables, row, survey.now) : undefined,
   };
 }
