@@ -50,6 +50,8 @@ export type ScheduleProblem = {
   readonly since: number;
   /** Occurrences that have been lost or held up. */
   readonly occurrences: number;
+  /** Older entries of the history, which were not read, may add to `occurrences`. */
+  readonly isLowerBound?: boolean;
   readonly cause?: string | undefined;
   readonly outlook: string;
   readonly actions?: readonly IncidentAction[];
@@ -246,7 +248,8 @@ function failed({ tables, row, history }: Schedule): ScheduleProblem | undefined
     INFREQUENT_MS;
   if (!isInfrequent && failures.length < REPEATED) return undefined;
   const result = tables.invocations.get(last.id)?.result;
-  const which = failures.length === 1 ? "The last run" : `The last ${counted(failures.length, "run")}`;
+  const isLowerBound = firstSuccess < 0 && row.entries > history.length;
+  const which = `${isLowerBound ? "At least the" : "The"} last ${failures.length === 1 ? "run" : counted(failures.length, "run")}`;
   const next =
     row.next === undefined
       ? "The schedule has no further occurrence"
@@ -256,6 +259,7 @@ function failed({ tables, row, history }: Schedule): ScheduleProblem | undefined
     severity: "ticket",
     since: failures.at(-1)?.at ?? last.at,
     occurrences: failures.length,
+    isLowerBound,
     cause: `${which} failed${result?.kind === "failure" ? `: ${result.failure.message}` : ""}`,
     outlook: `A failed run is not retried. ${next}`,
     actions: result === undefined ? [] : [describeAction("Inspect the failed run", last.id)],

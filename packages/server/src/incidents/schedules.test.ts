@@ -128,3 +128,24 @@ for (const ending of ["backfilled", "acknowledged"]) {
     assert.deepEqual(await rig.kindsAfter(1), []);
   });
 }
+
+test("a count of failed runs that is limited by the entries read is shown as a lower bound", async (t) => {
+  const rig = await WatchRig.start(t, [
+    jobs(
+      { every: "1h" },
+      failsIf(() => true),
+    ),
+  ]);
+  assert.match((await rig.after(3 * 60)).open[0].cause, /^The last 3 runs failed/);
+  await rig.after(60);
+  rig.watch.close();
+  await rig.past.advanceTo(rig.past.clock.now() + DAY / 2);
+  await rig.release("first", [
+    jobs(
+      { every: "1h" },
+      failsIf(() => true),
+    ),
+  ]);
+  const { cause, impact } = (await rig.after(0)).open.find(({ kind }) => kind === "schedule");
+  assert.match(`${cause}. ${impact}`, /^At least the last 10 runs failed.*\. At least 10 occurrences/);
+});

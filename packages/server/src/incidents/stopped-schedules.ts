@@ -151,7 +151,7 @@ function findingOf(group: readonly Troubled[], isPart: boolean): Finding[] {
       ...(calls === 0
         ? {}
         : {
-            impact: `${counted(calls, "occurrence")} of ${nameOf(of)} ${calls === 1 ? "is" : "are"} affected`,
+            impact: `${group.some(({ isLowerBound }) => isLowerBound) ? "At least " : ""}${counted(calls, "occurrence")} of ${nameOf(of)} ${calls === 1 ? "is" : "are"} affected`,
           }),
       ...(cause === undefined ? {} : { cause: short(isOne ? cause : `${name}: ${cause}`) }),
       outlook,
