@@ -114,22 +114,7 @@ function unreadable({ row, history }: Schedule): ScheduleProblem {
 function undeclared({ tables, row }: Schedule): ScheduleProblem | undefined {
   if (row.paused !== undefined || row.counts.ran === 0) return undefined;
   const since = row.absences?.at(-1)?.from ?? row.modifiedAt;
-  const own = settingsOfSchedule(row);
-  const timingOf = ({ cron, every }: Pick<typeof own, "cron" | "every">): string =>
-    JSON.stringify([cron, every]);
-  const present = Array.from(tables.schedules.declared(), (other) => ({
-    ...other,
-    settings: settingsOfSchedule(other),
-  }));
-  // The replacement may itself have been deleted since.
-  for (const { name, createdAt, absences, settings } of [
-    ...present,
-    ...tables.schedules.deletedProfiles(0),
-  ]) {
-    const startedThen = createdAt === since || absences?.some(({ until }) => until === since) === true;
-    const isSimilar = nameOf(settings) === nameOf(own) || timingOf(settings) === timingOf(own);
-    if (name !== row.name && startedThen && isSimilar) return undefined;
-  }
+  if (wasRenamed(tables, row, since)) return undefined;
   return {
     type: "undeclared",
     severity: "ticket",
@@ -138,6 +123,31 @@ function undeclared({ tables, row }: Schedule): ScheduleProblem | undefined {
     outlook:
       "Nothing runs until a release declares the schedule again. If you removed it on purpose, delete the schedule",
   };
+}
+
+/** True if the release at `since` added as many schedules with this one's handler, or with its timing, as it dropped. */
+function wasRenamed({ schedules }: Tables, row: Readonly<ScheduleRow>, since: number): boolean {
+  const own = settingsOfSchedule(row);
+  const timingOf = ({ cron, every }: Pick<typeof own, "cron" | "every">): string =>
+    JSON.stringify([cron, every]);
+  const present = Array.from(schedules.declared(), (other) => ({
+    ...other,
+    settings: settingsOfSchedule(other),
+  }));
+  // Schedules may have been deleted since.
+  const all = [...present, ...schedules.deletedProfiles(0)];
+  const added = all.filter(
+    ({ name, createdAt, absences = [] }) =>
+      name !== row.name && (createdAt === since || absences.some(({ until }) => until === since)),
+  );
+  const dropped = all.filter(
+    ({ name, absences = [] }) => name === row.name || absences.some(({ from }) => from === since),
+  );
+  return [nameOf, timingOf].some((keyOf) => {
+    const count = (some: typeof all): number =>
+      some.filter(({ settings }) => keyOf(settings) === keyOf(own)).length;
+    return count(added) >= Math.max(1, count(dropped));
+  });
 }
 
 function pausedProblem({ row, history, now }: Schedule, reason: string): ScheduleProblem {

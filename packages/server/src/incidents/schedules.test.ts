@@ -149,3 +149,20 @@ test("a count of failed runs that is limited by the entries read is shown as a l
   const { cause, impact } = (await rig.after(0)).open.find(({ kind }) => kind === "schedule");
   assert.match(`${cause}. ${impact}`, /^At least the last 10 runs failed.*\. At least 10 occurrences/);
 });
+
+test("a schedule may be renamed twice and back, but one new name does not hide two dropped schedules", async (t) => {
+  const daily = (...names: string[]) => [
+    service("jobs", Object.fromEntries(names.map((name) => [name, handler({ schedule: DAILY }, ok)]))),
+  ];
+  const rig = await WatchRig.start(t, daily("payout", "report"));
+  await rig.after(6);
+  for (const [n, name] of ["summary", "digest", "report"].entries()) {
+    await rig.release(`rename ${n}`, daily("payout", name));
+    assert.deepEqual(await rig.kindsAfter(24 * 60), []);
+  }
+  await rig.release("last", daily("overview"));
+  const stopped = async () => (await rig.after(1)).open.flatMap(({ schedules }) => schedules).toSorted();
+  assert.deepEqual(await stopped(), ["jobs/payout", "jobs/report"]);
+  await desk(rig).delete("jobs/report");
+  assert.deepEqual(await stopped(), ["jobs/payout"]);
+});
