@@ -158,3 +158,18 @@ test("a handler without steps that slows down with a release is compared with th
   await repeat(5, () => rig.past.client.send(reports(0).build));
   assert.equal((await rig.after(0.2)).headline, "reports/build has slowed down: it takes 2s, normally 20ms");
 });
+
+test("calls that wait for the server's attempt limit are a ticket after five minutes", async (t) => {
+  const files = service("files", { load: (ctx) => ctx.run("download", () => rig.takes(240_000)) });
+  const rig = await WatchRig.start(t, [files]);
+  rig.past.limits = { attemptsMax: 2 };
+  await rig.release("first", [files]);
+  await repeat(6, () => rig.past.client.send(files.load));
+  assert.deepEqual(await rig.kindsAfter(1), ["backlog note"]);
+  const { open } = await rig.after(5);
+  assert.deepEqual(
+    open.map(({ severity, impact, cause }) => [severity, impact, cause]),
+    [["ticket", "2 calls cannot start", "2 attempts are running, which is the limit session.attemptsMax"]],
+  );
+  assert.deepEqual(await rig.kindsAfter(2), []);
+});

@@ -167,8 +167,9 @@ export class Invoker implements AttemptEffects {
     return found;
   }
 
+  /** Attempts that wait while `attemptsMax` are running. Below the limit, attempts wait only for a resting key. */
   get waitingCount(): number {
-    return this.#waiting.size;
+    return this.#attempts.size >= this.#options.attemptsMax ? this.#waiting.size : 0;
   }
 
   /** True if an attempt is executing a step, and not just waiting to retry one. */

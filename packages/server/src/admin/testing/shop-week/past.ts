@@ -6,6 +6,7 @@ import { openDataDirectory } from "@holdfast/storage/data-directory";
 
 import { VirtualClock } from "../../../base/virtual-clock.ts";
 import { LocalClient } from "../../../embedded/local-client.ts";
+import type { EngineLimits } from "../../../engine/engine-limits.ts";
 import { Engine } from "../../../engine/engine.ts";
 import { EngineHistory } from "../../../history/engine-history.ts";
 import { endpointsOf } from "../../../invoker/own-endpoints.ts";
@@ -22,6 +23,8 @@ export class Past {
   engine!: Engine;
   client!: LocalClient;
   history!: EngineHistory;
+  /** Applied by the next `release`. */
+  limits: Partial<EngineLimits> = {};
   readonly #dir: string;
   readonly #disk: () => { freeBytes: number; usedBytes: number };
   readonly #endpoints = new Map<string, HandlerEndpoint>();
@@ -45,6 +48,7 @@ export class Past {
       log: directory.log,
       store: directory.store,
       endpoints: this.#endpoints,
+      limits: this.limits,
       checkpoints: { intervalMs: 12 * HOUR_MS },
       retentionIntervalMs: 12 * HOUR_MS,
       onFailed: (reason) => {
