@@ -177,7 +177,7 @@ describe("the bad morning", IN_BROWSER, () => {
       (await morning.holdfast.admin.incidents()).open.filter(
         ({ severity, service }) => service && severity !== "note",
       );
-    await until(async () => (await needSomeone()).length === 5, "five incidents", { timeoutMs: 240_000 });
+    await until(async () => (await needSomeone()).length === 5, "five incidents", { msMax: 240_000 });
   });
   afterEach(() => assert.deepEqual(complaints.splice(0), []));
   after(() => opened.disposeAsync());
@@ -251,9 +251,7 @@ describe("the bad morning", IN_BROWSER, () => {
     const you = await visitor(PHONE, true);
     // The server keeps no incident that was gone within a minute.
     const metrics = async () => (await fetch(`${morning.server.adminUrl}/metrics`)).text();
-    await until(async () => /^holdfast_incident\{.*"billing"/m.test(await metrics()), "the incident counts", {
-      timeoutMs: 120_000,
-    });
+    await until(async () => /^holdfast_incident\{.*"billing"/m.test(await metrics()), "the incident counts");
     await you.begin();
     await you.button("Pause billing/charge…", payments(you));
     await you.type(dialog(you).getByLabel("Why"), "the gateway refuses our key");
@@ -272,7 +270,6 @@ describe("the bad morning", IN_BROWSER, () => {
     await until(
       async () => (await worst()).actions.every(({ kind }) => kind !== "roll-back"),
       "no roll back is offered",
-      { timeoutMs: 120_000 },
     );
     assert.match((await worst()).title, /^billing\/charge has been failing since the release of /);
     await you.button("Resume billing/charge", dialog(you));
@@ -284,7 +281,6 @@ describe("the bad morning", IN_BROWSER, () => {
     await until(
       async () => (await open()).map(({ key }) => key).join() === "poisoned",
       "only the poisoned order is open",
-      { timeoutMs: 120_000 },
     );
     // The bank charges once for each key, so an order with two keys would be here twice.
     assert.deepEqual(paid().toSorted(), orders.toSorted());
