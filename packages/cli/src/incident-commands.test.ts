@@ -1,10 +1,14 @@
 /** Raises every kind of incident, and runs each command that `holdfast incidents` prints for it, split into words by a real shell. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { createServer } from "node:http2";
 import { test, type TestContext } from "node:test";
 
 import { DAY, INCIDENT_KINDS } from "@holdfast/protocol";
-import { handler, object, service, TerminalError, workflow } from "@holdfast/sdk";
+import { handler, object, serve, service, TerminalError, workflow } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+import * as restate from "@restatedev/restate-sdk";
 import { z } from "zod";
 
 import { serveAdmin } from "../../server/src/incidents/testing/rig-admin.ts";
@@ -12,8 +16,8 @@ import { WatchRig } from "../../server/src/incidents/testing/watch-rig.ts";
 import { runHere } from "./testing/run-here.ts";
 
 const AWKWARD = `-it's "$HOME" \`pwd\` * !x ;\\ é`;
-/** These need Restate's SDK or hours of history. They print the same commands as `slow-step` and `server`. */
-const NOT_RAISED = new Set(["deadlock", "disk"]);
+/** These need Restate's SDK or hours of history, and have their own tests below. */
+const RAISED_SEPARATELY = new Set(["deadlock", "disk"]);
 const SCOPE = "-acme";
 const tags = (customer: string) => ({ customer });
 const repeat = (count: number, send: (n: number) => Promise<unknown>) =>
@@ -25,7 +29,7 @@ async function shellOf(t: TestContext, rig: WatchRig) {
   const { url, token } = await serveAdmin(t, rig);
   const variables = { HOLDFAST_ADMIN_URL: url, HOLDFAST_TOKEN: token };
   return async (line: string) => {
-    const script = `holdfast() { printf '%s\\0' "$@"; }; ${line}`;
+    const script = `holdfast() { printf '%s\\0' "$@"; }; URL=${url}; ${line}`;
     const words = execFileSync("bash", ["-c", script], { encoding: "utf8" }).split("\0").slice(0, -1);
     // A terminal at which the operator confirms every question.
     const options = { variables: { ...variables, NO_COLOR: "1" }, isTerminal: true, stdin: "y\n" };
@@ -122,7 +126,10 @@ test("every command of every kind of incident works, and none repeats a side eff
   const { rig, held, old } = await badMorning(t, charged, gateway);
   rig.away.add(old);
   const { open } = await rig.after(17);
-  assert.deepEqual(new Set(open.map(({ kind }) => kind)), new Set(INCIDENT_KINDS).difference(NOT_RAISED));
+  assert.deepEqual(
+    new Set(open.map(({ kind }) => kind)),
+    new Set(INCIDENT_KINDS).difference(RAISED_SEPARATELY),
+  );
   const shell = await shellOf(t, rig);
   const statusOfHeld = () => rig.past.engine.tables.invocations.get(held).status;
   const before = charged.length;
@@ -153,13 +160,85 @@ test("every command of every kind of incident works, and none repeats a side eff
   assert.deepEqual([again.length, new Set(again).size], [12, 12]);
 });
 
+/** Runs the command of the incident's first action. */
+async function followAdvice(t: TestContext, rig: WatchRig, kind: string): Promise<string> {
+  const find = async () => (await rig.after(0)).open.find((one) => one.kind === kind);
+  const [{ command }] = (await until(find, `an incident of the kind ${kind}`)).actions;
+  const { code, stdout, stderr } = await (await shellOf(t, rig))(command);
+  assert.equal(code, 0, `${command}: ${stdout}${stderr}`);
+  return command;
+}
+
+test("the command of a deadlock frees its keys", async (t) => {
+  const settle = async (ctx, [next, ...rest]) => {
+    if (next !== undefined) await ctx.objectClient({ name: "wallets" }, next).settle(rest);
+  };
+  const services = [restate.object({ name: "wallets", handlers: { settle } })];
+  const server = createServer(restate.createEndpointHandler({ services, logger: () => {} }));
+  server.on("session", (session) => session.unref());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => void server.close());
+  const rig = await WatchRig.start(t, [service("idle", { go: async () => {} })]);
+  const { engine, client } = rig.past;
+  const url = `http://127.0.0.1:${server.address().port}`;
+  const options = { metadata: {}, headers: {}, force: false, breaking: false, dryRun: false };
+  const manifest = await engine.discover(url, {});
+  await engine.propose({ kind: "register-deployment", id: "dp_wallets", url, manifest, ...options });
+  const { invocationId } = await client.send(object("wallets", { settle }).settle, "ada", ["bo", "ada"]);
+  await until(() => engine.meters.count("queued") === 1, "the wallets wait for each other");
+
+  assert.match(await followAdvice(t, rig, "deadlock"), /^holdfast invocations cancel /);
+  await until(
+    () => engine.tables.invocations.get(invocationId).status === "completed",
+    "the first call ends",
+  );
+  assert.deepEqual(await rig.kindsAfter(0), []);
+});
+
+test("the command of a broken release moves its calls to the healthy one", async (t) => {
+  const charged: number[] = [];
+  const retry = { attempts: 100, initial: "1h", max: "1h" };
+  const billing = (run) =>
+    service("billing", { charge: handler({ retry }, (ctx, n: number) => ctx.run("charge", () => run(n))) });
+  const healthy = billing((n: number) => void charged.push(n));
+  const rig = await WatchRig.start(t, [healthy]);
+  await repeat(5, (n) => rig.past.client.send(healthy.charge, n));
+  await rig.after(1);
+  await rig.release("second", [billing(fail(new Error(AWKWARD)))]);
+  const endpoint = await serve({ services: [healthy], port: 0, log: () => {}, drainTimeout: 0 });
+  t.after(() => endpoint.close());
+  await rig.past.moveTo("first", endpoint.url);
+  await repeat(5, (n) => rig.past.client.send(healthy.charge, 5 + n));
+  await rig.after(1);
+  await until(
+    async () => (await rig.after(0)).open[0].actions[0].kind === "roll-back",
+    "a rollback is suggested",
+  );
+
+  assert.match(await followAdvice(t, rig, "failing"), /^holdfast services rollback billing --to /);
+  await until(() => charged.length === 10, "all calls are charged");
+  assert.equal(new Set(charged).size, 10);
+});
+
+test("the command of a disk that is filling up works", async (t) => {
+  const rig = await WatchRig.start(t, [service("idle", { go: async () => {} })]);
+  const fullAt = rig.past.clock.now() + 3 * DAY;
+  rig.freeBytes = () => fullAt - rig.past.clock.now();
+  await rig.after(8 * 60);
+  assert.equal(await followAdvice(t, rig, "disk"), "holdfast health");
+});
+
 test("an acknowledgement names the operator, is audited, and changes the exit code and the health report", async (t) => {
   const rig = await WatchRig.start(t, [service("idle", { go: async () => {} })]);
   rig.problems = [{ code: "degraded", message: "the disk is slow" }];
   await rig.after(0);
   const [{ id }] = (await rig.after(1)).open;
   const shell = await shellOf(t, rig);
-  assert.equal((await shell("holdfast incidents")).code, 1);
+  // These forms worked when the command had no subcommands.
+  for (const line of ["incidents", "incidents --all", "--json incidents", "incidents --admin-url $URL --all"])
+    assert.equal((await shell(`holdfast ${line}`)).code, 1, line);
+  const report = JSON.parse((await shell("holdfast incidents --all --json")).stdout);
+  assert.deepEqual(Object.keys(report), ["at", "headline", "open", "healed"]);
   assert.match((await shell("holdfast health")).stdout, /Incidents:? +1 urgent incident\b/);
 
   const { stdout } = await shell(`holdfast incidents acknowledge ${id} --note 'moving the volume'`);
