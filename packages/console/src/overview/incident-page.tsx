@@ -37,7 +37,7 @@ export function IncidentPage({ id }: { readonly id: string }): JSX.Element {
         {incident !== undefined && <Said>{`${stateOf(incident)} ${incidentTimes(incident)}. `}</Said>}
         {incident?.continuedIn !== undefined && (
           <>
-            The problem continues in{" "}
+            Some of its calls are still affected by{" "}
             <a href={linkTo(["incidents", incident.continuedIn])}>another incident</a>.{" "}
           </>
         )}

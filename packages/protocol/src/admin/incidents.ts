@@ -146,7 +146,7 @@ export function incidentTimes({ since, healedAt }: Pick<Incident, "since" | "hea
 
 /** Undefined unless another incident has taken over calls of this one. */
 export function continuationText({ continuedIn }: Incident): string | undefined {
-  return continuedIn && `The problem continues in incident ${continuedIn}`;
+  return continuedIn && `Some of its calls are still affected. See incident ${continuedIn}`;
 }
 
 export function needsAttention({ severity, acknowledged }: Incident): boolean {

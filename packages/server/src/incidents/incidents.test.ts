@@ -232,7 +232,10 @@ test("an incident whose calls become part of an outage is closed with a referenc
   assert.doesNotMatch(JSON.stringify(open), /callIds/);
   // A restart may repeat an alert.
   const { text } = await until(() => rig.taken.find(({ event }) => event === "healed"), "the closing alert");
-  assert.match(text, new RegExp(`^Closed: .*\\nThe problem continues in incident ${open[0].id}`));
+  assert.match(
+    text,
+    new RegExp(`^Closed: .*\\nSome of its calls are still affected. See incident ${open[0].id}`),
+  );
 });
 
 test("during a pause, incidents do not suggest a pause, and say which calls its end does not resume", async (t) => {
