@@ -22,15 +22,15 @@ import { beginningOf } from "./release.ts";
 import { tagsOf, whose, type Survey } from "./survey.ts";
 import { RECENT_MS, seriesOf, type Usual } from "./usual.ts";
 
-/** Failures below this number say nothing. Shares are taken of the second number of calls, if there are as many. */
+/** Fewer failures are not reported. A share is computed from at least the second number of calls, if that many have ended. */
 const FAILED_MIN = 5;
 const ENDED_MIN = 20;
-/** The share that is unusual at least, and the one that is where nothing is known of the past. */
+/** The smallest abnormal increase of the share, and the share that is abnormal without a history. */
 const SHARE_MIN = 0.2;
 const SHARE_WITHOUT_PAST = 0.9;
-/** Standard deviations by which chance does not miss the usual share. */
+/** Standard deviations by which a share must exceed the usual share. */
 const DEVIATIONS = 5;
-/** Handlers whose failures one look reads, and how many of each. */
+/** Handlers whose failures one check reads, and how many of each. */
 const HANDLERS_MAX = 20;
 const ROWS = 200;
 
@@ -149,7 +149,7 @@ function surgeOnRelease({ engine, now }: Survey, { service, handler }: Handler):
 
 function unusualShare(usual: number, ended: number): number {
   const byChance = usual + DEVIATIONS * Math.sqrt((usual * (1 - usual)) / ended);
-  // Of a handler that always refuses, no share is unusual.
+  // For a handler that always rejects calls, no share is unusual.
   return Math.max(usual + SHARE_MIN, byChance);
 }
 

@@ -36,7 +36,7 @@ import { UnservedCalls, type Unserved } from "./unserved-calls.ts";
 import { Usual } from "./usual.ts";
 import { readWaitingCalls } from "./waiting-calls.ts";
 
-/** After a look the watch rests this many times as long as it took, within these bounds, ms. A request ends the rest after a tenth. */
+/** The interval between checks is this multiple of the last duration, within these bounds, ms. A request starts a check after a tenth. */
 const REST_FACTOR = 100;
 const REST_MS_MIN = 15_000;
 const REST_MS_MAX = 60_000;
@@ -47,7 +47,7 @@ export type IncidentSources = {
   readonly history: Pick<EngineHistory, "read" | "latestDurations">;
   readonly problems: () => readonly Problem[];
   readonly unserved: () => Unserved;
-  /** The console as people reach it. */
+  /** The public address of the console. */
   readonly consoleUrl: string;
   readonly alerts: Pick<Alerts, "update">;
   readonly onDefect: (error: unknown) => void;
@@ -66,7 +66,7 @@ export class IncidentWatch {
   #queue: Promise<unknown> = Promise.resolve();
   #looking: Promise<void> | undefined;
   #lookedAt = 0;
-  /** Until then, by `elapsed`, a request gets what the last look found. */
+  /** Until then, by `elapsed`, a request gets the result of the last check. */
   #freshUntil = -Infinity;
   #stop: () => void;
   #isClosed = false;
@@ -156,7 +156,7 @@ export class IncidentWatch {
     try {
       if (this.#isClosed) throw new HoldfastError("shutting-down");
       this.#followAcknowledgements();
-      // After a start, the store lacks what only the log had.
+      // After a start, the store lacks the changes that were replayed from the log.
       if (this.#lookedAt === 0) await bringUpToDate(this.#engine);
       const survey = new Survey(this.#engine, this.#ledger.known());
       const findings = await this.#find(survey);

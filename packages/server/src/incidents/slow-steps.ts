@@ -13,7 +13,7 @@ import { seriesOf, type Usual } from "./usual.ts";
 const FACTOR = 10;
 const SLOW_MS_MIN = 5 * MINUTE;
 const SLOW_MS_WITHOUT_PAST = HOUR;
-/** With this many, it hangs for everybody. */
+/** From this many hanging calls on, the incident is urgent. */
 const MANY = 10;
 
 type Running = Seen & { readonly step: string; readonly since: number };

@@ -19,13 +19,13 @@ import { tagsOf, whose, type Survey } from "./survey.ts";
 
 /** A queue is blocked when its first call has waited this long for the same holder. */
 export const BLOCKED_MS: number = 15 * MINUTE;
-/** A holder that has had its key for less than this is not asked what it waits for. */
+/** A holder that has held its key for less than this is not examined. */
 const HELD_MS_MIN = 2_000;
-/** Keys that one look reads, the oldest of the queued invocations that add theirs, and holders whose chain it follows. */
+/** Limits of one check: keys, the oldest queued invocations whose keys are always included, and blocking chains. */
 const KEYS_MAX = 1_000;
 const OLDEST = 100;
 const CHAINS_MAX = 30;
-/** Of each queue, for its tags. */
+/** Calls that are read from each queue, for their tags. */
 const QUEUED_READ = 50;
 
 type Queue = {
@@ -59,7 +59,7 @@ export async function findStandingQueues(survey: Survey, others: readonly Findin
   return [...findings.values()];
 }
 
-/** Those that have stood longest first. */
+/** The queues that may be blocked, longest wait first. */
 async function suspects(survey: Survey): Promise<readonly Queue[]> {
   const { engine, now } = survey;
   const keys = new Set<string>();
@@ -108,7 +108,7 @@ async function deadlock(survey: Survey, queue: Queue, blocked: BlockedBy): Promi
   const names = [
     ...new Set(ring.flatMap(({ service, key }) => (key === undefined ? [] : [`${service}/${key}`]))),
   ].toSorted();
-  // The one that has not begun has nothing to undo.
+  // A call that has not started has nothing to undo.
   const victim = ring.find(({ status }) => status === "queued") ?? ring[0];
   const who = names.length > 3 ? `${names[0]} and ${names.length - 1} other keys` : names.join(" and ");
   return {

@@ -21,7 +21,7 @@ import { nameOf, pageOf, type Finding, type Handler, type Known } from "./findin
 const ROWS_SHARED = 2_000;
 const ROWS_MIN = 20;
 const ROWS_MAX = 500;
-/** Handlers that one kind of search looks at, and callers that one look reads. */
+/** Limits of one check: handlers for each kind of search, and callers. */
 const HANDLERS_MAX = 100;
 const CALLERS_MAX = 2_000;
 const TAGS_SHOWN = 3;
@@ -32,7 +32,7 @@ const OF_PEOPLE = /customer|tenant|user|account|client|team|org/i;
 
 export type Row = Readonly<Invocation>;
 
-/** What is kept of a row, which may have megabytes. */
+/** The fields that are kept of a row, which may be several megabytes. */
 export type Seen = {
   readonly id: string;
   readonly service: string;
@@ -47,7 +47,7 @@ export type Hit = Pick<Finding, "calls" | "callIds" | "tags" | "page"> & {
   readonly who: string;
   /** "; 90 calls to orders are blocked by them", or "". */
   readonly behind: string;
-  /** Those among them that wait for a key. */
+  /** The blocked calls that are waiting for a key. */
   readonly queued: number;
 };
 
@@ -57,7 +57,7 @@ export class Survey {
   readonly groups: readonly InvocationCount[];
   /** The incidents that are not closed, by identity. */
   readonly known: ReadonlyMap<string, Known>;
-  /** Invocations that belong to a finding, and are no reason for another. */
+  /** Invocations that belong to a finding, and therefore cause no other finding. */
   readonly explained: Set<string> = new Set();
   #callersLeft = CALLERS_MAX;
 

@@ -1,4 +1,4 @@
-/** Finds calls whose code nobody serves: what the watch over versions knows, and delayed sends to handlers that are switched off. */
+/** Finds calls whose code no deployment serves: those that the version watch reports, and delayed sends to unreachable handlers. */
 
 import { IN_PROCESS_SCHEME, type DeploymentRow } from "@holdfast/engine";
 import {
@@ -18,10 +18,10 @@ import type { Row, Seen, Survey } from "./survey.ts";
 
 /** A planned restart of handlers takes less than this. */
 const RESTART_MS = 2 * MINUTE;
-/** Time between two questions to handlers for which only delayed sends wait: after an answer, and after none. */
+/** Interval between probes of handlers that have only delayed sends: after a response, and after none. */
 const ASK_MS = 15 * MINUTE;
 const ASK_SILENT_MS = MINUTE;
-/** A look waits this long for their answers. Later ones count in the next. */
+/** A check waits this long for the responses. Later responses count in the next check. */
 const ANSWER_MS = 1_000;
 /** Findings of each sort, and rows that are read for each. */
 const FINDINGS_MAX = 20;
@@ -80,7 +80,7 @@ export class UnservedCalls {
     return findings;
   }
 
-  /** No attempt asks for the handlers of a delayed send before it is due, which may be in a month. */
+  /** No attempt contacts the handlers of a delayed send before it is due, which may be in a month. */
   async #silent({ engine, groups, now }: Survey): Promise<readonly string[]> {
     const { tables, clock } = engine;
     const needed = new Set(
@@ -170,7 +170,7 @@ async function switchedOff(
     severity: due >= (current.length > 0 ? 1 : DUE_MIN) ? "page" : "ticket",
     service,
     since: survey.now,
-    // Handlers that are needed now are away at every restart. Those that nothing calls are seldom found so by chance.
+    // Every restart makes busy handlers unreachable. A probe of idle handlers rarely coincides with a restart.
     ...(live > 0 ? { graceMs: RESTART_MS } : {}),
     title:
       live > 0
