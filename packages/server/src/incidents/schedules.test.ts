@@ -161,7 +161,7 @@ test("a schedule may be renamed twice and back, but one new name does not hide t
     assert.deepEqual(await rig.kindsAfter(24 * 60), []);
   }
   await rig.release("last", daily("overview"));
-  const stopped = async () => (await rig.after(1)).open.flatMap(({ schedules }) => schedules).toSorted();
+  const stopped = async () => (await rig.after(1)).open.map(({ schedules }) => String(schedules)).toSorted();
   assert.deepEqual(await stopped(), ["jobs/payout", "jobs/report"]);
   await desk(rig).delete("jobs/report");
   assert.deepEqual(await stopped(), ["jobs/payout"]);
