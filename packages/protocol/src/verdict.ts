@@ -49,6 +49,8 @@ export type ObjectionCause =
   | "other-arguments"
   /** A random value, an awakeable or a signal that the invocation has used would go to another call of `ctx`, or might. */
   | "other-values"
+  /** A step that the invocation has started no longer has an undo function. */
+  | "undo-removed"
   /** The code no longer waits for a signal or an awakeable that the invocation waits for. */
   | "other-wait"
   /** A stored value does not fit a schema. */
@@ -123,7 +125,7 @@ function fieldsOf(json: string): Readonly<Record<string, unknown>> {
 
 /** True if no check can judge the invocation, however often it is repeated. `--unchecked` moves such invocations in a rollback. */
 export function isUncheckable({ kind, cause }: Objection): boolean {
-  return kind === "cannot-tell" && (cause === "sdk" || cause === "no-baseline" || cause === "other-values");
+  return kind === "cannot-tell" && ["sdk", "no-baseline", "other-values", "undo-removed"].includes(cause);
 }
 
 export function noAnswer(why: string): Objection {

@@ -326,7 +326,7 @@ export class HandlerContext implements Context {
   }
 
   awakeable<Value = unknown>(schema?: StandardSchema): Awakeable<Value> {
-    enter(this, "ctx.awakeable").positions.count("awakeable", this.#handler.valueNames);
+    enter(this, "ctx.awakeable").positions.count("awakeable", this.awakeable);
     const index = this.#nextSignal;
     this.#nextSignal += 1;
     const id = formatAwakeableId(this.invocationId, index);
@@ -389,12 +389,12 @@ export class HandlerContext implements Context {
   }
 
   random(): number {
-    enter(this, "ctx.random").positions.count("random", this.#handler.valueNames);
+    enter(this, "ctx.random").positions.count("random", this.random);
     return this.#seeded().next();
   }
 
   uuid(): string {
-    enter(this, "ctx.uuid").positions.count("uuid", this.#handler.valueNames);
+    enter(this, "ctx.uuid").positions.count("uuid", this.uuid);
     return this.#seeded().uuid();
   }
 

@@ -23,7 +23,6 @@ import { manifestOptions, type ExecutionOptions } from "./options.ts";
 import { fingerprintOf, traitsOf } from "./schema-traits.ts";
 import { sinceNamesIn } from "./since-names.ts";
 import { tagPathsOf, type TagsFunction } from "./tag-paths.ts";
-import { valueNamesIn, type ValueNames } from "./value-names.ts";
 
 /** Property in which a definition keeps its run-time form. Not part of the public interface. */
 export const definitionOf: unique symbol = Symbol.for("holdfast.definition") as never;
@@ -47,7 +46,6 @@ export interface DefinedHandler {
   readonly promises: SchemaRecord | undefined;
   /** Names that its own text passes to `ctx.since`. */
   readonly since: readonly string[];
-  readonly valueNames: ValueNames;
   readonly run: (context: never, input: never) => unknown;
 }
 
@@ -109,7 +107,6 @@ export function defineHandler(
     tags,
     promises: place.promises,
     since: sinceNamesIn(called),
-    valueNames: valueNamesIn(called),
     run: called,
   };
 }

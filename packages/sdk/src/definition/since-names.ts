@@ -9,16 +9,10 @@ export function withoutComments(text: string): string {
   return text.replaceAll(COMMENT, "");
 }
 
-/** The name of the first parameter in the text of a function. */
-export function contextParameterOf(text: string): string | undefined {
-  const [, bare, listed] = FIRST_PARAMETER.exec(text) ?? [];
-  return bare ?? listed;
-}
-
 export function sinceNamesIn(run: (...args: never[]) => unknown): readonly string[] {
   const text = Function.prototype.toString.call(run);
   if (!text.includes(".since(")) return [];
-  const context = contextParameterOf(text);
+  const [, bare, listed] = FIRST_PARAMETER.exec(text) ?? [];
   const calls = [...withoutComments(text).matchAll(CALL)];
-  return [...new Set(calls.flatMap(([, on, , name = ""]) => (on === context ? [name] : [])))];
+  return [...new Set(calls.flatMap(([, on, , name = ""]) => (on === (bare ?? listed) ? [name] : [])))];
 }

@@ -11,6 +11,7 @@ import {
 import { withoutComments } from "../definition/since-names.ts";
 import { messageOf } from "../replay/failure.ts";
 import { isSameStep, subject, verb, type Mismatch } from "../replay/mismatch.ts";
+import type { Doubt } from "../replay/positions.ts";
 
 const STEP = /\.run\s*\(\s*(["'`])(.*?)\1/g;
 /** Characters of a suggested name. */
@@ -29,14 +30,36 @@ export const LOOPS: Objection = {
   reason: "the handler issues commands in a loop that never waits",
 };
 
-/** See `Positions.hasUnverified`. */
-export const UNVERIFIED_VALUES: Objection = {
-  kind: "cannot-tell",
-  cause: "other-values",
-  reason:
-    "the handler uses ctx.uuid, ctx.random or ctx.awakeable, and the older SDK or server that recorded the journal did not count these calls",
-  edit: "If you have not added, removed or reordered such calls, the values are the same: holdfast invocations move --unchecked",
-};
+const MOVE = "holdfast invocations move --unchecked";
+
+export function doubtObjection(doubt: Doubt): Objection {
+  if (doubt.kind === "undo-removed")
+    return {
+      kind: "cannot-tell",
+      cause: "undo-removed",
+      at: `\`${doubt.step}\``,
+      reason:
+        "the new code removes the undo of this step, so a failure or a cancellation would leave its effect in place",
+      edit: `Keep the undo until these invocations have ended. If it is no longer needed: ${MOVE}`,
+    };
+  const unknown = { kind: "cannot-tell", cause: "other-values" } as const;
+  if (doubt.kind === "older-sdk")
+    return {
+      ...unknown,
+      reason:
+        "the handler uses ctx.uuid, ctx.random or ctx.awakeable, and the older SDK or server that recorded the journal did not count these calls",
+      edit: `If you have not added, removed or reordered such calls, the values are the same: ${MOVE}`,
+    };
+  const why =
+    doubt.kind === "renamed"
+      ? "their results are assigned to different names"
+      : "their source code is minified or cannot be read";
+  return {
+    ...unknown,
+    reason: `two calls of ctx.${doubt.method} may have changed places: ${why}`,
+    edit: `If their order is unchanged, the values are the same: ${MOVE}`,
+  };
+}
 
 export const LACKS_DATA: Objection = {
   kind: "cannot-tell",

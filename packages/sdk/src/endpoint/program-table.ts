@@ -79,7 +79,7 @@ function programOf(handler: DefinedHandler): Trial["program"] {
       const place = { kind: "input", service, handler: name, key, ...scopeOf(session.start) } as const;
       const { input: schema } = handler;
       if (schema === undefined)
-        return call(session, handler, input, decodeInput(session, handler, input, place));
+        return callHandler(session, handler, input, decodeInput(session, handler, input, place));
       const decode = (): unknown => decodeInput(session, handler, input, place);
       const what = `the input of ${service}/${name}`;
       const value = readThroughSchema(session, {
@@ -99,13 +99,19 @@ function programOf(handler: DefinedHandler): Trial["program"] {
           return hasBegun ? { value: decode() } : new CancelledError();
         },
       });
-      if (!(value instanceof Promise)) return call(session, handler, input, value);
-      return value.then((late) => call(session, handler, input, late));
+      if (!(value instanceof Promise)) return callHandler(session, handler, input, value);
+      return value.then((late) => callHandler(session, handler, input, late));
     },
   };
 }
 
-function call(session: Session, handler: DefinedHandler, input: InputCommand, value: unknown): unknown {
+/** `CallLabels` finds the end of the handler's stack by this function's name. */
+function callHandler(
+  session: Session,
+  handler: DefinedHandler,
+  input: InputCommand,
+  value: unknown,
+): unknown {
   if (handler.tags !== undefined) reportTags(session, handler.tags, value);
   const context = new HandlerContext(session, handler, input);
   warnOfRoundedInput(session, handler, input.value, context);

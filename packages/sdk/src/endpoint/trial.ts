@@ -36,6 +36,7 @@ import {
 } from "./failures.ts";
 import { LookAheadRun, waitsIn } from "./look-ahead.ts";
 import {
+  doubtObjection,
   HANGS,
   isEnding,
   LACKS_DATA,
@@ -43,7 +44,6 @@ import {
   mismatchObjection,
   unconfirmedWait,
   unreadable,
-  UNVERIFIED_VALUES,
 } from "./objections.ts";
 import { ObservedSession } from "./observed-session.ts";
 import { SimulatedEngine } from "./simulated-engine.ts";
@@ -260,6 +260,7 @@ class Replay implements EngineEnd {
     this.#stopTimer();
     // A baseline could turn any other verdict with an outlook into "compatible".
     const mayPass = verdict.kind !== "stops" && verdict.outlook !== undefined;
-    this.#resolve(mayPass && this.#session.positions.hasUnverified ? UNVERIFIED_VALUES : verdict);
+    const { doubt } = this.#session.positions;
+    this.#resolve(mayPass && doubt !== undefined ? doubtObjection(doubt) : verdict);
   }
 }

@@ -123,9 +123,7 @@ export class Commands {
     const difference = replayDifference(recorded, command, this.#environment.codec.isRandomized === true);
     // A shifted value explains other arguments too, so it is reported first.
     const isComparable = entry !== undefined && (difference === undefined || isSameStep(recorded, command));
-    const shift = isComparable
-      ? this.#positions.compare(recorded.positions, this.beganOnOlderSdk)
-      : undefined;
+    const shift = isComparable ? this.#positions.compare(recorded, command, this.beganOnOlderSdk) : undefined;
     if (difference !== undefined || shift !== undefined)
       return this.mismatch(
         recorded,

@@ -10,6 +10,7 @@ import {
 } from "@holdfast/protocol";
 
 import { systemContexts, type AsyncContexts } from "./async-contexts.ts";
+import { CallLabels, readSourceFile } from "./call-labels.ts";
 import { LeftExecutions } from "./executions.ts";
 import type { Mismatch } from "./mismatch.ts";
 import { createTurns, systemDefer, type Turns } from "./turns.ts";
@@ -37,6 +38,7 @@ export interface Environment {
   readonly replayGraceMs: number;
   /** True if commands carry the line of code that issued them. */
   readonly callSites: boolean;
+  readonly labels: CallLabels;
   /**
    * True if the engine acknowledges the results of steps within the attempt. False if an attempt is one request: the engine sends
    * nothing after the journal, and the process may stop with the response.
@@ -129,6 +131,7 @@ const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 const systemTurns = createTurns(systemDefer());
 export const systemTimers: Timers = { set: setTimer };
 const systemLeft = new LeftExecutions();
+const systemLabels = new CallLabels(readSourceFile);
 
 const OWN_CODEC: ValueCodec = { encode: encodeValue, decode: decodeValue };
 
@@ -159,6 +162,7 @@ export function systemEnvironment(
     suspendSleepMs: SUSPEND_SLEEP_MS,
     replayGraceMs: REPLAY_GRACE_MS,
     callSites: options.callSites ?? true,
+    labels: systemLabels,
     acknowledges: true,
     contexts: systemContexts,
     left: systemLeft,

@@ -1,5 +1,9 @@
 import assert from "node:assert/strict";
-import { it } from "node:test";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, it } from "node:test";
 
 import { JOURNAL_MISMATCH, judge } from "@holdfast/protocol";
 import fc from "fast-check";
@@ -12,10 +16,22 @@ import { signal, startOf } from "../testing/messages.ts";
 const STEP = 'await ctx.run("step", () => 1);';
 const SIGNAL = 'await ctx.signal("approve");';
 
-/** A handler with this text. It passes values to `seen`, and then waits forever. */
+const folder = mkdtempSync(join(tmpdir(), "positions-"));
+after(() => rmSync(folder, { recursive: true }));
+let files = 0;
+
+/** A wrapped handler with this text, in a file of its own. It passes values to `seen`, and then waits forever. */
 function handlerOf(body: string, seen: object = {}) {
-  // oxlint-disable-next-line typescript/no-implied-eval -- the SDK reads the names of variables from the text
-  return new Function("seen", `return async (ctx) => {\n${body}\nawait ctx.signal("end");\n}`)(seen);
+  const file = join(folder, `${(files += 1)}.cts`);
+  const text = `
+    const traced = (run) => async (ctx) => { const result = await run(ctx); return result; };
+    const newId = (ctx) => { const value = ctx.uuid(); return value; };
+    module.exports = (seen) => traced(async (ctx) => {
+      ${body}
+      await ctx.signal("end");
+    });`;
+  writeFileSync(file, text);
+  return createRequire(import.meta.url)(file)(seen);
 }
 
 async function journalOf(body: string, { seen = {}, signals = [] } = {}) {
@@ -55,21 +71,50 @@ const SHIFTS = {
     "const [a, b] = [ctx.uuid(), ctx.uuid()];",
     "const [b, a] = [ctx.uuid(), ctx.uuid()];",
   ],
+  "swapped calls of a helper": [
+    "const a = newId(ctx), b = newId(ctx);",
+    "const b = newId(ctx), a = newId(ctx);",
+  ],
+  "a swap with types and line breaks": [
+    "const a: string =\n  ctx.uuid();\nconst b: string = ctx.uuid();",
+    "const b: string = ctx.uuid();\nconst a: string =\n  ctx.uuid();",
+  ],
+  "a swap across a step": [
+    `const a = ctx.uuid(); ${STEP} const b = ctx.uuid();`,
+    `const b = ctx.uuid(); ${STEP} const a = ctx.uuid();`,
+  ],
+  "a swap in a loop": [
+    "[1, 2].map(() => ({ a: ctx.uuid(), b: ctx.uuid() }));",
+    "[1, 2].map(() => ({ b: ctx.uuid(), a: ctx.uuid() }));",
+  ],
+  "a swap while moving into a helper": [
+    "const { id: yes } = ctx.awakeable(); const { id: no } = ctx.awakeable();",
+    "function links() { const { id: no } = ctx.awakeable(); const { id: yes } = ctx.awakeable(); return { yes, no }; }\nconst { yes, no } = links();",
+  ],
   "a swap with a rename": ["const a = ctx.uuid(), b = ctx.uuid();", "const c = ctx.uuid(), a = ctx.uuid();"],
 };
 
-for (const [change, [before, after]] of Object.entries(SHIFTS)) {
+for (const [change, [before, changed]] of Object.entries(SHIFTS)) {
   it(`${change} is a mismatch in an attempt and in a check`, async () => {
     const journal = await journalOf(before + STEP);
     assert.equal(await replays(before + STEP, journal), true);
-    assert.equal(await replays(after + STEP, journal), false);
-    const { kind, cause } = await verdictOf(after + STEP, journal);
+    assert.equal(await replays(changed + STEP, journal), false);
+    const { kind, cause } = await verdictOf(changed + STEP, journal);
     assert.deepEqual([kind, cause], ["stops", "other-values"]);
   });
 }
 
 const SAFE = {
-  "renamed variables": ["const a = ctx.uuid(), b = ctx.uuid();", "const c = ctx.uuid(), b = ctx.uuid();"],
+  "a swap of calls that were not reached": [
+    "const a = ctx.uuid(), b = ctx.uuid(); if (seen.later) { const c = ctx.uuid(), d = ctx.uuid(); }",
+    "const a = ctx.uuid(), b = ctx.uuid(); if (seen.later) { const d = ctx.uuid(), c = ctx.uuid(); }",
+  ],
+  "a renamed list": ["const a = [1, 2].map(() => ctx.uuid());", "const b = [1, 2].map(() => ctx.uuid());"],
+  "grouping in an object": [
+    "const a = ctx.uuid(), b = ctx.uuid();",
+    "const ids = { a: ctx.uuid(), b: newId(ctx) };",
+  ],
+  "a renamed variable": ["const a = ctx.uuid(), b = ctx.uuid();", "const c = ctx.uuid(), b = ctx.uuid();"],
   "the first random number": ["ctx.awakeable();", "ctx.random(); ctx.awakeable();"],
   "the first awakeable": ["ctx.uuid();", "ctx.awakeable(); ctx.uuid();"],
   "a call guarded by ctx.since": [
@@ -82,11 +127,36 @@ const SAFE = {
   ],
 };
 
-for (const [change, [before, after]] of Object.entries(SAFE)) {
+for (const [change, [before, changed]] of Object.entries(SAFE)) {
   it(`${change} is compatible`, async () => {
-    assert.equal((await verdictOf(after + STEP, await journalOf(before + STEP))).kind, "goes-on");
+    assert.equal((await verdictOf(changed + STEP, await journalOf(before + STEP))).kind, "goes-on");
   });
 }
+
+it("if several calls have new names, an attempt continues and a check cannot vouch for their order", async () => {
+  const journal = await journalOf(`const approval = ctx.awakeable(), withdrawal = ctx.awakeable(); ${STEP}`);
+  const renamed = `const links = { withdraw: ctx.awakeable(), approve: ctx.awakeable() }; ${STEP}`;
+  assert.equal(await replays(renamed, journal), true);
+  const { kind, cause } = await verdictOf(renamed, journal);
+  assert.deepEqual([kind, cause], ["cannot-tell", "other-values"]);
+});
+
+it("names in minified code are not trusted", async () => {
+  const minified = (code: string) => `${code} /* ${"x".repeat(1_000)} */ ${STEP}`;
+  const journal = await journalOf(minified("const e = ctx.uuid(), t = ctx.uuid();"));
+  const rebuilt = minified("const t = ctx.uuid(), e = ctx.uuid();");
+  assert.equal(await replays(rebuilt, journal), true);
+  assert.equal((await verdictOf(rebuilt, journal)).kind, "cannot-tell");
+  const single = minified("const e = ctx.uuid();");
+  assert.equal((await verdictOf(single, await journalOf(single))).kind, "goes-on");
+});
+
+it("a check does not call the removal of a started step's undo compatible", async () => {
+  const undoable = 'await ctx.run("step", () => 1, { undo: () => {} });';
+  const { kind, cause } = await verdictOf(STEP, await journalOf(undoable));
+  assert.deepEqual([kind, cause], ["cannot-tell", "undo-removed"]);
+  assert.equal((await verdictOf(undoable, await journalOf(STEP))).kind, "goes-on");
+});
 
 it("calls after the last command may change, because their values have not left the handler", async () => {
   const journal = await journalOf(`ctx.uuid(); ${STEP} ctx.uuid();`);
@@ -138,12 +208,12 @@ it("after calls were added, removed or moved, a replay fails or every used varia
   const property = fc.asyncProperty(fc.array(line, { maxLength: 6 }), edit, async (calls, change) => {
     const before = calls.map((call, index) => textOf(call, `v${index}`));
     const [kind, from, to, added] = change;
-    const after = [...before];
-    const taken = kind === "add" ? [textOf(added, "added")] : after.splice(from % (after.length || 1), 1);
-    if (kind !== "remove") after.splice(to % (after.length + 1), 0, ...taken);
+    const changed = [...before];
+    const taken = kind === "add" ? [textOf(added, "added")] : changed.splice(from % (changed.length || 1), 1);
+    if (kind !== "remove") changed.splice(to % (changed.length + 1), 0, ...taken);
     const [first, second] = [{}, {}];
     const journal = await journalOf([...before, STEP].join("\n"), { seen: first });
-    const isCompatible = await replays([...after, STEP].join("\n"), journal, second);
+    const isCompatible = await replays([...changed, STEP].join("\n"), journal, second);
     outcomes.add(isCompatible);
     for (const name of isCompatible ? Object.keys(first) : []) assert.equal(second[name], first[name], name);
   });

@@ -9,82 +9,100 @@
  * | ----------------------------- | ------------------------------------------------------- | --------------------------------- |
  * | `uuid`, `random`, `awakeable` | number of calls                                         | with every command, unless zero   |
  * | `order`                       | hash of the order of the calls of `uuid` and `random`   | likewise, if both were called     |
- * | `names METHOD`                | the handler's `ValueNames` for it, separated by spaces  | from the second call, if changed  |
+ * | `labels METHOD`               | the labels of the calls since the last such entry       | from the second call on           |
  * | `signal NAME`                 | number of signals of that name that waits have received | if changed                        |
  *
  * A sequence that the command does not mention is not compared: the invocation had used none of its values.
  */
-import type { Header } from "@holdfast/protocol";
+import type { Command, Header } from "@holdfast/protocol";
 
-import { movedName, type Generator, type ValueNames } from "../definition/value-names.ts";
+import type { CallLabels } from "./call-labels.ts";
+import { CallOrder } from "./call-order.ts";
 import type { Shift } from "./mismatch.ts";
 import type { NamedSignals } from "./operations.ts";
 
-const NAMES = "names ";
+/** The methods of `ctx` whose result depends on the number of earlier calls. */
+type Method = "uuid" | "random" | "awakeable";
+
+/** A difference that an attempt accepts, but that keeps a check from calling the code compatible. */
+export type Doubt =
+  /** Values were generated before a command of an SDK that did not record positions, and no later command has covered them. */
+  | { readonly kind: "older-sdk" }
+  | { readonly kind: "renamed" | "no-source"; readonly method: Method }
+  | { readonly kind: "undo-removed"; readonly step: string };
+
+const LABELS = "labels ";
 const SIGNAL = "signal ";
 const FNV_PRIME = 0x01000193;
 
 export class Positions {
-  /** Some values were generated before a command of an SDK that did not record positions, and no later command has covered them. */
-  hasUnverified = false;
   readonly #signals: NamedSignals;
-  #calls: Record<Generator, number> | undefined = undefined;
+  readonly #labels: CallLabels;
+  #methods: Map<Method, CallOrder> | undefined = undefined;
   #order = 0;
-  #names: ValueNames | undefined = undefined;
-  /** The last `names` entry of the journal for each method. */
-  #recordedNames: Map<string, string> | undefined = undefined;
+  #doubt: Doubt | undefined = undefined;
+  #hasUncounted = false;
 
-  constructor(signals: NamedSignals) {
+  constructor(signals: NamedSignals, labels: CallLabels) {
     this.#signals = signals;
+    this.#labels = labels;
   }
 
-  /** Counts a call. `names` are those of the handler. */
-  count(method: Generator, names: ValueNames): void {
-    this.#calls ??= { uuid: 0, random: 0, awakeable: 0 };
-    this.#calls[method] += 1;
-    this.#names = names;
+  get doubt(): Doubt | undefined {
+    return this.#doubt ?? (this.#hasUncounted ? { kind: "older-sdk" } : undefined);
+  }
+
+  /** Counts a call. `entry` is the function that the handler called. */
+  count(method: Method, entry: unknown): void {
+    const methods = (this.#methods ??= new Map<Method, CallOrder>());
+    if (!methods.has(method)) methods.set(method, new CallOrder(method, this.#labels));
+    methods.get(method)?.count(entry);
+    // The lengths of the two names differ.
     if (method !== "awakeable") this.#order = Math.imul(this.#order ^ method.length, FNV_PRIME) >>> 0;
   }
 
   /** The positions for a new command, if there are any. */
   record(): readonly Header[] | undefined {
     const received = this.#signals.takeReceivedNames();
-    if (this.#calls === undefined && received === undefined) return undefined;
+    if (this.#methods === undefined && received === undefined) return undefined;
     const positions: Header[] = [];
     for (const name of received ?? []) positions.push([SIGNAL + name, String(this.#signals.consumed(name))]);
-    if (this.#calls === undefined) return positions;
-    const { uuid, random } = this.#calls;
-    if (uuid > 0 && random > 0) positions.push(["order", this.#order.toString(36)]);
-    for (const [method, calls] of Object.entries(this.#calls)) {
-      if (calls > 0) positions.push([method, String(calls)]);
-      const names = calls < 2 ? undefined : this.#names?.get(method as Generator)?.join(" ");
-      if (names === undefined || names === this.#recordedNames?.get(method)) continue;
-      (this.#recordedNames ??= new Map()).set(method, names);
-      positions.push([NAMES + method, names]);
+    if (this.#calls("uuid") > 0 && this.#calls("random") > 0)
+      positions.push(["order", this.#order.toString(36)]);
+    for (const [method, order] of this.#methods ?? []) {
+      positions.push([method, String(order.calls)]);
+      const labels = order.record();
+      if (labels !== undefined) positions.push([LABELS + method, labels]);
     }
     return positions;
   }
 
-  /** Compares the code with the positions of the recorded command that it has just issued again. */
-  compare(positions: readonly Header[] | undefined, beganOnOlderSdk: boolean): Shift | undefined {
+  /** Compares the code with the recorded command that it has just issued again. */
+  compare(recorded: Command, command: Command, beganOnOlderSdk: boolean): Shift | undefined {
+    const { positions, hasNoUndo, name = "" } = recorded;
     this.#signals.takeReceivedNames();
-    this.hasUnverified = positions === undefined && beganOnOlderSdk && this.#calls !== undefined;
+    this.#hasUncounted = positions === undefined && beganOnOlderSdk && this.#methods !== undefined;
+    if (command.hasNoUndo === true && hasNoUndo !== true && !beganOnOlderSdk)
+      this.#doubt ??= { kind: "undo-removed", step: name };
     if (positions === undefined) return undefined;
-    const recorded = new Map(positions);
-    let shift = this.#otherCalls(recorded);
+    let shift = this.#otherCalls(new Map(positions));
     for (const [key, value] of positions) {
       if (key.startsWith(SIGNAL)) shift ??= this.#signalLeft(key.slice(SIGNAL.length), Number(value));
-      else if (key.startsWith(NAMES)) shift ??= this.#otherNames(key.slice(NAMES.length) as Generator, value);
+      else if (key.startsWith(LABELS)) shift ??= this.#otherLabels(key.slice(LABELS.length) as Method, value);
     }
     return shift;
   }
 
+  #calls(method: Method): number {
+    return this.#methods?.get(method)?.calls ?? 0;
+  }
+
   #otherCalls(recorded: ReadonlyMap<string, string>): Shift | undefined {
     // `uuid` and `random` take their values from one sequence.
-    const methods: Generator[] = recorded.has("uuid") || recorded.has("random") ? ["uuid", "random"] : [];
+    const methods: Method[] = recorded.has("uuid") || recorded.has("random") ? ["uuid", "random"] : [];
     if (recorded.has("awakeable")) methods.push("awakeable");
     for (const method of methods) {
-      const [before, now] = [Number(recorded.get(method) ?? 0), this.#calls?.[method] ?? 0];
+      const [before, now] = [Number(recorded.get(method) ?? 0), this.#calls(method)];
       if (before === now) continue;
       return {
         change: `${now > before ? "adds" : "removes"} a call of ctx.${method}`,
@@ -101,14 +119,15 @@ export class Positions {
     };
   }
 
-  #otherNames(method: Generator, recorded: string): Shift | undefined {
-    (this.#recordedNames ??= new Map()).set(method, recorded);
-    const [before, now] = [recorded.split(" "), this.#names?.get(method) ?? []];
-    const moved = movedName(before, now, this.#calls?.[method] ?? 0);
-    if (moved === undefined) return undefined;
+  #otherLabels(method: Method, recorded: string): Shift | undefined {
+    const found = this.#methods?.get(method)?.compare(recorded);
+    if (found?.kind !== "moved") {
+      if (found !== undefined) this.#doubt ??= { kind: found.kind, method };
+      return undefined;
+    }
     return {
       change: `reorders the calls of ctx.${method}`,
-      detail: `\`${moved}\` has changed places: the order was ${before.join(", ")}, and is ${now.join(", ")}`,
+      detail: `the call that is assigned to \`${found.name}\` has changed places with another one`,
       isReordered: true,
     };
   }

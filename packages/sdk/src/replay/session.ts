@@ -116,7 +116,7 @@ export class Session implements SdkEnd {
   readonly #program: Program;
   readonly #commands: Commands;
   readonly #operations = new OperationTable();
-  readonly positions: Positions = new Positions(this.#operations.named);
+  readonly positions: Positions;
   readonly #steps: Steps;
   #isOver = false;
 
@@ -126,6 +126,7 @@ export class Session implements SdkEnd {
     this.#engine = engine;
     this.#program = program;
     this.values = new StoredValues(start, environment, (error) => this.failWith(error));
+    this.positions = new Positions(this.#operations.named, environment.labels);
     this.#commands = new Commands(start, environment, program.callSites, this.positions);
     this.notes = new SchemaNotes(start, environment, engine, this.#commands);
     this.#steps = new Steps(

@@ -1,0 +1,139 @@
+/**
+ * Labels a call of `ctx` with the variables and fields to which the source code assigns its result. A label survives edits that
+ * move the call to another line or function, which a line number does not.
+ */
+
+/** Names, separated by spaces. Empty if the statements contain none, and `NO_SOURCE` if they cannot be read. */
+export type Label = string;
+
+export const NO_SOURCE: Label = "?";
+
+/** A captured stack. Formatting it costs more than capturing it, and happens when `stack` is read. */
+export interface Trace {
+  stack?: string;
+}
+
+interface Runtime {
+  stackTraceLimit?: number;
+  captureStackTrace?: (trace: Trace, entry: unknown) => void;
+}
+
+/** Enough for a call inside two helper functions and a `map`. */
+const FRAMES_MAX = 4;
+const CACHED_MAX = 2_000;
+const LABEL_LENGTH_MAX = 200;
+/** Longer lines are minified, and their names can change places from one build to the next. */
+const LINE_LENGTH_MAX = 1_000;
+const FRAME = /^\s+at (?:.*? \()?(.+):(\d+):(\d+)\)?$/;
+/** The first frame that is not the handler's synchronous code. `callHandler` is in `program-table.ts`. */
+const END = /^\s+at (?:async |callHandler\b|(?:.*\()?node:)/;
+/** Words that do not distinguish one value from another. */
+const COMMON = new Set(["const", "let", "var", "await", "async", "return", "this", "ctx", "id", "promise"]);
+
+export function traceOf(entry: unknown): Trace {
+  const runtime = Error as unknown as Runtime;
+  const [trace, limit]: [Trace, number | undefined] = [{}, runtime.stackTraceLimit];
+  runtime.stackTraceLimit = FRAMES_MAX;
+  runtime.captureStackTrace?.(trace, entry);
+  if (limit !== undefined) runtime.stackTraceLimit = limit;
+  return trace;
+}
+
+/** Reads each source file once. One instance serves all handlers of a process. */
+export class CallLabels {
+  readonly #readFile: (location: string) => string | undefined;
+  readonly #byStack = new Map<string, Label>();
+  readonly #lines = new Map<string, readonly string[] | undefined>();
+
+  /** `readFile` takes a path or a file URL, and returns undefined for a file that cannot be read. */
+  constructor(readFile: (location: string) => string | undefined) {
+    this.#readFile = readFile;
+  }
+
+  /** `method` is the method of `ctx` that captured the trace. */
+  of({ stack }: Trace, method: string): Label {
+    if (typeof stack !== "string") return NO_SOURCE;
+    let label = this.#byStack.get(stack);
+    if (label === undefined) {
+      if (this.#byStack.size >= CACHED_MAX) this.#byStack.clear();
+      this.#byStack.set(stack, (label = this.#labelOf(stack, method)));
+    }
+    return label;
+  }
+
+  #labelOf(stack: string, method: string): Label {
+    const [first = "", ...callers] = stack.split("\n").slice(1);
+    const site = this.#siteOf(first);
+    // The file may have changed since it was loaded, or a source map may be wrong.
+    if (site === undefined || !site.after.includes(method)) return NO_SOURCE;
+    const names = namesBefore(site.before);
+    for (const frame of callers) {
+      if (END.test(frame)) break;
+      const outer = namesBefore(this.#siteOf(frame)?.before ?? "");
+      // In `const { a, b } = create(ctx)`, the names inside `create` are the more precise ones.
+      if (!outer.some((name) => names.includes(name))) names.push(...outer);
+    }
+    return names.join(" ").slice(0, LABEL_LENGTH_MAX).toWellFormed();
+  }
+
+  /** The text of a frame's line around its column. A line that continues an assignment is joined with the one above. */
+  #siteOf(frame: string): { readonly before: string; readonly after: string } | undefined {
+    const [, file, row, column] = FRAME.exec(frame) ?? [];
+    if (file === undefined) return undefined;
+    if (!this.#lines.has(file)) this.#lines.set(file, this.#readFile(file)?.split("\n"));
+    const lines = this.#lines.get(file);
+    const [above = "", line] = [lines?.[Number(row) - 2], lines?.[Number(row) - 1]];
+    if (line === undefined || line.length > LINE_LENGTH_MAX) return undefined;
+    const start = above.length <= LINE_LENGTH_MAX && /[=:(]\s*$/.test(above) ? above : "";
+    return { before: `${start} ${line.slice(0, Number(column) - 1)}`, after: line.slice(Number(column) - 1) };
+  }
+}
+
+const LITERAL_OR_COMMENT = /"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|`[^`]*?(?:`|\$\{)|\/\*.*?\*\//g;
+/** The part of the callee that precedes the column of a call: `ctx.` in `ctx.uuid()`. */
+const RECEIVER = /(?:[\w$]+\??\.)+$/;
+const PATTERN_KEY = /[\w$]+\s*:(?=[^{}]*\}\s*=)/g;
+const LIST_ASSIGNMENT = /\[([^[\]]*)\]\s*=[^;[]*\[([^;[\]]*)$/;
+
+/** The names in the text before a call, back to the start of its statement, argument or field. */
+function namesBefore(text: string): string[] {
+  const code = text.replaceAll(LITERAL_OR_COMMENT, " ").replace(RECEIVER, "").replaceAll(PATTERN_KEY, "");
+  const [, targets, items = ""] = LIST_ASSIGNMENT.exec(code) ?? [];
+  const own = targets === undefined ? partsOf(code).at(-1) : targets.split(",")[partsOf(items).length - 1];
+  return (own?.match(/[\p{L}_$][\p{L}\p{N}_$]*/gu) ?? []).filter((name) => !COMMON.has(name));
+}
+
+/** Splits at the commas, semicolons and opening braces that are not inside a closed pair of brackets. */
+function partsOf(code: string): string[] {
+  const parts: string[] = [];
+  let [depth, end] = [0, code.length];
+  for (let at = end - 1; at >= 0; at--) {
+    const character = code.charAt(at);
+    if (")]}".includes(character)) depth += 1;
+    else if (depth > 0 && "([{".includes(character)) depth -= 1;
+    else if (depth === 0 && ",;{".includes(character)) {
+      parts.unshift(code.slice(at + 1, end));
+      end = at;
+    }
+  }
+  return [code.slice(0, end), ...parts];
+}
+
+interface FileSystem {
+  readFileSync(location: unknown, encoding: "utf8"): string;
+}
+
+/** Reads the module through `process`, because an import would tie the package to one runtime. */
+export function readSourceFile(location: string): string | undefined {
+  const { process, URL } = globalThis as {
+    readonly process?: { readonly getBuiltinModule?: (name: string) => FileSystem | undefined };
+    readonly URL?: new (text: string) => unknown;
+  };
+  try {
+    const file = URL !== undefined && location.startsWith("file:") ? new URL(location) : location;
+    return process?.getBuiltinModule?.("node:fs")?.readFileSync(file, "utf8");
+  } catch {
+    // The code is not from a file, or the runtime denies access. The caller reports `NO_SOURCE`.
+    return undefined;
+  }
+}
