@@ -171,7 +171,7 @@ const CASES = [
     async reach(op) {
       await op.deploy([shopOf("newer")]);
       const { stdout, stderr } = await op.run("deployments", "register", op.first.url);
-      return { text: (stdout + stderr).match(/To go back.*/)[0], newCallsTo: op.first.id };
+      return { text: (stdout + stderr).match(/To route them.*/)[0], newCallsTo: op.first.id };
     },
   },
   {
