@@ -198,7 +198,7 @@ test("invocations of Restate's SDK stay, unless someone takes them unchecked", a
   assert.equal((await admin().invocations.get(id)).status, "paused");
   assert.match(
     await text("services", "roll-back", "wages", ...WHY, "--yes", "--unchecked"),
-    /1 is not checked/,
+    /1 is not fully checked/,
   );
   await reaches(id, "completed");
 });

@@ -24,7 +24,8 @@ export function needsBaseline({ outlook }: Verdict): boolean {
  */
 export function conclude(verdict: Verdict, baseline: Baseline | undefined, isSchedule: boolean): Verdict {
   const { outlook, since } = verdict;
-  if (outlook === undefined) return verdict.kind === "goes-on" ? olderSdk("look ahead") : verdict;
+  if (outlook === undefined)
+    return verdict.kind === "goes-on" ? { ...olderSdk("look ahead"), replays: true } : verdict;
   if (baseline === undefined || !outlook.needsBaseline) return verdict;
   const before = baseline === "incompatible" ? undefined : baseline;
   const kept = { outlook, ...(since === undefined ? {} : { since }) };

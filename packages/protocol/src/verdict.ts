@@ -22,6 +22,8 @@ export type Verdict = (Objection | { readonly kind: "goes-on" }) & {
   readonly outlook?: Outlook;
   /** The invocation is compatible only because it fails in the same way with its current code. */
   readonly failsAlready?: true;
+  /** The verdict is unknown only because an older SDK, which has replayed the journal without a mismatch, cannot look ahead. */
+  readonly replays?: true;
 };
 
 /** Why an invocation is incompatible with the code ("stops"), or why that is unknown ("cannot-tell"). */

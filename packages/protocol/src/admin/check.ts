@@ -220,7 +220,7 @@ class ScheduleTally {
 }
 
 function findingOf({ service, handler }: Subject, verdict: Verdict & Objection): Finding {
-  const { since: _since, outlook: _outlook, ...objection } = verdict;
+  const { since: _since, outlook: _outlook, replays: _replays, ...objection } = verdict;
   return { verdict: objection.kind === "stops" ? "incompatible" : "unknown", ...objection, service, handler };
 }
 

@@ -135,7 +135,7 @@ function invocationSentences({
     held > 0 &&
       `${counted(held, "was paused by an operator, and stays", "were paused by an operator, and stay")} paused.`,
     unchecked > 0 &&
-      `${counted(unchecked, "is", "are")} not checked: an incompatible invocation stops with a journal mismatch.`,
+      `${counted(unchecked, "is", "are")} not fully checked: an incompatible invocation can stop with a journal mismatch, or continue with other values.`,
     notBegun > 0 && `${counted(notBegun, "queued call begins", "queued calls begin")} there.`,
     stay > 0 && `${counted(stay, "stays where it is", "stay where they are")}: keep that deployment running.`,
   ];

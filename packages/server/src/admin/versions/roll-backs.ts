@@ -43,19 +43,22 @@ const ORDERS_MAX = 1_000;
 const AGAIN_MS_MIN = 500;
 const AGAIN_MS_MAX = 10_000;
 
-/** Gathers what goes back and what stays. */
-class Tally {
+/** Decides which invocations move, and counts those that move and stay. */
+export class Tally {
   readonly #engine: EngineAccess;
   readonly #to: string;
   readonly #isUnchecked: boolean;
   readonly #seen = new Set<string>();
+  /** Invocations that were not waiting when the rollback found them. The rollback itself suspends a running one to move it. */
+  readonly #active: Set<string>;
   readonly #staying = new CheckTally();
   readonly #tags = new TagTally();
   readonly #going = { count: 0, waiting: 0, running: 0, held: 0, unchecked: 0 };
   /** Those whose check got no answer. */
   readonly unanswered: string[] = [];
 
-  constructor(engine: EngineAccess, to: string, isUnchecked: boolean) {
+  constructor(engine: EngineAccess, to: string, isUnchecked: boolean, active: readonly string[] = []) {
+    this.#active = new Set(active);
     this.#engine = engine;
     this.#to = to;
     this.#isUnchecked = isUnchecked;
@@ -83,13 +86,16 @@ class Tally {
     this.#tags.add(checkedInvocation(row).tags);
   };
 
-  #objection(row: Readonly<Invocation>, verdict: Objection): Objection | undefined {
+  #objection(row: Readonly<Invocation>, verdict: Objection & Verdict): Objection | undefined {
     // The edits of a check are for code that is still being written.
     const { edit: _edit, ...objection } = verdict;
     if (!isUncheckable(verdict)) return objection;
     const refusal = refuseDeployment(this.#engine.tables, this.#to, row);
     if (refusal?.ok === false) return { kind: "stops", cause: "handler-gone", reason: refusal.message };
-    return this.#isUnchecked ? undefined : objection;
+    if (verdict.replays === true && row.status !== "suspended") this.#active.add(row.id);
+    // With the SDK of version 0.1.0, a rollback would otherwise leave every failing invocation on the broken code.
+    const isActive = verdict.replays === true && this.#active.has(row.id);
+    return this.#isUnchecked || isActive ? undefined : objection;
   }
 
   result(): Judged {
@@ -97,7 +103,7 @@ class Tally {
   }
 }
 
-/** What a roll back to this code would move. It changes nothing. */
+/** What a rollback to this code would move. Nothing is changed. */
 export async function judgeBack(
   engine: EngineAccess,
   code: Code,
@@ -218,7 +224,7 @@ export class RollBacks implements RollBackDesk {
   ): Promise<{ readonly judged: Judged; readonly left: readonly string[] | undefined }> {
     const { engine } = this.#deps;
     const { to, sources, unchecked } = order;
-    const tally = new Tally(engine, to, unchecked);
+    const tally = new Tally(engine, to, unchecked, ids);
     const busy: Array<readonly string[]> = [];
     for (const { service, from } of sources) {
       const isStopped = (): boolean => this.#isClosing() || !isInForce(engine.tables, order, service);
