@@ -7,7 +7,7 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { after, afterEach, before, describe, test } from "node:test";
 
-import { withClockTimes } from "@holdfast/protocol";
+import { releaseId, withClockTimes } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import { BEHIND_APPROVAL, CUSTOMERS, UNPAID_ORDERS } from "../../server/src/admin/testing/shop-week/week.ts";
@@ -56,7 +56,7 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
       const time = withClockTimes(createdAt.replace(/:\d\d\.\d+Z$/, "Z"), Date.now());
       await heading(you.page, `billing/charge has been failing since the release of ${time}`);
       await you.button("Roll back…", payments(you));
-      await you.sees(`in place of ${morning.deployments["billing-2"]}`, dialog(you));
+      await you.sees(`instead of ${releaseId(2)}.`, dialog(you));
     },
   ],
   "Whose orders are affected?": [
@@ -80,7 +80,7 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
     },
   ],
   "Who is in whose way?": [
-    (you) => incident(you, "wallets/ada and wallets/bo waiting for each other").waitFor(),
+    (you) => incident(you, "wallets/ada and wallets/bo are waiting for each other").waitFor(),
     async (you) => {
       await you.link("Who holds it");
       await you.link("accounts/ada");
@@ -96,7 +96,10 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
   ],
   "What happens if nobody acts?": [
     (you) =>
-      you.sees(/Their tries end between .*\d\d:\d\d and .*\d\d:\d\d\. Then they are paused/, payments(you)),
+      you.sees(
+        /Retries run out between .*\d\d:\d\d and .*\d\d:\d\d\. Each call is then paused/,
+        payments(you),
+      ),
     async (you) => {
       await you.goTo("Invocations");
       await you.link("Delayed");
@@ -111,9 +114,12 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
   "Can just these be tried again, on code that works?": [
     async (you) => {
       await you.button("Roll back…", payments(you));
-      await you.sees(`New calls of billing go to ${morning.deployments["billing-1"]}`, dialog(you));
+      await you.sees(
+        `New calls of billing go to ${releaseId(1)} (${morning.deployments["billing-1"]}`,
+        dialog(you),
+      );
       await you.sees(`${UNPAID_ORDERS} open invocations go back (customer: ada, bo, cy,`, dialog(you));
-      await you.sees(/tried at once/, dialog(you));
+      await you.sees(/retried immediately/, dialog(you));
     },
   ],
   "What keeps a card from being charged twice?": [
