@@ -18,7 +18,7 @@ import {
   type StandardSchema,
 } from "../standard-schema.ts";
 import { issuesOfForm } from "./schema-change.ts";
-import { misfitText, readThroughSchema, waitForPerson, type StoredValue } from "./schema-value.ts";
+import { misfitOf, readThroughSchema, waitForPerson, type StoredValue } from "./schema-value.ts";
 
 interface Source {
   readonly schema: StandardSchema;
@@ -128,7 +128,7 @@ export class CheckedWaits {
       if (misfits.length > 0) waitForPerson(session, what, misfits);
     }
     // An earlier SDK left no note. Only the replay tells whether its schema refused the value too.
-    if (session.notes.isReplaying) session.notes.suspicion = misfitText(session, what, issues);
+    if (session.notes.isReplaying) session.notes.suspicion = misfitOf(session, what, issues);
     const message = `${what} does not fit its schema: ${describeIssues(issues)}`;
     return new TerminalError(message, { status: 400, code: "payload-invalid" });
   }

@@ -9,7 +9,7 @@ import { traitsOf, type SchemaTraits } from "../definition/schema-traits.ts";
 import { CancelledError, PauseError, terminalErrorOf, type TerminalError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { AttemptOver, errorOf, failureOf, messageOf } from "../replay/failure.ts";
-import { NoAnswer, type Noted } from "../replay/schema-notes.ts";
+import { NoAnswer, type Misfit, type Noted } from "../replay/schema-notes.ts";
 import type { Session } from "../replay/session.ts";
 import {
   describeIssues,
@@ -58,16 +58,16 @@ export function waitForPerson(
   issues: readonly StandardIssue[],
   more = "",
 ): never {
-  session.failWith(new PauseError(misfitText(session, what, issues) + more));
+  const misfit = misfitOf(session, what, issues);
+  session.notes.misfit ??= misfit;
+  session.failWith(new PauseError(misfit.message + more));
   throw new AttemptOver();
 }
 
-export function misfitText(
-  { invocationId }: Session,
-  what: string,
-  issues: readonly StandardIssue[],
-): string {
-  return `${what} was accepted earlier, and does not fit the schema of the present code: ${describeIssues(issues)}. ${waysOut(invocationId)}`;
+export function misfitOf({ invocationId }: Session, what: string, issues: readonly StandardIssue[]): Misfit {
+  const detail = describeIssues(issues);
+  const message = `${what} was accepted earlier, and does not fit the schema of the present code: ${detail}. ${waysOut(invocationId)}`;
+  return { what, detail, message };
 }
 
 function waysOut(id: string): string {
@@ -184,7 +184,9 @@ class Reading {
   }
 
   #failed(error: unknown): never {
-    const message = `${this.#stored.what} was accepted earlier, and the schema of the present code throws: ${messageOf(error)}`;
+    const [{ what }, detail] = [this.#stored, messageOf(error)];
+    const message = `${what} was accepted earlier, and the schema of the present code throws: ${detail}`;
+    this.#session.notes.misfit ??= { what, detail, message };
     this.#session.failWith(new Error(message, { cause: error }));
     throw new AttemptOver();
   }
@@ -271,8 +273,11 @@ class Reading {
       session.warn(
         `${what} stays as it was accepted, without what its schema adds and does not declare: ${describeIssues(leftOut)}`,
       );
-    if (added.length > 0)
-      session.notes.suspicion ??= `The schema of the present code adds to ${what}, and what was recorded lacks that: ${describeIssues(added)}. ${waysOut(session.invocationId)}`;
+    if (added.length > 0) {
+      const detail = describeIssues(added);
+      const message = `The schema of the present code adds to ${what}, and what was recorded lacks that: ${detail}. ${waysOut(session.invocationId)}`;
+      session.notes.suspicion ??= { what, detail, message };
+    }
     return this.#accept(value);
   }
 }

@@ -3,6 +3,7 @@ import { INPUT_REFUSED, shortText, type ErrorMessage, type Objection } from "@ho
 
 import { isError, isPauseError, readable, terminalErrorOf, textOf } from "../errors.ts";
 import { messageOf, stackOf, userFrameOf } from "../replay/failure.ts";
+import type { Misfit } from "../replay/schema-notes.ts";
 import type { Thrown } from "./look-ahead.ts";
 import { NO_BASELINE_EDIT, placed } from "./objections.ts";
 
@@ -17,9 +18,6 @@ export interface Failed {
 }
 
 const MESSAGE_LENGTH_MAX = 1_000;
-/** The messages of `schema-value.ts`, without their advice. */
-const MISFIT =
-  /^\w+: (?:(.+?) was accepted earlier, and (?:does not fit the schema of the present code|the schema of the present code throws)|The schema of the present code adds to (.+?), and what was recorded lacks that): (.*?)(?:\. Let the schema take.*)?$/s;
 /** Names of the errors that come from a programming mistake, which no retry fixes. */
 const MISTAKES: ReadonlySet<string> = new Set(["TypeError", "ReferenceError", "RangeError", "SyntaxError"]);
 const SCHEMA_EDIT =
@@ -57,17 +55,20 @@ export function failureOfError(thrown: unknown): Failed {
 export function failureOfHandler(error: unknown, isCalled: boolean): Failed {
   const failed = failureOfError(error);
   if (isCalled || terminalErrorOf(error)?.code !== INPUT_REFUSED) return failed;
-  return withSchema(failed, "the input", failed.thrown.message ?? "");
+  return withSchema(failed, { what: "the input", detail: failed.thrown.message ?? "" });
 }
 
 /** For an attempt that has failed. `error` is absent if the session itself has failed it. */
-export function failureOfMessage({ message }: ErrorMessage, error: unknown): Failed {
+export function failureOfMessage(
+  { message }: ErrorMessage,
+  error: unknown,
+  misfit: Misfit | undefined,
+): Failed {
   const failed = failureOfError(error ?? message);
-  const misfit = MISFIT.exec(message);
-  return misfit === null ? failed : withSchema(failed, misfit[1] ?? misfit[2] ?? "", misfit[3] ?? "");
+  return misfit === undefined ? failed : withSchema(failed, misfit);
 }
 
-function withSchema(failed: Failed, what: string, detail: string): Failed {
+function withSchema(failed: Failed, { what, detail }: Omit<Misfit, "message">): Failed {
   const reason = `${what} does not fit the new schema`;
   const certain: Objection = { kind: "stops", cause: "schema", reason, edit: SCHEMA_EDIT, detail };
   return { ...failed, certain, alone: certain };

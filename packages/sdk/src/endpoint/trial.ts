@@ -220,7 +220,7 @@ class Replay implements EngineEnd {
         hasMet: (name) => this.#session.notes.get(sinceSubject(name)) !== undefined,
       });
     }
-    const failed = failureOfMessage(message, this.#session.failure?.error);
+    const failed = failureOfMessage(message, this.#session.failure?.error, this.#session.notes.misfit);
     if (mismatch !== undefined || this.#session.peekRecorded() !== undefined) return failed.certain;
     this.#failed = { ...failed, isEarly: false };
     return this.#conclusion(false);

@@ -33,6 +33,16 @@ export interface Noted {
   readonly firstSchema: string;
 }
 
+/** A stored value that the schema of the present code does not accept. */
+export interface Misfit {
+  /** E.g. `signal "paid"`. */
+  readonly what: string;
+  /** The schema's issues, or its error. */
+  readonly detail: string;
+  /** The message of the attempt's error. */
+  readonly message: string;
+}
+
 /** How long an asynchronous schema may take, and how often it is looked after meanwhile, ms. */
 const ANSWER_MS_MAX = 60_000;
 const LOOK_MS = 250;
@@ -59,7 +69,9 @@ export class SchemaNotes {
   /** True if a schema has run in this attempt. */
   hasJudged = false;
   /** What a schema did in this attempt that it may not have done in earlier ones. It explains a mismatch. */
-  suspicion: string | undefined = undefined;
+  suspicion: Misfit | undefined = undefined;
+  /** Set if a schema has failed the attempt. */
+  misfit: Misfit | undefined = undefined;
   readonly #start: StartMessage;
   readonly #environment: Environment;
   readonly #engine: EngineEnd;
@@ -180,8 +192,12 @@ export class SchemaNotes {
     if (error.code !== JOURNAL_MISMATCH) return error;
     this.#unsent = [];
     if (this.suspicion === undefined) return error;
+    this.misfit = this.suspicion;
     const other = `If this schema has not changed, other code no longer matches the journal at command ${error.relatedCommandIndex}.`;
-    return { ...handlerError(new PauseError(`${this.suspicion} ${other}`), undefined), stacktrace: "" };
+    return {
+      ...handlerError(new PauseError(`${this.suspicion.message} ${other}`), undefined),
+      stacktrace: "",
+    };
   }
 
   close(): void {
