@@ -9,7 +9,7 @@ export type Outlook = {
    * - `step`: at a step, the result of a call, or the limit of the simulation. Further waits may follow.
    */
   readonly end: "return" | "error" | "wait" | "step";
-  /** The code that follows a wait was not examined, because the value of the wait is unknown. */
+  /** The code that follows a wait was not examined, because the value of the wait is unknown or the simulation has reached its limit. */
   readonly isPartial: boolean;
   /** The verdict depends on what the current code of the invocation does. */
   readonly needsBaseline: boolean;

@@ -62,7 +62,7 @@ export function checkNotes({ upToWait = 0, alreadyFailing }: AnyReport): readonl
   const notes = [];
   if (upToWait > 0)
     notes.push(
-      `${counted(upToWait, "compatible invocation was", "compatible invocations were")} judged only up to a wait for a signal, promise, awakeable or call.`,
+      `${counted(upToWait, "compatible invocation was", "compatible invocations were")} judged only up to a wait for a signal, promise, awakeable or call, or partway through a long loop.`,
     );
   if (alreadyFailing !== undefined && alreadyFailing.count > 0) {
     const { count, invocations } = alreadyFailing;

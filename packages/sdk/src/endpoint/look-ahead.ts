@@ -92,6 +92,7 @@ export class LookAheadRun {
     const isAtStep = this.#hasNewStep || this.#hasOpenStep;
     const isBlocked =
       isAtStep || awaited.some(({ kind, awaits }) => kind !== "promise" && awaits.kind === "completion");
+    const isCutShort = this.#engine.isAtLimit || awaited.some(({ kind }) => kind !== "sleep");
     const named = Array.from(withoutComments(source).matchAll(SIGNAL_CALL), ([, , name = ""]) =>
       signalWait(name),
     );
@@ -102,8 +103,7 @@ export class LookAheadRun {
     const mayWaitUnseen = attempt > 1 && awaitedBefore === undefined && !this.#hasOpenStep;
     return {
       end: thrown !== undefined ? "error" : hasReturned ? "return" : isBlocked ? "step" : "wait",
-      isPartial:
-        this.#hasTimedOut || (!hasEnded && !isAtStep && awaited.some(({ kind }) => kind !== "sleep")),
+      isPartial: this.#hasTimedOut || (!hasEnded && !isAtStep && isCutShort),
       needsBaseline:
         thrown !== undefined ||
         mayWaitUnseen ||

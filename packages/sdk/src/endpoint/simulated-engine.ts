@@ -16,8 +16,9 @@ import {
   type Result,
 } from "@holdfast/protocol";
 
-/** Most completions in one look-ahead. The limit ends a loop of sleeps or sends. */
+/** Most completions in one look-ahead, and most timers among them. A look-ahead runs in production processes, and does not yield to their I/O. */
 const COMPLETIONS_MAX = 1_000;
+const TIMERS_MAX = 100;
 const VOID = { kind: "void" } as const;
 const ALREADY_SETTLED = { kind: "failure", failure: { code: 409, message: "already settled" } } as const;
 
@@ -37,6 +38,7 @@ export class SimulatedEngine {
   readonly #ready: CompletionNotification[] = [];
   readonly #isEnabled: boolean;
   #completions = 0;
+  #timersFired = 0;
 
   /** Without `lookAhead` the engine completes nothing. */
   constructor(lookAhead: LookAhead | undefined, journal: readonly EngineMessage[], now: () => number) {
@@ -114,6 +116,11 @@ export class SimulatedEngine {
     return !this.#isEnabled || this.#completions >= COMPLETIONS_MAX;
   }
 
+  /** True if the look-ahead has reached one of its limits. */
+  get isAtLimit(): boolean {
+    return this.#completions >= COMPLETIONS_MAX || this.#timersFired >= TIMERS_MAX;
+  }
+
   /** Removes and returns the completions that take no time. */
   takeReady(): readonly CompletionNotification[] {
     return this.#ready.splice(0);
@@ -121,13 +128,14 @@ export class SimulatedEngine {
 
   /** Advances the clock to the earliest timer, and returns the completion of that timer. */
   fireTimer(): CompletionNotification | undefined {
-    if (this.isExhausted) return undefined;
+    if (!this.#isEnabled || this.isAtLimit) return undefined;
     let first: readonly [id: number, dueAt: number] | undefined;
     for (const timer of this.#timers) if (first === undefined || timer[1] < first[1]) first = timer;
     if (first === undefined) return undefined;
     const [completionId, dueAt] = first;
     this.#timers.delete(completionId);
     this.#completions += 1;
+    this.#timersFired += 1;
     this.now = Math.max(this.now, dueAt);
     return { type: MessageType.SleepCompletion, completionId, result: VOID };
   }

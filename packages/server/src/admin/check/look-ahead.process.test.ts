@@ -256,7 +256,7 @@ describe("a check of new code", () => {
     assert.deepEqual([executed, ids.map((id) => rowOf(id).journalLength)], [steps, lengths]);
     assert.deepEqual(
       [report.compatible, report.incompatible, report.unknown, report.upToWait],
-      [report.goOn, report.stop, report.cannotTell, 3],
+      [report.goOn, report.stop, report.cannotTell, 4],
     );
   });
 

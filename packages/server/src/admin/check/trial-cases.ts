@@ -108,8 +108,11 @@ function storedData(
 
 /** Approximate size of a trial's messages. */
 export function bytesOf({ start, journal }: TrialInput): number {
-  const stateBytes = start.state.reduce((sum, [, value]) => sum + value.length, 0);
-  return journal.reduce((sum, { body }) => sum + body.length, stateBytes);
+  let bytes = journal.reduce((sum, { body }) => sum + body.length, 0);
+  for (const [, value] of start.state) bytes += value.length;
+  for (const [, result] of start.lookAhead?.promises ?? [])
+    if (result.kind === "value") bytes += result.value.length;
+  return bytes;
 }
 
 /**
