@@ -8,6 +8,8 @@ import { olderSdk, type Objection, type Verdict } from "./verdict.ts";
 /** "incompatible": the current code cannot replay the journal, so the invocation cannot continue there. */
 export type Baseline = Outlook | "incompatible";
 
+const GUARD_ERROR = 'If existing invocations should not get this error, guard it: if (ctx.since("…")) { … }';
+
 /** Undefined if the current code gave no usable result. */
 export function baselineOf({ kind, outlook }: Verdict): Baseline | undefined {
   return outlook ?? (kind === "stops" ? "incompatible" : undefined);
@@ -35,7 +37,21 @@ export function conclude(verdict: Verdict, baseline: Baseline | undefined, isSch
   const objection = thrown?.kind === "stops" ? thrown : (waits ?? thrown);
   if (objection !== undefined) return { ...objection, ...kept };
   const failsAlready = failure !== undefined && !(failure.isTerminal && failure.followsTimeout);
+  // The change under test may already be deployed. Without a baseline, only a cancelled invocation is compatible despite an error.
+  if (failsAlready && before?.isReplacement === true && verdict.kind !== "goes-on")
+    return verdict.kind === "stops" ? verdict : { ...failsSinceReplacement(failure), ...kept };
   return { kind: "goes-on", ...kept, ...(failsAlready ? { failsAlready } : {}) };
+}
+
+function failsSinceReplacement({ name, message = "", place }: OutlookFailure): Objection {
+  return {
+    kind: "cannot-tell",
+    cause: "no-baseline",
+    ...(place === undefined ? {} : { place }),
+    reason: `the new code throws ${name}, and so does the current code, which has replaced earlier code at the same address`,
+    edit: GUARD_ERROR,
+    detail: message,
+  };
 }
 
 /** `before` is undefined if the current code cannot replay the journal. */
@@ -48,35 +64,36 @@ function failureObjection(
   if (old !== undefined && isSameFailure(now, old)) return undefined;
   // These errors are certain to stop the invocation, such as a TypeError or a schema that rejects the input.
   if (verdict.kind === "stops") return verdict;
-  const thrown = (kind: Objection["kind"], condition: string, edit: string): Objection => ({
+  const thrown = (kind: Objection["kind"], condition: string): Objection => ({
     kind,
     cause: "throws",
     ...(now.place === undefined ? {} : { place: now.place }),
     reason: `the new code throws ${now.name}${condition}`,
-    edit,
+    edit: GUARD_ERROR,
     detail: now.message ?? "",
   });
-  const guard = 'If existing invocations should not get this error, guard it: if (ctx.since("…")) { … }';
   if (now.isTerminal && now.followsTimeout) {
     // The new code fails only if the input never arrives, and by then the current code has failed too.
     if (before === undefined || (old !== undefined && (!old.isTerminal || old.timers < now.timers)))
       return undefined;
     if (before.end === "wait")
-      return thrown("cannot-tell", " after a timeout, where the current code keeps waiting", guard);
+      return thrown("cannot-tell", " after a timeout, where the current code keeps waiting");
   }
   const failsToo = old !== undefined && old.timers <= now.timers && (now.isTerminal || !old.isTerminal);
   return before === undefined || failsToo
-    ? thrown("cannot-tell", ", and the current code fails with a different error", guard)
-    : thrown("stops", ", and the current code does not", guard);
+    ? thrown("cannot-tell", ", and the current code fails with a different error")
+    : thrown("stops", ", and the current code does not");
 }
 
 /** A date, a time of day or a Unix time. The message of an error may contain the time of its trial. */
 const TIME = /\d{4}-\d\d-\d\d|\d\d?:\d\d:\d\d(?:\.\d+)?|\b1\d{9}(?:\d{3})?\b/g;
 
-function isSameFailure(a: OutlookFailure, b: OutlookFailure): boolean {
-  if (a.name !== b.name || a.isTerminal !== b.isTerminal) return false;
-  if (a.message === undefined || b.message === undefined) return a.timers === b.timers;
-  return a.message.replace(TIME, "") === b.message.replace(TIME, "");
+function isSameFailure(now: OutlookFailure, old: OutlookFailure): boolean {
+  if (now.name !== old.name || now.isTerminal !== old.isTerminal) return false;
+  // Outside input could still have prevented the old error.
+  if (old.followsTimeout && !now.followsTimeout) return false;
+  if (now.message === undefined || old.message === undefined) return now.timers === old.timers;
+  return now.message.replace(TIME, "") === old.message.replace(TIME, "");
 }
 
 type Waits = Pick<Outlook, "current" | "waits" | "untaken">;

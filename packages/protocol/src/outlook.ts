@@ -24,6 +24,8 @@ export type Outlook = {
   /** Signals that have arrived and that the handler has not taken, each with their number. */
   readonly untaken: ReadonlyArray<readonly [wait: string, count: number]>;
   readonly failure?: OutlookFailure;
+  /** Set by the server in a baseline: this code replaced other code at its address after the invocation or schedule was created. */
+  readonly isReplacement?: true;
 };
 
 export type OutlookFailure = {

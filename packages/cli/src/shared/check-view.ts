@@ -20,7 +20,10 @@ type Lines = Pick<Output, "print" | "paint">;
 
 export function printCheck(out: Output, report: CheckReport): void {
   // The report of an older server has no schedules.
-  const { total, goOn, groups, otherServices, schedules } = report as Omit<CheckReport, "schedules"> &
+  const { total, goOn, groups, otherServices, schedules, alreadyFailing } = report as Omit<
+    CheckReport,
+    "schedules" | "alreadyFailing"
+  > &
     Partial<CheckReport>;
   const unchecked = [
     ...Object.entries(otherServices).map(([name, count]) => `${name} (${counted(count, "invocation")})`),
@@ -29,7 +32,8 @@ export function printCheck(out: Output, report: CheckReport): void {
     ),
   ];
   const findings = schedules?.findings ?? [];
-  const isClean = goOn === total && unchecked.length + findings.length === 0;
+  const failing = (alreadyFailing?.count ?? 0) + (schedules?.alreadyFailing.count ?? 0);
+  const isClean = goOn === total && unchecked.length + findings.length + failing === 0;
   out.print(out.paint(isClean ? "green" : "bold", checkHeadline(report)));
   if (unchecked.length > 0) {
     out.print();

@@ -58,21 +58,31 @@ function sumOf(counts: Readonly<Record<string, number>>): number {
 const IDS_SHOWN = 3;
 
 /** What "compatible" does not cover in this report. */
-export function checkNotes({ upToWait = 0, alreadyFailing }: AnyReport): readonly string[] {
+export function checkNotes({ upToWait = 0, alreadyFailing, schedules }: AnyReport): readonly string[] {
   const notes = [];
   if (upToWait > 0)
     notes.push(
       `${counted(upToWait, "compatible invocation was", "compatible invocations were")} judged only up to a wait for a signal, promise, awakeable or call, or partway through a long loop.`,
     );
-  if (alreadyFailing !== undefined && alreadyFailing.count > 0) {
-    const { count, invocations } = alreadyFailing;
-    const ids = invocations.slice(0, IDS_SHOWN).map(({ id }) => id);
+  if (alreadyFailing !== undefined && alreadyFailing.count > 0)
     notes.push(
-      `${counted(count, "compatible invocation throws", "compatible invocations throw")} the same error with the current code and the new code: ` +
-        `${ids.join(", ")}${count > ids.length ? `, and ${numberText(count - ids.length)} more` : ""}.`,
+      failingNote(
+        "invocation",
+        alreadyFailing.count,
+        alreadyFailing.invocations.map(({ id }) => id),
+      ),
     );
-  }
+  if (schedules !== undefined && schedules.alreadyFailing.count > 0)
+    notes.push(failingNote("schedule", schedules.alreadyFailing.count, schedules.alreadyFailing.names));
   return notes;
+}
+
+function failingNote(noun: string, count: number, names: readonly string[]): string {
+  const shown = names.slice(0, IDS_SHOWN);
+  return (
+    `${counted(count, `compatible ${noun} throws`, `compatible ${noun}s throw`)} the same error with the current code and the new code: ` +
+    `${shown.join(", ")}${count > shown.length ? `, and ${numberText(count - shown.length)} more` : ""}.`
+  );
 }
 
 /** E.g. "6 incompatible at `migrate` (deploy.ts:41): the new code calls `backup` first." */

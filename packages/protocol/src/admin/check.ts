@@ -43,6 +43,8 @@ export type ScheduleReport = {
   readonly compatible: number;
   readonly incompatible: number;
   readonly unknown: number;
+  /** Compatible schedules whose next run fails in the same way with the current code. At most 1,000 are listed. */
+  readonly alreadyFailing: { readonly count: number; readonly names: readonly string[] };
   /** At most 1,000 incompatible schedules, then at most 1,000 unknown ones. */
   readonly findings: readonly ScheduleFinding[];
   /** Numbers of schedules that were not judged, because the code does not serve their service. By service. */
@@ -196,11 +198,14 @@ export class CheckTally {
 class ScheduleTally {
   readonly otherServices = new Map<string, number>();
   readonly #counts = { compatible: 0, incompatible: 0, unknown: 0 };
+  readonly #alreadyFailing = { count: 0, names: [] as string[] };
   readonly #findings = { incompatible: [] as ScheduleFinding[], unknown: [] as ScheduleFinding[] };
 
   add(subject: Subject, name: string, verdict: Verdict): void {
     if (verdict.kind === "goes-on") {
       this.#counts.compatible += 1;
+      if (verdict.failsAlready === true && (this.#alreadyFailing.count += 1) <= LISTED_MAX)
+        this.#alreadyFailing.names.push(name);
       return;
     }
     const finding = findingOf(subject, verdict);
@@ -213,6 +218,7 @@ class ScheduleTally {
     return {
       total: compatible + incompatible + unknown,
       ...this.#counts,
+      alreadyFailing: { ...this.#alreadyFailing },
       findings: [...this.#findings.incompatible, ...this.#findings.unknown],
       otherServices: Object.fromEntries(this.otherServices),
     };

@@ -16,6 +16,7 @@ import { connectTo } from "../../shared/connect-to.ts";
 export const exportJournals: Command = defineCommand({
   description:
     "For holdfast check where the server cannot be reached. The file holds inputs, results and state, as text in which you can search. " +
+    "The current deployments replay every exported journal, so code outside of steps runs there. " +
     "The verdict is unknown for an invocation whose replay reads an omitted field.",
   args: [{ name: "file", help: "the file to write; an earlier export there is replaced" }],
   options: {

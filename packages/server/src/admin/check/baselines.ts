@@ -1,6 +1,7 @@
 /** Runs trials on the current code of invocations, to learn what they would do if nothing changed. */
 
-import { baselineOf, verdictOfManifest, type Baseline } from "@holdfast/protocol";
+import { releaseHistory, type Tables } from "@holdfast/engine";
+import { baselineOf, verdictOfManifest, type Baseline, type Verdict } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import type { Trials } from "../../invoker/trials.ts";
@@ -15,14 +16,22 @@ export class Baselines {
   }
 
   /** Undefined if the current code is gone, unreachable, or cannot look ahead. Never rejects. */
-  async of({ current, subject }: TrialCase, { start, journal }: TrialInput): Promise<Baseline | undefined> {
+  async of(trial: TrialCase, { start, journal }: TrialInput): Promise<Baseline | undefined> {
+    const { current, subject } = trial;
     const code = this.#engine.tables.deployments.get(current ?? "");
     if (code === undefined) return undefined;
     const known = verdictOfManifest(code.manifest, subject);
     if (known !== undefined) return baselineOf(known);
     const trials = this.#trials.get(code.id) ?? this.#engine.trialsOn(code);
     this.#trials.set(code.id, trials);
-    return baselineOf(await trials.judge({ ...start, deployment: code.id }, journal));
+    return this.from(trial, await trials.judge({ ...start, deployment: code.id }, journal));
+  }
+
+  /** The baseline in a verdict of the current code. */
+  from(trial: TrialCase, verdict: Verdict): Baseline | undefined {
+    const { outlook } = verdict;
+    if (outlook === undefined || !wasReplaced(this.#engine.tables, trial)) return baselineOf(verdict);
+    return { ...outlook, isReplacement: true };
   }
 
   /** Resolves when every deployment can take another trial. */
@@ -33,4 +42,10 @@ export class Baselines {
   close(): void {
     for (const trials of this.#trials.values()) trials.close();
   }
+}
+
+function wasReplaced(tables: Tables, { subject, current, createdAt }: TrialCase): boolean {
+  const releases = releaseHistory(tables, subject.service)?.releases ?? [];
+  const [, ...replacements] = releases.filter(({ deployment }) => deployment === current);
+  return replacements.some(({ registeredAt }) => registeredAt >= createdAt);
 }

@@ -142,7 +142,8 @@ class Check {
     const verdict = await this.#trials.judge({ ...input.start, deployment: id }, input.journal);
     if (this.#options.isReplayOnly === true) return verdict;
     let baseline: Baseline | undefined;
-    if (trial.current === id) baseline = this.#options.mayBeReplaced === true ? undefined : verdict.outlook;
+    if (trial.current === id)
+      baseline = this.#options.mayBeReplaced === true ? undefined : this.#baselines.from(trial, verdict);
     else if (needsBaseline(verdict)) baseline = await this.#baselines.of(trial, input);
     return conclude(verdict, baseline, trial.subject.schedule !== undefined);
   }

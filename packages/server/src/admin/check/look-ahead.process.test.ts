@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 
-import { conclude, GOES_ON } from "@holdfast/protocol";
+import { checkNotes, conclude, GOES_ON } from "@holdfast/protocol";
 import { handler, object, serve, service, TerminalError, workflow } from "@holdfast/sdk";
 import { TemporaryDirectory, until, type Json } from "@holdfast/testkit";
 import { z } from "zod";
@@ -94,6 +94,12 @@ const CASES: Record<string, Case> = {
   "a timeout that now throws": {
     old: approval("approved", () => "expired"),
     next: approval("approved", late),
+    expected: "incompatible throws",
+    alone: "unknown no-baseline",
+  },
+  "the error of a timeout, now without the wait": {
+    old: afterSleep(approval("approved", late)),
+    next: afterSleep(late),
     expected: "incompatible throws",
     alone: "unknown no-baseline",
   },
@@ -317,6 +323,49 @@ describe("a check of new code", () => {
       "strict schema",
     ]);
     assert.deepEqual([schedules.total, schedules.compatible, schedules.incompatible], [5, 1, 4]);
+  });
+
+  it("does not excuse an error by code that has replaced the earlier code at its address", async () => {
+    const next: Json = casesService("next");
+    // The server cannot see what is behind an address, so a forced registration counts as a replacement.
+    const { url } = await served(next, service("nightly", { run: async (_ctx, input: Json) => input.a.b }));
+    await post("/deployments", { url });
+    const names = [
+      "a field that a delayed call lacks",
+      "a new TerminalError after a sleep, before an undo",
+      "a timeout that now throws",
+    ];
+    const filter = { ids: [] as string[] };
+    for (const name of names) {
+      const target = next[`case${Object.keys(CASES).indexOf(name)}`];
+      const sent = await new LocalClient(server.engine).send(
+        target,
+        {},
+        name === names[0] ? { delay: "3d" } : {},
+      );
+      await until(() => ["scheduled", "suspended"].includes(rowOf(sent.invocationId).status));
+      filter.ids.push(sent.invocationId);
+    }
+    const settings = { service: "nightly", handler: "run", input: {}, cron: "0 2 1 1 *" };
+    const change = { op: "create", settings, replace: false, paused: false };
+    assert.ok((await server.engine.propose({ kind: "change-schedule", name: "nightly", change })).ok);
+    const { deployment } = server.engine.tables.service("nightly");
+    const schedules = async () => await post("/check", { deployment, filter: { service: "nightly" } });
+    assert.equal((await post("/check", { deployment, filter })).alreadyFailing.count, 2);
+    assert.match(
+      checkNotes(await schedules()).join(),
+      /1 compatible schedule throws the same error.*: nightly/,
+    );
+
+    await post("/deployments", { url, force: true });
+    for (const code of [{ deployment }, { url: nextUrl }]) {
+      const verdicts = verdictsIn(await post("/check", { ...code, filter }));
+      assert.deepEqual(
+        names.map((name) => verdicts[name]),
+        ["incompatible throws", "unknown no-baseline", "compatible"],
+      );
+    }
+    assert.equal((await schedules()).schedules.incompatible, 1);
   });
 });
 

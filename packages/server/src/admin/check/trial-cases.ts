@@ -44,6 +44,7 @@ export type TrialCase = {
   readonly invocation: CheckedInvocation;
   /** The deployment that runs it if nothing changes. */
   readonly current: string | undefined;
+  readonly createdAt: number;
   /** Reads the journal. The rows may change, so call it before waiting for anything. */
   readonly input: () => TrialInput;
 };
@@ -59,6 +60,7 @@ export function invocationCase(
     subject: { service, handler, kind, usesRestateSdk: usesRestateSdk(row) },
     invocation: checkedInvocation(row),
     current: row.deployment ?? tables.service(service)?.deployment,
+    createdAt: row.createdAt,
     input() {
       const journal = tables.journal(row);
       const start = trialStart(tables, row, journal, engine.now());
@@ -152,6 +154,7 @@ function scheduleCase(engine: EngineAccess, row: Readonly<ScheduleRow>): TrialCa
     subject: { service, handler, kind, usesRestateSdk: false, schedule },
     invocation: { id: `schedule ${name}` },
     current: served?.deployment,
+    createdAt: row.createdAt,
     input() {
       const due = Math.max(engine.now(), row.next?.due ?? 0);
       const flow = flowOf(settings);
