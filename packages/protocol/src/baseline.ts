@@ -8,7 +8,9 @@ import { olderSdk, type Objection, type Verdict } from "./verdict.ts";
 /** "incompatible": the current code cannot replay the journal, so the invocation cannot continue there. */
 export type Baseline = Outlook | "incompatible";
 
-const GUARD_ERROR = 'If existing invocations should not get this error, guard it: if (ctx.since("…")) { … }';
+/** Next to the error, `ctx.since` would be true for an invocation that is still waiting before it. */
+export const GUARD_ERROR: string =
+  'To spare invocations that have started, begin the handler with const isNew = ctx.since("…"), and throw only if isNew';
 
 /** Undefined if the current code gave no usable result. */
 export function baselineOf({ kind, outlook }: Verdict): Baseline | undefined {

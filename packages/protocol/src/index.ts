@@ -457,7 +457,14 @@ export {
   type SinceName,
   type UnservedCause,
 } from "./admin/versions.ts";
-export { conclude, needsBaseline, waitObjection, type Baseline, baselineOf } from "./baseline.ts";
+export {
+  conclude,
+  GUARD_ERROR,
+  needsBaseline,
+  waitObjection,
+  type Baseline,
+  baselineOf,
+} from "./baseline.ts";
 export type { Outlook, OutlookFailure } from "./outlook.ts";
 export {
   GOES_ON,

@@ -1,5 +1,5 @@
 /** Describes an error that ends a trial, and decides what it means without a baseline. */
-import { INPUT_REFUSED, shortText, type ErrorMessage, type Objection } from "@holdfast/protocol";
+import { GUARD_ERROR, INPUT_REFUSED, shortText, type ErrorMessage, type Objection } from "@holdfast/protocol";
 
 import { isError, isPauseError, readable, terminalErrorOf, textOf } from "../errors.ts";
 import { messageOf, stackOf, userFrameOf } from "../replay/failure.ts";
@@ -38,7 +38,7 @@ export function failureOfError(thrown: unknown): Failed {
   const edit =
     terminal === undefined
       ? "Let the code accept inputs, results and state in the form in which they were stored"
-      : 'Catch the error, or throw it only for new invocations: if (ctx.since("…")) { … }';
+      : GUARD_ERROR;
   const certain: Objection = { kind: "stops", cause: "throws", ...place, reason, edit, detail: message };
   if (MISTAKES.has(name) || isPauseError(error)) return { ...described, certain, alone: certain };
   const alone: Objection = {

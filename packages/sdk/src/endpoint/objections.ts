@@ -91,7 +91,8 @@ export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, 
   });
   const since = (name: string): string => sinceCall(name, code);
   const newOrOld = (name: string): string => `if (${since(name)}) { new } else { old }`;
-  const keep = `Keep it for the runs that have it: if (!${since(`no-${nameOf(recorded)}`)}) { … }`;
+  const kept = `if (!${since(`no-${nameOf(recorded)}`)}) { … }`;
+  const keep = `Keep it for the runs that have it: ${kept}`;
   if (!("command" in now)) {
     const edit = `${keep}. If it is still there, after a new wait: if (ctx.since("…")) { the wait }`;
     return {
@@ -129,7 +130,7 @@ export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, 
     return stop(
       "inserted",
       `the new code calls ${is} first`,
-      `Leave it out for the runs that are past this place: ${guard}`,
+      `If ${is} is new, skip it for invocations that are past this point: ${guard}. If the code now skips ${was}, keep it for them: ${kept}`,
     );
   const instead = areSteps
     ? `If ${is} is the new name of ${was}: ctx.run(${asked} ? ${JSON.stringify(command.name)} : ${JSON.stringify(recorded.name)}, …)`

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { encodeValue, judge, MessageType, UNDO_PREFIX } from "@holdfast/protocol";
+import { conclude, encodeValue, judge, MessageType, UNDO_PREFIX } from "@holdfast/protocol";
 
 import { TerminalError } from "../errors.ts";
 import { service } from "../services/service.ts";
@@ -93,6 +93,34 @@ it("tells the kinds of change apart, and each edit that it names saves the run",
     assert.ok(found.edit.includes(edit), found.edit);
     assert.equal((await verdict(saved)).kind, "goes-on", cause);
   }
+});
+
+it("names the edit that keeps a removed sleep", async () => {
+  const journal = [{ type: MessageType.Sleep, completionId: 1, wakeUpAt: 0, name: "window" }];
+  const { edit } = await verdict((ctx) => ctx.run("charge", never), journal);
+  const [, name] = edit.match(/if \(!ctx\.since\("(.*?)"\)\)/);
+  const saved = async (ctx) => [
+    !ctx.since(name) && (await ctx.sleep("1h", "window")),
+    await run(ctx, "charge"),
+  ];
+  assert.equal((await verdict(saved, journal)).kind, "goes-on");
+});
+
+it("the edit for a new error after a sleep spares a sleeping invocation", async () => {
+  const journal = [{ type: MessageType.Sleep, completionId: 1, wakeUpAt: 0 }];
+  const guardedBy = (isNew) => async (ctx) => {
+    const throws = isNew(ctx);
+    await ctx.sleep("1h");
+    if (throws) throw new TerminalError("below the minimum");
+  };
+  const ahead = { lookAhead: { now: 0 } };
+  const [old, changed, saved] = await Promise.all(
+    [() => false, () => true, (ctx) => ctx.since("minimum")].map((isNew) =>
+      verdict(guardedBy(isNew), journal, ahead),
+    ),
+  );
+  assert.match(conclude(changed, old.outlook, false).edit, /begin the handler with const isNew = ctx\.since/);
+  assert.equal(conclude(saved, old.outlook, false).kind, "goes-on");
 });
 
 it("names the edits for a new name and for a new step, unless the handler's text shows which it is", async () => {
