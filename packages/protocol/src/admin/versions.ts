@@ -43,7 +43,7 @@ export function mayConcernOpenWork({ changes }: RegisterDeploymentResponse, isFo
 /** What becomes of the open invocations that a check has judged, if the registration of this dry run is made. */
 export function takeOverSentences(
   { changes, deployment }: RegisterDeploymentResponse,
-  { total, stop }: CheckReport,
+  { total, stop, cannotTell }: CheckReport,
 ): readonly string[] {
   if (total === 0) return [];
   const taking = changes.flatMap(({ service, takingOver = [] }) =>
@@ -64,5 +64,9 @@ export function takeOverSentences(
     );
   else if (own === 0)
     sentences.push("They are pinned, so all stay on their deployment: keep it until it has drained.");
+  if (stop + cannotTell > 0)
+    sentences.push(
+      "Delayed and queued calls that have not started do not stay: they start on this code, whatever their verdict.",
+    );
   return sentences;
 }
