@@ -9,12 +9,16 @@ import {
   type OutlookFailure,
 } from "@holdfast/protocol";
 
+import { signedMs } from "../definition/durations.ts";
 import { withoutComments } from "../definition/since-names.ts";
 import type { Operation } from "../replay/operations.ts";
 import type { ObservedSession } from "./observed-session.ts";
 import type { SimulatedEngine } from "./simulated-engine.ts";
 
 const SIGNAL_CALL = /\.signal\s*\(\s*(["'`])(.*?)\1/g;
+const UNNAMED_SLEEP = /(?:\.sleep\s*\(|\btimeout\s*:)\s*(["'`])([^"'`]*)\1(?!\s*,\s*["'`])/g;
+/** Covers the time between the command of a sleep and its record. */
+const TOLERANCE_MS = 2_000;
 
 export type Thrown = Omit<OutlookFailure, "timers" | "followsTimeout">;
 
@@ -25,6 +29,8 @@ export class LookAheadRun {
   readonly #engine: SimulatedEngine;
   readonly #journal: readonly EngineMessage[];
   readonly #waits = new Set<string>();
+  /** Durations of the new sleeps without a name. */
+  readonly #durations = new Set<number | undefined>();
   #current: readonly string[] | undefined = undefined;
   #hasTimedOut = false;
   #hasNewStep = false;
@@ -39,6 +45,8 @@ export class LookAheadRun {
 
   /** Call for each command that is not in the journal. */
   accept(command: Command): void {
+    if (command.type === MessageType.Sleep && command.name === undefined)
+      this.#durations.add(command.afterMs);
     if (command.type !== MessageType.Run) this.#engine.accept(command);
     else if (this.#session.isReadingClock && !this.#engine.isExhausted) {
       const { values } = this.#session;
@@ -64,6 +72,24 @@ export class LookAheadRun {
     }
     this.#session.receive(timer);
     return true;
+  }
+
+  /**
+   * True if a pending timer now belongs to a sleep with another duration, and the code still has a sleep with the recorded one. The
+   * journal holds only the end of a sleep, so this takes the time of the last entry for its start.
+   */
+  hasDisplacedSleep(source: string): boolean {
+    const { lookAhead, sinceLastEntryMs } = this.#session.start;
+    if (lookAhead === undefined) return false;
+    return this.#session.replayedSleeps.some(({ recorded, issued }) => {
+      if (!this.#engine.recordedOpen.has(recorded.completionId)) return false;
+      const duration = recorded.wakeUpAt - (lookAhead.now - sinceLastEntryMs);
+      if (isNear(issued.afterMs, duration) || isNear(issued.wakeUpAt, recorded.wakeUpAt)) return false;
+      const written = Array.from(withoutComments(source).matchAll(UNNAMED_SLEEP), ([, , text]) =>
+        signedMs(text),
+      );
+      return [...this.#durations, ...written].some((other) => isNear(other, duration));
+    });
   }
 
   #awaited(): readonly Operation[] {
@@ -137,6 +163,10 @@ export function waitsIn({ signals, namedSignals }: AwaitingSet): readonly string
     ...signals.filter((index) => index >= FIRST_AWAKEABLE_SIGNAL).map(awakeableWait),
     ...namedSignals.map(([name]) => signalWait(name)),
   ];
+}
+
+function isNear(a: number | undefined, b: number): boolean {
+  return a !== undefined && Math.abs(a - b) < TOLERANCE_MS;
 }
 
 function signalWait(name: string): string {

@@ -68,6 +68,13 @@ export const LACKS_DATA: Objection = {
   edit: "A check gets up to 1 MiB of each key's state and promises, and none from an older server or export",
 };
 
+export const DISPLACED_SLEEP: Objection = {
+  kind: "cannot-tell",
+  cause: "other-wait",
+  reason: "a new sleep or timeout may take over the timer of the pending sleep, which would then start again",
+  edit: 'If the wait is new, guard it: if (ctx.since("…")) { the wait }. If only its duration has changed: holdfast invocations move ID --unchecked',
+};
+
 export const NO_BASELINE_EDIT =
   "Check again while the current code is running at its own address, with a current version of the SDK";
 

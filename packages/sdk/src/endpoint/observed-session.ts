@@ -1,4 +1,6 @@
 /** The session of a trial. It behaves like any other session, and shows the trial what the protocol does not carry. */
+import { MessageType, type Command, type SleepCommand } from "@holdfast/protocol";
+
 import type { Awaited, DurablePromise, Operation, OperationKind, Reader } from "../replay/operations.ts";
 import { Session } from "../replay/session.ts";
 
@@ -10,6 +12,8 @@ export class ObservedSession extends Session {
   /** True while `ctx.date.now()` issues its step. */
   isReadingClock = false;
   hasCalledHandler = false;
+  /** The recorded sleeps without a name, each with the command that the code has issued for it. */
+  readonly replayedSleeps: Array<{ readonly recorded: SleepCommand; readonly issued: SleepCommand }> = [];
   #operations: Operation[] = [];
 
   /** The unsettled operations, without steps. */
@@ -39,6 +43,18 @@ export class ObservedSession extends Session {
     entry: Parameters<Session["request"]>[4],
   ): Operation<Value> {
     return this.#observe(super.request(kind, name, build, read, entry));
+  }
+
+  override issue(...[command, entry]: Parameters<Session["issue"]>): Command | undefined {
+    const recorded = super.issue(command, entry);
+    if (
+      command.type === MessageType.Sleep &&
+      recorded?.type === MessageType.Sleep &&
+      recorded !== command &&
+      recorded.name === undefined
+    )
+      this.replayedSleeps.push({ recorded, issued: command });
+    return recorded;
   }
 
   override run(...args: Parameters<Session["run"]>): DurablePromise<unknown> {

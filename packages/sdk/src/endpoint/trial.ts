@@ -37,6 +37,7 @@ import {
 import { LookAheadRun, waitsIn } from "./look-ahead.ts";
 import {
   doubtObjection,
+  DISPLACED_SLEEP,
   HANGS,
   isEnding,
   LACKS_DATA,
@@ -237,12 +238,14 @@ class Replay implements EngineEnd {
     if (failed?.isThrown === true && awaitedBefore !== undefined && this.#lookAhead.timers === 0)
       return failed.certain;
     if (failed === undefined && this.#engine.lacksData) return LACKS_DATA;
-    const outlook = this.#lookAhead.outlook(hasEnded, failed?.thrown, this.#trial.program.source());
+    const source = this.#trial.program.source();
+    const outlook = this.#lookAhead.outlook(hasEnded, failed?.thrown, source);
     if (awaitedBefore !== undefined) {
       const waits = waitsIn(awaitedBefore);
       const objection = waitObjection(outlook, { current: waits, waits, untaken: outlook.untaken });
       if (objection !== undefined && failed?.alone.kind !== "stops") return objection;
     }
+    if (failed === undefined && this.#lookAhead.hasDisplacedSleep(source)) return DISPLACED_SLEEP;
     let objection: Objection | undefined = failed?.alone;
     // A cancelled invocation ends whatever its code throws.
     if (failed?.isThrown === true && (session.isCancelAhead || session.isCancelBehind)) objection = undefined;

@@ -153,6 +153,21 @@ const CASES: Record<string, Case> = {
     next: async (ctx) => [await step(ctx), await ctx.signal("scanned")],
     expected: "compatible",
   },
+  "a new sleep and step before a pending sleep": {
+    old: afterSleep(step),
+    next: async (ctx) => [await ctx.sleep("1d"), await ctx.run("nudge", work), await ctx.sleep("3d")],
+    expected: "unknown other-wait",
+  },
+  "a new sleep before a pending sleep in another function": {
+    old: afterSleep(step),
+    next: async (ctx) => [await ctx.sleep("1d"), await afterSleep(step)(ctx)],
+    expected: "unknown other-wait",
+  },
+  "a shorter sleep": {
+    old: afterSleep(step),
+    next: async (ctx) => [await ctx.sleep("1d"), await step(ctx), await ctx.sleep("3d", "returns")],
+    expected: "compatible",
+  },
   "a signal that has left a race": {
     old: race("yes", "no"),
     next: race("yes"),
