@@ -42,6 +42,7 @@ export function conclude(verdict: Verdict, baseline: Baseline | undefined, isSch
   // The change under test may already be deployed. Without a baseline, only a cancelled invocation is compatible despite an error.
   if (failsAlready && before?.isReplacement === true && verdict.kind !== "goes-on")
     return verdict.kind === "stops" ? verdict : { ...failsSinceReplacement(failure), ...kept };
+  if (outlook.doubt !== undefined) return { ...outlook.doubt, ...kept };
   return { kind: "goes-on", ...kept, ...(failsAlready ? { failsAlready } : {}) };
 }
 

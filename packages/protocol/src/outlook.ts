@@ -24,8 +24,18 @@ export type Outlook = {
   /** Signals that have arrived and that the handler has not taken, each with their number. */
   readonly untaken: ReadonlyArray<readonly [wait: string, count: number]>;
   readonly failure?: OutlookFailure;
+  /** The verdict if nothing else is found, such as an order of random values that cannot be confirmed. */
+  readonly doubt?: Doubt;
   /** Set by the server in a baseline: this code replaced other code at its address after the invocation or schedule was created. */
   readonly isReplacement?: true;
+};
+
+export type Doubt = {
+  readonly kind: "cannot-tell";
+  readonly cause: "other-values" | "undo-removed";
+  readonly at?: string;
+  readonly reason: string;
+  readonly edit: string;
 };
 
 export type OutlookFailure = {
@@ -45,7 +55,7 @@ const ENDS: ReadonlySet<unknown> = new Set(["return", "error", "wait", "step"]);
 
 /** Validates an outlook that another program has sent. */
 export function isOutlook(value: unknown): value is Outlook {
-  const { end, current, waits, ahead, untaken, failure } = { ...(value as object) } as Record<
+  const { end, current, waits, ahead, untaken, failure, doubt } = { ...(value as object) } as Record<
     string,
     unknown
   >;
@@ -54,13 +64,19 @@ export function isOutlook(value: unknown): value is Outlook {
     [current, waits, ahead].every((list) => Array.isArray(list) && list.every(isString)) &&
     Array.isArray(untaken) &&
     untaken.every((entry) => Array.isArray(entry) && isString(entry[0]) && typeof entry[1] === "number") &&
-    (failure === undefined || isFailure(failure))
+    (failure === undefined || isFailure(failure)) &&
+    (doubt === undefined || isDoubt(doubt))
   );
 }
 
 function isFailure(value: unknown): boolean {
   const { name, message = "", place = "", timers } = { ...(value as object) } as Record<string, unknown>;
   return [name, message, place].every(isString) && typeof timers === "number";
+}
+
+function isDoubt(value: unknown): boolean {
+  const doubt = { ...(value as object) } as Record<string, unknown>;
+  return doubt.kind === "cannot-tell" && [doubt.cause, doubt.reason, ...Object.values(doubt)].every(isString);
 }
 
 function isString(value: unknown): boolean {

@@ -30,9 +30,9 @@ export const LOOPS: Objection = {
   reason: "the handler issues commands in a loop that never waits",
 };
 
-const MOVE = "holdfast invocations move --unchecked";
+const MOVE = "holdfast invocations move ID --unchecked";
 
-export function doubtObjection(doubt: Doubt): Objection {
+export function doubtObjection(doubt: Doubt): NonNullable<Outlook["doubt"]> {
   if (doubt.kind === "undo-removed")
     return {
       kind: "cannot-tell",
@@ -47,7 +47,7 @@ export function doubtObjection(doubt: Doubt): Objection {
     return {
       ...unknown,
       reason:
-        "the handler uses ctx.uuid, ctx.random or ctx.awakeable, and the older SDK or server that recorded the journal did not count these calls",
+        "the handler uses ctx.uuid, ctx.random or ctx.awakeable, and the older SDK that recorded the journal did not count these calls",
       edit: `If you have not added, removed or reordered such calls, the values are the same: ${MOVE}`,
     };
   const why =
@@ -72,7 +72,7 @@ export const DISPLACED_SLEEP: Objection = {
   kind: "cannot-tell",
   cause: "other-wait",
   reason: "a new sleep or timeout may take over the timer of the pending sleep, which would then start again",
-  edit: 'If the wait is new, guard it: if (ctx.since("…")) { the wait }. If only its duration has changed: holdfast invocations move ID --unchecked',
+  edit: `If the wait is new, guard it: if (ctx.since("…")) { the wait }. If only its duration has changed: ${MOVE}`,
 };
 
 export const NO_BASELINE_EDIT =

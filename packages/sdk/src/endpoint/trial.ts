@@ -251,7 +251,8 @@ class Replay implements EngineEnd {
     if (failed?.isThrown === true && (session.isCancelAhead || session.isCancelBehind)) objection = undefined;
     else if (lookAhead !== undefined)
       objection ??= unconfirmedWait(outlook, awaitedBefore && waitsIn(awaitedBefore));
-    return { ...(objection ?? GOES_ON), outlook };
+    const doubt = session.positions.doubt && doubtObjection(session.positions.doubt);
+    return { ...(objection ?? doubt ?? GOES_ON), outlook: { ...outlook, ...(doubt && { doubt }) } };
   }
 
   #cutOff(verdict: Verdict): void {
@@ -261,9 +262,6 @@ class Replay implements EngineEnd {
 
   #end(verdict: Verdict): void {
     this.#stopTimer();
-    // A baseline could turn any other verdict with an outlook into "compatible".
-    const mayPass = verdict.kind !== "stops" && verdict.outlook !== undefined;
-    const { doubt } = this.#session.positions;
-    this.#resolve(mayPass && doubt !== undefined ? doubtObjection(doubt) : verdict);
+    this.#resolve(verdict);
   }
 }

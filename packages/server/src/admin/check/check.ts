@@ -47,9 +47,7 @@ export type CheckOptions = {
 /** True if a replay-only trial got through the journal. The code may then throw an error that earlier code would have thrown too. */
 export function matchesJournal(verdict: Verdict): boolean {
   if (verdict.kind !== "cannot-tell") return verdict.kind === "goes-on";
-  return (
-    verdict.outlook !== undefined || verdict.cause === "other-values" || verdict.cause === "undo-removed"
-  );
+  return verdict.outlook !== undefined;
 }
 
 /**

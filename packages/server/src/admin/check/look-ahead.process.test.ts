@@ -194,6 +194,18 @@ const CASES: Record<string, Case> = {
     signal: "scanned",
     expected: "incompatible throws",
   },
+  "a removed undo and a new error": {
+    old: paid(afterSleep(step)),
+    next: async (ctx) => [await ctx.run("pay", work), await afterSleep(late)(ctx)],
+    expected: "incompatible throws",
+    alone: "unknown no-baseline",
+  },
+  "a removed undo and a timeout that throws in both versions": {
+    old: paid(approval("approved", late)),
+    next: async (ctx) => [await ctx.run("pay", work), await approval("approved", late)(ctx)],
+    expected: "unknown undo-removed",
+    alone: "unknown no-baseline",
+  },
   "a call to a handler that is gone": {
     old: afterSleep(step),
     next: afterSleep((ctx) => ctx.call({ service: "cases", handler: "gone", kind: "plain" }, null)),
