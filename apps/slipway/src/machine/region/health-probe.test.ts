@@ -18,10 +18,10 @@ it("a health check that is refused names the host that it has asked for", async 
   assert.match((await ask("/500")).reason, /with 500$/);
 });
 
-it("a starting server that responds with 400 is unhealthy only if it speaks TLS", async () => {
+it("a starting server that responds with 400 is unhealthy only if it requires TLS", async () => {
   const { cert, key } = makeCertificate({ names: ["shop.localhost"] });
   const secure = createTlsServer({ cert, key }, (socket) => socket.on("error", () => undefined).resume());
-  let hasTls = true;
+  let [hasTls, body] = [true, "Client sent an HTTP request to an HTTPS server."];
   // Like Go and nginx, it responds to a plain request in plain text.
   await using server = createTcpServer((socket) => {
     socket
@@ -30,7 +30,7 @@ it("a starting server that responds with 400 is unhealthy only if it speaks TLS"
         const start = socket.read();
         if (start === null) return;
         if (!hasTls || start.toString().startsWith("GET"))
-          return void socket.resume().end("HTTP/1.0 400 Bad Request\r\n\r\n");
+          return void socket.resume().end(`HTTP/1.0 400 Bad Request\r\n\r\n${body}`);
         socket.unshift(start);
         secure.emit("connection", socket);
       });
@@ -39,6 +39,8 @@ it("a starting server that responds with 400 is unhealthy only if it speaks TLS"
   const ask = () => probe({ port: server.address().port, host: "shop.localhost", isStarting: true });
   assert.match((await ask()).reason, /requires TLS/);
   hasTls = false;
+  assert.equal((await ask()).kind, "healthy");
+  [hasTls, body] = [true, "The header X-Tenant is missing."];
   assert.equal((await ask()).kind, "healthy");
 });
 

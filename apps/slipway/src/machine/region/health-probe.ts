@@ -20,8 +20,9 @@ const HINTS: Readonly<Record<string, string>> = {
   ECONNRESET: '. If it speaks gRPC or HTTP/2, its slipway.json needs "protocol": "h2c"',
   ERR_HTTP2_ERROR: '. Its slipway.json says "protocol": "h2c", so it has to speak HTTP/2 without TLS',
 };
-/** How TLS servers respond to a plain request. */
-const TLS_SYMPTOMS = new Set([STATUS_CLIENT_ERROR, "ECONNRESET", "HPE_INVALID_CONSTANT"]);
+/** The errors of a plain request to a TLS server. */
+const TLS_ERRORS = new Set(["ECONNRESET", "HPE_INVALID_CONSTANT"]);
+const BODY_CHARACTERS_MAX = 4_096;
 
 export type ProbeResult =
   | { readonly kind: "healthy"; readonly address: Address }
@@ -52,7 +53,7 @@ export async function probe(
   for (const host of hosts) {
     const address = protocol === undefined ? { host, port } : { host, port, protocol };
     const status = await ask(address, hostHeader, path);
-    if (isStarting === true && TLS_SYMPTOMS.has(status) && (await acceptsTls(address)))
+    if (isStarting === true && (await requiresTls(address, hostHeader, status)))
       return {
         kind: "unhealthy",
         reason: `it requires TLS on port ${port}. Slipway terminates TLS at its edge, so the application must serve plain HTTP`,
@@ -77,6 +78,36 @@ export async function probe(
 
 function hintFor(code: string, protocol: Address["protocol"]): string {
   return protocol === "h2c" && code === "ECONNRESET" ? "" : (HINTS[code] ?? "");
+}
+
+/** Go, nginx, Apache and Tomcat respond with 400 and name the cause. Another 400 can come from a server that accepts both protocols. */
+async function requiresTls(address: Address, hostHeader: string, status: number | string): Promise<boolean> {
+  const isSuspect =
+    status === STATUS_CLIENT_ERROR
+      ? /\b(HTTPS|TLS|SSL)\b/.test(await startOfBody(address, hostHeader))
+      : TLS_ERRORS.has(String(status));
+  return isSuspect && acceptsTls(address);
+}
+
+function startOfBody({ host, port }: Address, hostHeader: string): Promise<string> {
+  const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
+  const asked = request({
+    host,
+    port,
+    path: "/healthz",
+    headers: { host: hostHeader },
+    agent: false,
+    signal,
+  });
+  let body = "";
+  asked.on("error", () => undefined); // "close" follows.
+  asked.once("response", (response) =>
+    response
+      .setEncoding("latin1")
+      .on("error", () => undefined)
+      .on("data", (text: string) => (body += text).length > BODY_CHARACTERS_MAX && asked.destroy()),
+  );
+  return new Promise((resolve) => asked.once("close", () => resolve(body)).end());
 }
 
 /** Sends no data, so the certificate does not matter. An alert also comes from a TLS server. */
