@@ -16,6 +16,9 @@ export const FEATURES = {
   "COPY --parents": 40,
 } as const;
 
+/** Older versions, such as that of Ubuntu 22.04, have no `--build-context`. */
+export const BUILD_CONTEXTS_SINCE = 27;
+
 export type Feature = keyof typeof FEATURES;
 
 export interface BuildahVersion {

@@ -125,6 +125,15 @@ it("lists every instruction that cannot be built", () => {
   assert.match(describeBuildah({ text: "1.28.2", minor: 28 }), /heredocs \(1\.33\)/);
 });
 
+it("uses no build context with a buildah that has none", () => {
+  const { instructions, warnings } = translate("FROM a\nUSER 5\nWORKDIR /w", 23);
+  assert.deepEqual(
+    instructions.map(({ keyword }) => keyword),
+    ["FROM", "USER", "WORKDIR"],
+  );
+  assert.match(warnings.join(), /may belong to root/);
+});
+
 it("warns about what differs from Docker", () => {
   for (const [text, warning] of [
     ["# syntax=example/frontend\nFROM a", /frontend/],

@@ -7,7 +7,7 @@ import { posix } from "node:path";
 
 import { PLATFORM } from "../images/inspect-image.ts";
 import { parseBaseConfig, type BaseConfig } from "./base-config.ts";
-import { FEATURES, type BuildahVersion, type Feature } from "./buildah-version.ts";
+import { BUILD_CONTEXTS_SINCE, FEATURES, type BuildahVersion, type Feature } from "./buildah-version.ts";
 import {
   argsOf,
   declareArgs,
@@ -42,6 +42,8 @@ export interface TranslationInput {
   readonly plain: readonly string[];
   /** The JSON configurations of the base images that have been pulled, by their names in FROM. */
   readonly configs?: ReadonlyMap<string, string | undefined>;
+  /** The values of USER that buildah could not resolve at a WORKDIR in an earlier attempt. */
+  readonly unknownUsers?: ReadonlySet<string>;
 }
 
 export interface Translation extends Dockerfile {
@@ -79,6 +81,8 @@ const KEEPS_VOLUME_WRITES_SINCE = 37;
 const RELEASES_ALL_LOCKS_SINCE = 29;
 /** Older versions substitute variables in the heredoc of a RUN before the shell reads it. */
 const KEEPS_HEREDOCS_SINCE = 36;
+/** Older versions have no `--skip-unused-stages`. */
+const SKIPS_STAGES_SINCE = 28;
 const FEATURE_OF_FLAG: ReadonlyMap<string, Feature> = new Map([
   ["network", "RUN --network=none"],
   ["checksum", "ADD --checksum"],
@@ -188,10 +192,7 @@ class Translator {
       [];
     for (const origin of triggers.flatMap(originsOf)) this.#checkTriggerOrigin(origin, stage);
     const repeated = state.begin(from, triggers);
-    const accountsLine = stage.instructions.findLast(copiesAccounts)?.line ?? 0;
-    const own = stage.instructions.flatMap((each) =>
-      state.next(this.#instruction(each), each.line > accountsLine),
-    );
+    const own = stage.instructions.flatMap((each) => state.next(this.#instruction(each)));
     return [from, ...repeated, ...own, ...state.end(this.#line)];
   }
 
@@ -202,7 +203,9 @@ class Translator {
       throw detectFailed(
         "The Dockerfile's stages inherit more than 10 MB of variables in total. Use fewer stages.",
       );
-    const build = { given: this.#given, globals: this.#stages.globals };
+    const { version, unknownUsers = new Set<string>() } = this.#input;
+    const hasContexts = version.minor >= BUILD_CONTEXTS_SINCE;
+    const build = { given: this.#given, globals: this.#stages.globals, unknownUsers, hasContexts };
     const state = new StageState(parent ?? this.#configs.get(stage.base), build, (text) => this.#warn(text));
     this.#states.set(stage, state);
     return state;
@@ -221,7 +224,7 @@ class Translator {
     if (index === -1) return;
     if (index >= all.indexOf(stage)) this.#reject(`${reads}. Define that stage before this FROM.`);
     else if (name !== name.toLowerCase()) this.#reject(`${reads}. buildah requires the name in lower case.`);
-    this.#needsAllStages = true;
+    this.#needsAllStages = this.#input.version.minor >= SKIPS_STAGES_SINCE;
   }
 
   #instruction(instruction: Instruction): Instruction {
@@ -369,11 +372,6 @@ export function secretIdOf(mount: ReadonlyMap<string, string>): string {
   return (
     mount.get("source") ?? mount.get("id") ?? posix.basename(mount.get("target") ?? mount.get("env") ?? "")
   );
-}
-
-/** Until such an instruction has run, the name in USER may not exist. */
-function copiesAccounts({ keyword, rest }: Instruction): boolean {
-  return (keyword === "COPY" || keyword === "ADD") && /\b(passwd|group)\b|\/etc\/?("\s*])?$/.test(rest);
 }
 
 function mountFlag(mount: ReadonlyMap<string, string>): Flag {

@@ -186,6 +186,14 @@ RUN test -O /a -a -O /a/b -a -G /a/b -a -O /c -a ! -O /bin -a -d /r -a ! -O /r &
       assert.ok(own.output.includes("owned"));
     });
 
+    it("creates a WORKDIR for root if the USER does not exist yet", async () => {
+      const own = await open();
+      const Dockerfile = `${BASE}USER app\nWORKDIR /a\nCOPY tree/ /\nRUN test ! -O /a && echo rooted`;
+      const { warnings } = await own.build({ Dockerfile, "tree/etc/passwd": "app:x:7:8::/:/bin/sh\n" });
+      assert.ok(own.output.includes("rooted"));
+      assert.match(warnings.join(), /line 4: .* belongs to root/);
+    });
+
     it("builds the stage that an ONBUILD trigger reads", { skip: registryMissing() }, async () => {
       await using registry = await startRegistry("basic");
       const own = await open({ registry: `${registry.host}/team`, registryAuth: registry.authFile });

@@ -25,7 +25,7 @@ import { BUILD_VARIABLE, cacheScope } from "./build-environment.ts";
 import type { BuildLog } from "./build-log.ts";
 import type { Build } from "./build.ts";
 import { BuildahStorages } from "./buildah-storages.ts";
-import { buildahVersion } from "./buildah-version.ts";
+import { BUILD_CONTEXTS_SINCE, buildahVersion } from "./buildah-version.ts";
 import { DockerIgnore } from "./docker-ignore.ts";
 import { translateDockerfile, type Translation, type TranslationInput } from "./dockerfile-translation.ts";
 import { hasUnkeyedTrigger, printWithKeys } from "./layer-keys.ts";
@@ -34,12 +34,14 @@ import { readProcfile } from "./procfile.ts";
 import { runStep } from "./run-step.ts";
 import { settingsOfImage } from "./settings-of-image.ts";
 import { quote } from "./site.ts";
-import { EMPTY_CONTEXT } from "./stage-state.ts";
+import { EMPTY_CONTEXT, unknownUserIn } from "./stage-state.ts";
 import { readText } from "./text-files.ts";
 import { unsetVariablesWarning } from "./unset-variables.ts";
 
 /** Only Docker's format keeps SHELL, HEALTHCHECK and ONBUILD. Tags move, so every build resolves them again. */
-const BUILD = ["build", "--layers", "--force-rm", "--format=docker", "--network=host", "--pull=always"];
+const BUILD = ["build", "--layers", "--force-rm", "--format=docker", "--network=host"];
+/** In older versions, `--pull` is a boolean. */
+const PULL_POLICIES_SINCE = 24;
 const PUSH = ["push", "--quiet", "--format=v2s2", "--disable-compression=false"];
 const PULL = ["pull", "--policy=always", "--"];
 const INSPECT = ["inspect", "--type=image", "--format={{.Config}}", "--"];
@@ -177,14 +179,24 @@ export class ImageBuilds {
   /** Returns the warnings that depend on the base images. */
   async #runBuildah(build: Build, prepared: Prepared): Promise<readonly string[]> {
     const configs = new Map<string, string | undefined>();
+    const unknownUsers = new Set<string>();
     for (let { translation } = prepared; ;) {
       const known = translation;
       const warnings = await this.#withBuildah(build, known, prepared.aside, async (buildah) => {
         for (const base of known.bases) configs.set(base, await buildah.pull(base));
-        translation = translateDockerfile({ ...prepared.input, configs });
+        translation = translateDockerfile({ ...prepared.input, configs, unknownUsers });
         // An ONBUILD trigger can add a stage, whose images and secrets need other logins and another storage.
         if (inputCount(translation) > inputCount(known)) return undefined;
-        return buildImage(build, prepared, { buildah, translation, configs });
+        return buildImage(build, prepared, { buildah, translation, configs }).catch((error: unknown) => {
+          // Only buildah can tell whether the stage's /etc/passwd has the USER at a WORKDIR.
+          const user = unknownUserIn(lastLineOf(error));
+          if (user === undefined || unknownUsers.has(user)) throw error;
+          unknownUsers.add(user);
+          build.log.write([
+            `The user ${user} does not exist at a WORKDIR. Retrying with root as the directory's owner.`,
+          ]);
+          return undefined;
+        });
       });
       if (warnings !== undefined) return warnings;
     }
@@ -268,7 +280,7 @@ function inputCount({ images, bases, secrets }: Translation): number {
 /** Writes the image to "layout" in `aside`. Returns the warnings that the prepared translation did not have. */
 async function buildImage(
   { request, root, log }: Build,
-  { path, aside, translation: early }: Prepared,
+  { path, aside, input, translation: early }: Prepared,
   { buildah, translation, configs }: Pulled,
 ): Promise<readonly string[]> {
   const triggers = baseTriggers(configs, translation, request.variables ?? {});
@@ -286,6 +298,7 @@ async function buildImage(
   await buildah.run(
     `buildah build --file ${path}`,
     ...BUILD,
+    input.version.minor < PULL_POLICIES_SINCE ? "--pull-always" : "--pull=always",
     ...(await resourceLimits()),
     ...[...translation.secrets.keys()].map(
       (name) => `--secret=id=${name},src=${join(aside, `secret-${name}`)}`,
@@ -293,7 +306,9 @@ async function buildImage(
     ...[...args].map(([name, value]) => `--build-arg=${name}=${value}`),
     ...(isFresh ? ["--no-cache"] : []),
     ...(translation.needsAllStages ? ["--skip-unused-stages=false"] : []),
-    `--build-context=${EMPTY_CONTEXT}=${join(aside, "empty")}`,
+    ...(input.version.minor < BUILD_CONTEXTS_SINCE
+      ? []
+      : [`--build-context=${EMPTY_CONTEXT}=${join(aside, "empty")}`]),
     `--iidfile=${id}`,
     `--ignorefile=${ignoreFile}`,
     `--file=${file}`,
@@ -304,13 +319,15 @@ async function buildImage(
   return warnings;
 }
 
+/** The last line of a failed command's output. Empty for any other error. */
+function lastLineOf(error: unknown): string {
+  const data = error instanceof TerminalError ? error.data : undefined;
+  return (data as { readonly lastLines?: string[] } | undefined)?.lastLines?.at(-1) ?? "";
+}
+
 /** Throws what has ended a build, as `RegistryUnavailableError` if that was the absence of a base image's registry. */
 function throwWithBase(error: unknown): never {
-  const data =
-    error instanceof TerminalError
-      ? (error.data as { readonly lastLines?: string[] } | undefined)
-      : undefined;
-  const reason = NO_BASE.exec(data?.lastLines?.at(-1) ?? "")?.[1] ?? "";
+  const reason = NO_BASE.exec(lastLineOf(error))?.[1] ?? "";
   throw PASSING.test(reason)
     ? new RegistryUnavailableError(`A base image was not pulled: ${reason}.`)
     : error;

@@ -14,6 +14,7 @@ import { evaluate, splitPair, wordsOf, type Instruction } from "./dockerfile-syn
 export const EMPTY_CONTEXT = "slipway-empty-directory";
 /** BuildKit's value for an image without PATH. */
 const DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+const UNKNOWN_OWNER = new RegExp(String.raw`--from=${EMPTY_CONTEXT} --chown=(\S+) .*looking up UID/GID`);
 const ROOT = /^(root|0)?(:(root|0))?$/;
 
 /** A name maps to undefined if the variable is set and only buildah can compute its value. */
@@ -24,6 +25,10 @@ export interface BuildValues {
   readonly given: ReadonlyMap<string, string>;
   /** The ARGs before the first FROM. */
   readonly globals: ReadonlyMap<string, string>;
+  /** These values of USER cannot own a WORKDIR. */
+  readonly unknownUsers: ReadonlySet<string>;
+  /** Whether buildah supports `EMPTY_CONTEXT`. */
+  readonly hasContexts: boolean;
 }
 
 export class StageState {
@@ -67,20 +72,11 @@ export class StageState {
     return inherited.map((name) => generated(line, "ARG", this.#declarations.get(name) ?? name));
   }
 
-  /** Returns the instruction with the ones that have to surround it. `hasAccounts` is false if /etc/passwd may be incomplete. */
-  next(instruction: Instruction, hasAccounts: boolean): readonly Instruction[] {
+  /** Returns the instruction with the ones that have to surround it. */
+  next(instruction: Instruction): readonly Instruction[] {
     const { keyword, line, rest, isTrigger } = instruction;
     if (isTrigger) return [instruction];
-    if (keyword === "WORKDIR" && rest !== "/") {
-      const user = this.#owner();
-      const owner = user !== undefined && (hasAccounts || /^[\d:]+$/.test(user)) ? user : "0:0";
-      // Copying an empty directory creates the missing directories, and leaves existing ones unchanged.
-      const flags = [
-        { name: "from", value: EMPTY_CONTEXT },
-        { name: "chown", value: owner },
-      ];
-      return [{ ...generated(line, "COPY", JSON.stringify(["/", `${rest}/`])), flags }, instruction];
-    }
+    if (keyword === "WORKDIR" && rest !== "/") return [...this.#createDirectory(instruction), instruction];
     const overrides = this.#apply(instruction).flatMap((name) => {
       const word = assignment(name, this.#values.get(name));
       if (word !== undefined && assignment(name, this.#env.get(name)) !== undefined) {
@@ -98,6 +94,29 @@ export class StageState {
     return [...this.#shadowed].map((name) =>
       generated(line, "ENV", assignment(name, this.#env.get(name)) ?? ""),
     );
+  }
+
+  /** Copying an empty directory creates the missing directories, and leaves existing ones unchanged. */
+  #createDirectory({ line, rest }: Instruction): readonly Instruction[] {
+    const { hasContexts, unknownUsers } = this.#build;
+    const user = this.#owner();
+    if (!hasContexts) {
+      if (user !== undefined)
+        this.#warn(
+          `if WORKDIR creates the directory, it may belong to root instead of ${user}. Upgrade buildah.`,
+        );
+      return [];
+    }
+    const isUnknown = user !== undefined && unknownUsers.has(user);
+    if (isUnknown)
+      this.#warn(
+        `if WORKDIR creates the directory, it belongs to root. Create the user ${user} before its first WORKDIR.`,
+      );
+    const flags = [
+      { name: "from", value: EMPTY_CONTEXT },
+      { name: "chown", value: user === undefined || isUnknown ? "0:0" : user },
+    ];
+    return [{ ...generated(line, "COPY", JSON.stringify(["/", `${rest}/`])), flags }];
   }
 
   /** Undefined for root. */
@@ -138,6 +157,11 @@ export class StageState {
       evaluate(text, this.#values),
     ]);
   }
+}
+
+/** The USER that buildah could not resolve at a WORKDIR, if that is the error in the last line of its output. */
+export function unknownUserIn(lastLine: string): string | undefined {
+  return UNKNOWN_OWNER.exec(lastLine)?.[1];
 }
 
 /** `NAME='value'`. Undefined if the value is unknown or does not fit on one line. */
