@@ -35,6 +35,8 @@ export interface PatchDocument {
   };
   /** Other processes that get this document without `SERVER_FIELDS`. "release" stands for all commands. Only Slipway sets it. */
   readonly sharedWith?: readonly string[];
+  /** The process does not get Slipway's PORT. Only Slipway sets it. */
+  readonly omitsPort?: boolean;
 }
 
 export function isFields(value: unknown): value is Fields {

@@ -1,6 +1,7 @@
 import { reasonOf } from "@holdfast/protocol";
 
-import { hasAccountName, resolveUser } from "./image-user.ts";
+import { appContainersOf, documentsFor, fieldsAt, type PatchDocument } from "./cluster-patch.ts";
+import { hasAccountName, resolveUser, SUBSTITUTE_ID } from "./image-user.ts";
 import type { Plan } from "./plan.ts";
 
 /** The fields of an image that have another effect in a cluster than under Docker. */
@@ -14,6 +15,10 @@ export function clusterImageWarnings({ imageConfig = {}, settings }: Plan): read
       `Slipway has not verified that the image's USER "${name}" is not root. Redeploy this version to verify it.`,
     ]),
   ];
+  if (name === "" && !choosesUser(settings.kubernetes))
+    warnings.push(
+      `The image has no USER, so it runs as user ${SUBSTITUTE_ID} instead of root. If it fails with "Permission denied", add a USER that owns the folders that it writes to.`,
+    );
   if (account === undefined && group !== "")
     warnings.push(
       `The group "${group}" of the image's USER may not apply in a cluster. Set securityContext.runAsGroup in the patch.`,
@@ -30,12 +35,19 @@ export function clusterImageWarnings({ imageConfig = {}, settings }: Plan): read
   return warnings;
 }
 
+function choosesUser(patch: readonly PatchDocument[] = []): boolean {
+  const web = documentsFor(patch, "Deployment", "web");
+  return [...web.map(({ spec }) => spec?.template?.spec), ...appContainersOf(web)].some(
+    (each) => fieldsAt(each, "securityContext")["runAsUser"] !== undefined,
+  );
+}
+
 /** Replaces the warnings of a check that has failed. */
 export function checkFailed(error: unknown): readonly string[] {
   return [`Slipway could not check for warnings: ${reasonOf(error)}`];
 }
 
-/** The description of a step, followed by its warnings. */
+/** The description of a step, followed by its warnings. Each further warning starts a new line. */
 export function withWarnings(text: string, warnings: readonly string[] = []): string {
   const shown = [...new Set(warnings)].map((warning) => `Warning: ${warning}`).join(" ");
   return [text, shown].filter((part) => part !== "").join(". ");

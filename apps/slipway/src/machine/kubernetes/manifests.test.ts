@@ -7,6 +7,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { parseSettings } from "../../model/app-settings.ts";
 import { PATCH_FILE } from "../../model/cluster-patch.ts";
+import { clusterImageWarnings } from "../../model/image-warnings.ts";
 import { patchDocument } from "../../model/patch/fields.ts";
 import { clusterTermsOf, planOf, termsOf } from "../../model/plan.ts";
 import { settingsOfImage } from "../build/settings-of-image.ts";
@@ -280,6 +281,39 @@ describe("the containers of a manifest", () => {
     const partial = planWith([{ ...inApp({ args }), metadata: { name: "mail" } }], MAIL);
     assert.deepEqual(summaryOf(partial, "worker"), [["mail"], args, true]);
     assert.match(warningsOf(partial), /args are appended/);
+  });
+
+  it("get no PORT from Slipway in a worker with its own manifest", () => {
+    const portOf = (documents, role = "worker") =>
+      podOf(planWith(documents, MAIL), role).spec.containers[0].env.find(({ name }) => name === "PORT")
+        ?.value;
+    assert.equal(portOf([named("shop"), named("mail")]), undefined);
+    assert.equal(portOf([named("shop"), named("mail")], "web"), "8080");
+    assert.equal(portOf([named("shop"), named("mail", { env: [{ name: "PORT", value: "9" }] })]), "9");
+    assert.equal(portOf([named("shop")]), "8080");
+    assert.equal(portOf([{ ...inApp({ args: ["a"] }), metadata: { name: "mail" } }]), "8080");
+  });
+
+  it("cause a warning if neither the image nor the patch chooses a user", () => {
+    const warn = (documents, built) => clusterImageWarnings(planWith(documents, built)).join();
+    assert.match(warn([named("shop")]), /has no USER, so it runs as user 65532/);
+    assert.equal(warn([named("shop", { securityContext: { runAsUser: 5 } })]), "");
+    assert.equal(warn([ofPods({ securityContext: { runAsUser: 5 } })]), "");
+    assert.equal(warn([named("shop")], { imageConfig: { user: "5" } }), "");
+  });
+
+  it("get their release settings from a Job without a name, as the warning advises", () => {
+    const env = (value) => [{ name: "ROLE", value }];
+    const containers = [{ name: "migrate", image: "shop:1", env: env("owner") }];
+    const spec = { backoffLimit: 0, template: { spec: { restartPolicy: "Never", containers } } };
+    const [server, job] = [named("shop", { env: env("app") }), { apiVersion: "batch/v1", kind: "Job", spec }];
+    const warnings = warningsOf(planWith([server, { ...job, metadata: { name: "migrate" } }], MAIL));
+    assert.match(warnings, /a "kind: Job" document without a name/);
+    const partial = { kind: "Job", spec: inApp({ env: env("owner") }).spec };
+    assert.deepEqual(
+      podOf(planWith([server, partial], MAIL), "release").spec.containers[0].env.at(-1),
+      env("owner")[0],
+    );
   });
 
   it("keep their order", () => {

@@ -26,6 +26,8 @@ export async function overrideFindings(
     namespace.api.call(namespace.pathOf(kind, name), { signal });
   const [problems, warnings]: [string[], string[]] = [[], []];
   const servers = appContainersOf(documentsFor(patch, "Deployment", "web"));
+  const portless = patch.filter(({ omitsPort }) => omitsPort).map(({ metadata }) => metadata?.name);
+  const withoutPort = appContainersOf(patch.filter(({ metadata }) => portless.includes(metadata?.name)));
   let sourcedPort: { readonly port: number; readonly source: string } | undefined;
   for (const app of appContainersOf(patch))
     for (const source of itemsOf(app.envFrom))
@@ -38,8 +40,9 @@ export async function overrideFindings(
         const port = Number(
           Buffer.from(values.get("PORT") ?? "", kind === "Secret" ? "base64" : "utf8").toString(),
         );
+        const keepsPort = port === portOf(web) || withoutPort.includes(app);
         const lost = OWN_VARIABLES.filter(
-          (own) => values.has(own) && !setsVariable(app, own) && !(own === "PORT" && port === portOf(web)),
+          (own) => values.has(own) && !setsVariable(app, own) && !(own === "PORT" && keepsPort),
         );
         if (values.has("PORT") && servers.includes(app)) sourcedPort = { port, source: `${kind} ${name}` };
         if (lost.length > 0)

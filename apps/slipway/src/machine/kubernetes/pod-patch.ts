@@ -57,11 +57,14 @@ export function patchedTemplate(program: Program, base: PodTemplate, port: numbe
   if (documents.length === 0) return { ...base, spec: finish(base.spec) };
   const scoped = documents.map((each) => scopedTo(program, each));
   const isCommand = program.role === "release" || program.role === "run";
-  const merged = scoped.reduce((all, { kind, spec }) => {
-    const next = merge(all, spec?.template) as PodTemplate;
-    if (!isCommand || kind === "Job") return next;
-    return { ...next, spec: withoutSelfRepulsion(next.spec, fieldsAt(next.metadata, "labels")) };
-  }, base);
+  const merged = scoped.reduce(
+    (all, { kind, spec }) => {
+      const next = merge(all, spec?.template) as PodTemplate;
+      if (!isCommand || kind === "Job") return next;
+      return { ...next, spec: withoutSelfRepulsion(next.spec, fieldsAt(next.metadata, "labels")) };
+    },
+    documents.some(({ omitsPort }) => omitsPort) ? withoutPortVariable(base) : base,
+  );
   const image = itemsOf(base.spec["containers"])[0]?.["image"];
   const isComplete = program.spec.cluster?.patch?.some(({ sharedWith }) => sharedWith !== undefined) === true;
   const withUsers = isComplete ? withContainerUsers(merged.spec, base.spec, scoped) : merged.spec;
@@ -70,6 +73,14 @@ export function patchedTemplate(program: Program, base: PodTemplate, port: numbe
   );
   const resolved = program.role === "web" ? mapApp(pod, (app) => withPortResolved(app, port)) : pod;
   return inManifestOrder({ ...merged, spec: isCommand ? forCommand(pod, documents) : resolved }, documents);
+}
+
+function withoutPortVariable(template: PodTemplate): PodTemplate {
+  const spec = mapApp(template.spec, (app) => ({
+    ...app,
+    env: itemsOf(app["env"]).filter(({ name }) => name !== "PORT"),
+  }));
+  return { ...template, spec };
 }
 
 /**

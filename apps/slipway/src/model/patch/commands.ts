@@ -31,6 +31,9 @@ export function resolveCommands(documents: readonly ReadDocument[], built: Built
       warnings.push(`The image's ENTRYPOINT with the container's args replaces ${target}.`);
     else if (start && sets(own, "args"))
       warnings.push(`The container's args are appended to ${target}. To replace it, set "command".`);
+    // A worker that reads PORT would otherwise listen on the server's port instead of the one in its probes.
+    if (complete.length > 0 && name !== "web")
+      defaults.push({ kind: "Deployment", metadata: { name }, omitsPort: true });
     if (complete.length === 0 || (start && !hasCommand && !usesEntrypoint)) continue;
     // This command was written for kubectl, where it runs as process 1. Null removes Slipway's command.
     const spec = {

@@ -20,7 +20,10 @@ const SKIPPED_ADVICE: ReadonlyMap<unknown, string> = new Map([
   ["Service", "Slipway routes traffic to the pods itself. A Service would select every version and preview."],
   ["Ingress", 'Add its host names with "slipway domain add".'],
   ["HTTPRoute", 'Add its host names with "slipway domain add".'],
-  ["Job", 'To run a command before each version starts, set "release" in slipway.json.'],
+  [
+    "Job",
+    'To run a command before each version starts, set "release" in slipway.json. That command gets the Deployment\'s env, service account and volumes. If the Job\'s differ, add a "kind: Job" document without a name that sets them for the container "app".',
+  ],
 ]);
 
 export function skippedWarnings(skipped: readonly Fields[]): readonly string[] {
