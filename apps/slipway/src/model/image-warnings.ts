@@ -49,6 +49,6 @@ export function checkFailed(error: unknown): readonly string[] {
 
 /** The description of a step, followed by its warnings. Each further warning starts a new line. */
 export function withWarnings(text: string, warnings: readonly string[] = []): string {
-  const shown = [...new Set(warnings)].map((warning) => `Warning: ${warning}`).join(" ");
+  const shown = [...new Set(warnings)].map((warning) => `Warning: ${warning}`).join("\n");
   return [text, shown].filter((part) => part !== "").join(". ");
 }

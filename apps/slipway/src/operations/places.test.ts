@@ -42,5 +42,5 @@ it("other spellings of production and of an existing project get a warning", asy
   await using world = await World.open();
   await deploy(world, { project: "shop-api" });
   const { note } = await deploy(world, { project: "shop_api", origin: "/other", environment: "_production" });
-  assert.match(note, /existing project "shop-api".*treated as the environment "production"/);
+  assert.match(note, /existing project "shop-api".\n.*treated as the environment "production"/);
 });

@@ -38,6 +38,12 @@ describe("the view of a deployment", () => {
     ]);
   });
 
+  it("shows each further warning of a step on its own line", () => {
+    const { view, written } = createView();
+    view.show(detail([{ ...BUILD, status: "done", endedAt: 2_000, note: "Warning: A.\nWarning: B." }]));
+    assert.match(written(), /Warning: A\.\n +│ Warning: B\.\n$/);
+  });
+
   it("draws what is under way on a terminal, within its width, and over it when it has ended", () => {
     const { view, written } = createView({ isTerminal: true, columns: 20 });
     view.show(detail([BUILD]));

@@ -9,6 +9,7 @@ import { openSteps } from "../operations/follow.ts";
 import type { DeploymentDetail, StepView } from "../operations/views.ts";
 import { formatElapsed } from "./elapsed.ts";
 import { controlSequence } from "./printable.ts";
+import { shownMessage } from "./report.ts";
 import type { Style } from "./style.ts";
 import { waitingReason } from "./waiting.ts";
 
@@ -165,7 +166,10 @@ export class ProgressView {
     const { green, red, dim } = this.#options.style;
     const mark = step.status === "failed" ? red("✗") : green("✓");
     const time = formatElapsed((step.endedAt ?? step.begunAt) - step.begunAt);
-    const note = [shownLine((step.status === "failed" ? step.note?.split("\n")[0] : step.note) ?? ""), remark]
+    const note = [
+      shownMessage((step.status === "failed" ? step.note?.split("\n")[0] : step.note) ?? ""),
+      remark,
+    ]
       .filter((text) => text !== "")
       .join(" ");
     return `  ${mark} ${nameOf(step).padEnd(NAME_WIDTH)}${time.padStart(TIME_WIDTH)}   ${dim(note)}`.trimEnd();

@@ -32,7 +32,7 @@ it("shows the warnings about an image in the steps of a deployment", async () =>
     Object.fromEntries((await world.views.deployment(id)).steps.map(({ name, note }) => [name, note]));
   const notes = await notesOf(await world.deploy());
   assert.match(notes.build, /Warning: From the build\./);
-  assert.match(notes.pull, /^Warning: From the region\. Warning: \S+ wrote files .*"\/srv\/old\.db"/);
+  assert.match(notes.pull, /^Warning: From the region\.\nWarning: \S+ wrote files .*"\/srv\/old\.db"/);
   assert.match(notes.visit, /answers 200\. Warning: \S+ wrote files .*"\/srv\/new\.db"/);
 
   world.machine.builder.settings = { keepsFiles: false };
@@ -40,7 +40,7 @@ it("shows the warnings about an image in the steps of a deployment", async () =>
 
   world.machine.builder.settings = {};
   world.machine.regions[0].imageWarnings = () => Promise.reject(new Error("timeout"));
-  assert.match((await notesOf(await world.deploy())).pull, /could not check .*timeout.* wrote files/);
+  assert.match((await notesOf(await world.deploy())).pull, /could not check .*timeout\n.* wrote files/);
 });
 
 it("warns when the link to another project replaces a variable of the image", async () => {
