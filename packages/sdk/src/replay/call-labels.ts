@@ -1,12 +1,16 @@
 /**
  * Labels a call of `ctx` with the variables and fields to which the source code assigns its result. A label survives edits that
- * move the call to another line or function, which a line number does not.
+ * move the call to another line or function, which a line number does not. A hash of the statements' text distinguishes calls with
+ * the same names.
  */
+import { hash32 } from "./hash.ts";
 
-/** Names, separated by spaces. Empty if the statements contain none, and `NO_SOURCE` if they cannot be read. */
+/** Names and the hash, separated by spaces. `NO_SOURCE` if the statements cannot be read. */
 export type Label = string;
 
 export const NO_SOURCE: Label = "?";
+/** Precedes the hash. No name begins with it. */
+export const HASH_MARK = "#";
 
 /** A captured stack. Formatting it costs more than capturing it, and happens when `stack` is read. */
 export interface Trace {
@@ -18,22 +22,28 @@ interface Runtime {
   captureStackTrace?: (trace: Trace, entry: unknown) => void;
 }
 
-/** Enough for a call inside two helper functions and a `map`. */
+/** Enough for a call inside two helper functions and a callback. */
 const FRAMES_MAX = 4;
 const CACHED_MAX = 2_000;
 const LABEL_LENGTH_MAX = 200;
 /** Longer lines are minified, and their names can change places from one build to the next. */
 const LINE_LENGTH_MAX = 1_000;
-const FRAME = /^\s+at (?:.*? \()?(.+):(\d+):(\d+)\)?$/;
-/** The first frame that is not the handler's synchronous code. `callHandler` is in `program-table.ts`. */
-const END = /^\s+at (?:async |callHandler\b|(?:.*\()?node:)/;
+const FIELD = /^\s*\{?\s*["']?[\w$]+["']?\s*:/;
+/** Lines above a field in which the start of its object is searched. */
+const OBJECT_LINES_MAX = 20;
+const FRAME = /^\s+at (?:async )?(?:.*? \()?(.+):(\d+):(\d+)\)?$/;
+/** The first frame that is not the handler's code. `callHandler` is in `program-table.ts`. */
+const END = /^\s+at callHandler\b/;
+/** Node's own frames precede the asynchronous ones. Their number depends on the phase of the event loop, so they must not count. */
+const RUNTIME_FRAME = /[ (]node:|\(<anonymous>\)$/;
+const RUNTIME_FRAMES_MAX = 5;
 /** Words that do not distinguish one value from another. */
 const COMMON = new Set(["const", "let", "var", "await", "async", "return", "this", "ctx", "id", "promise"]);
 
 export function traceOf(entry: unknown): Trace {
   const runtime = Error as unknown as Runtime;
   const [trace, limit]: [Trace, number | undefined] = [{}, runtime.stackTraceLimit];
-  runtime.stackTraceLimit = FRAMES_MAX;
+  runtime.stackTraceLimit = FRAMES_MAX + RUNTIME_FRAMES_MAX;
   runtime.captureStackTrace?.(trace, entry);
   if (limit !== undefined) runtime.stackTraceLimit = limit;
   return trace;
@@ -62,33 +72,55 @@ export class CallLabels {
   }
 
   #labelOf(stack: string, method: string): Label {
-    const [first = "", ...callers] = stack.split("\n").slice(1);
+    const frames = stack.split("\n").filter((frame) => !RUNTIME_FRAME.test(frame));
+    const [first = "", ...callers] = frames.slice(1, 1 + FRAMES_MAX);
     const site = this.#siteOf(first);
     // The file may have changed since it was loaded, or a source map may be wrong.
     if (site === undefined || !site.after.includes(method)) return NO_SOURCE;
     const names = namesBefore(site.before);
+    let text = site.text;
     for (const frame of callers) {
       if (END.test(frame)) break;
-      const outer = namesBefore(this.#siteOf(frame)?.before ?? "");
+      const caller = this.#siteOf(frame);
+      const outer = namesBefore(caller?.before ?? "");
+      text += caller?.text ?? "";
       // In `const { a, b } = create(ctx)`, the names inside `create` are the more precise ones.
       if (!outer.some((name) => names.includes(name))) names.push(...outer);
     }
-    return names.join(" ").slice(0, LABEL_LENGTH_MAX).toWellFormed();
+    const hash = hash32(utf8.encode(text.replaceAll(/\s/g, ""))).toString(36);
+    return `${names.join(" ").slice(0, LABEL_LENGTH_MAX).toWellFormed()} ${HASH_MARK}${hash}`.trim();
   }
 
-  /** The text of a frame's line around its column. A line that continues an assignment is joined with the one above. */
-  #siteOf(frame: string): { readonly before: string; readonly after: string } | undefined {
+  #siteOf(frame: string): Site | undefined {
     const [, file, row, column] = FRAME.exec(frame) ?? [];
     if (file === undefined) return undefined;
     if (!this.#lines.has(file)) this.#lines.set(file, this.#readFile(file)?.split("\n"));
-    const lines = this.#lines.get(file);
-    const [above = "", line] = [lines?.[Number(row) - 2], lines?.[Number(row) - 1]];
-    if (line === undefined || line.length > LINE_LENGTH_MAX) return undefined;
-    const start = above.length <= LINE_LENGTH_MAX && /[=:(]\s*$/.test(above) ? above : "";
-    return { before: `${start} ${line.slice(0, Number(column) - 1)}`, after: line.slice(Number(column) - 1) };
+    return siteIn(this.#lines.get(file) ?? [], Number(row) - 1, Number(column) - 1);
   }
 }
 
+interface Site {
+  /** The line up to the call. If it continues an assignment, the line above precedes it. */
+  readonly before: string;
+  readonly after: string;
+  /** Both, with a mark at the call. For a field, the lines from the start of its object precede them. */
+  readonly text: string;
+}
+
+/** `row` and `column` count from 0. */
+function siteIn(lines: readonly string[], row: number, column: number): Site | undefined {
+  const [above = "", line] = [lines[row - 1], lines[row]];
+  if (line === undefined || line.length > LINE_LENGTH_MAX) return undefined;
+  const start = above.length <= LINE_LENGTH_MAX && /[=:(]\s*$/.test(above) ? above : "";
+  const [before, after] = [`${start} ${line.slice(0, column)}`, line.slice(column)];
+  const earlier = FIELD.test(line) ? lines.slice(Math.max(0, row - OBJECT_LINES_MAX), row) : [];
+  const opening = earlier.findLastIndex(
+    (other) => other.search(/\S/) < line.search(/\S/) && other.trim() !== "",
+  );
+  return { before, after, text: `${earlier.slice(Math.max(0, opening)).join("")}${before}^${after}` };
+}
+
+const utf8 = new TextEncoder();
 const LITERAL_OR_COMMENT = /"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|`[^`]*?(?:`|\$\{)|\/\*.*?\*\//g;
 /** The part of the callee that precedes the column of a call: `ctx.` in `ctx.uuid()`. */
 const RECEIVER = /(?:[\w$]+\??\.)+$/;

@@ -14,6 +14,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { Environment } from "./environment.ts";
+import { hash32 } from "./hash.ts";
 import { isSameStep, mismatchError, type Mismatch } from "./mismatch.ts";
 import type { Positions } from "./positions.ts";
 
@@ -278,17 +279,6 @@ function siteName(command: Command): string | undefined {
 }
 
 // -- the hash of a command's input -------------------------------------------------------------------------------------
-
-const OFFSET_BASIS = 0x811c9dc5;
-const PRIME = 0x01000193;
-
-/** FNV-1a over the bytes, 32 bits. */
-export function hash32(bytes: Uint8Array): number {
-  let hash = OFFSET_BASIS;
-  // Iterating with `of` takes fourteen times as long.
-  for (let at = 0; at < bytes.length; at++) hash = Math.imul(hash ^ (bytes[at] ?? 0), PRIME);
-  return hash >>> 0;
-}
 
 /**
  * Hash of the value that the user passed to a command; `undefined` for commands without one. It is shown to operators, and checks

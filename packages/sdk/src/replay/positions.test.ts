@@ -91,6 +91,18 @@ const SHIFTS = {
     "const { id: yes } = ctx.awakeable(); const { id: no } = ctx.awakeable();",
     "function links() { const { id: no } = ctx.awakeable(); const { id: yes } = ctx.awakeable(); return { yes, no }; }\nconst { yes, no } = links();",
   ],
+  "swapped calls of a helper that awaits first": [
+    `async function link() { ${STEP} return ctx.awakeable(); }\nconst yes = await link();\nconst no = await link();`,
+    `async function link() { ${STEP} return ctx.awakeable(); }\nconst no = await link();\nconst yes = await link();`,
+  ],
+  "swapped statements that assign to no name": [
+    'const links = new Map();\nlinks.set("yes", ctx.awakeable());\nlinks.set("no", ctx.awakeable());\n',
+    'const links = new Map();\nlinks.set("no", ctx.awakeable());\nlinks.set("yes", ctx.awakeable());\n',
+  ],
+  "swapped objects with the same field": [
+    "\nconst yes = {\n  link: ctx.awakeable(),\n};\nconst no = {\n  link: ctx.awakeable(),\n};",
+    "\nconst no = {\n  link: ctx.awakeable(),\n};\nconst yes = {\n  link: ctx.awakeable(),\n};",
+  ],
   "a swap with a rename": ["const a = ctx.uuid(), b = ctx.uuid();", "const c = ctx.uuid(), a = ctx.uuid();"],
 };
 

@@ -16,7 +16,7 @@
  */
 import type { Command, Header } from "@holdfast/protocol";
 
-import type { CallLabels } from "./call-labels.ts";
+import { HASH_MARK, type CallLabels } from "./call-labels.ts";
 import { CallOrder } from "./call-order.ts";
 import type { Shift } from "./mismatch.ts";
 import type { NamedSignals } from "./operations.ts";
@@ -127,7 +127,9 @@ export class Positions {
     }
     return {
       change: `reorders the calls of ctx.${method}`,
-      detail: `the call that is assigned to \`${found.name}\` has changed places with another one`,
+      detail: found.name.startsWith(HASH_MARK)
+        ? "two statements with such a call have changed places"
+        : `the call that is assigned to \`${found.name}\` has changed places with another one`,
       isReordered: true,
     };
   }
