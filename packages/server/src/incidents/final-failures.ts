@@ -1,7 +1,14 @@
 /** Finds handlers whose calls end with a failure far more often than normal. Rejections at their normal rate are not an incident. */
 
 import { failureGroupOf, failureSeen } from "@holdfast/engine";
-import { HOUR, counted, sentenceTime, type HistorySeries, type IncidentSeverity } from "@holdfast/protocol";
+import {
+  HOUR,
+  counted,
+  sentenceTime,
+  type HistorySeries,
+  type IncidentAction,
+  type IncidentSeverity,
+} from "@holdfast/protocol";
 
 import { iso } from "../base/shown-time.ts";
 import { totalOf } from "../history/handler-health.ts";
@@ -18,7 +25,7 @@ import {
   type Finding,
   type Handler,
 } from "./finding.ts";
-import { beginningOf } from "./release.ts";
+import { beginningOf, pastRollbackOf } from "./release.ts";
 import { tagsOf, whose, type Survey } from "./survey.ts";
 import { RECENT_MS, seriesOf, type Usual } from "./usual.ts";
 
@@ -177,12 +184,8 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
   if (cancelled > read.length && read.length < FAILED_MIN) return undefined;
   const first = Math.min(survey.now, ...usual.map(({ at }) => at));
   const began = read.length > 0 && read.length < ROWS ? first : surge.at;
-  const { words, rollBack } = await beginningOf(
-    survey,
-    of,
-    usual.map(({ deployment }) => deployment),
-    began,
-  );
+  const deployments = usual.map(({ deployment }) => deployment);
+  const { words, rollBack } = await beginningOf(survey, of, deployments, began);
   const createdAfter = iso(Math.min(surge.at, ...read.map(({ createdAt }) => createdAt - 1)));
   const list = { ...of, result: "failure", createdAfter };
   const tags = tagsOf(read, list);
@@ -195,6 +198,7 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
   const remedies = isExpiring
     ? [RULES_ACTION]
     : [...(rollBack === undefined ? [] : [rollBack]), ...(severity === "page" ? [pauseAction(of)] : [])];
+  const after = afterRollback(survey, of, deployments);
   const finding: Finding = {
     identity: failingIdentity(of),
     kind: "failing",
@@ -203,17 +207,48 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
     since: surge.at,
     title: isExpiring
       ? `Calls to ${nameOf(of)} have been expiring before they start since ${sentenceTime(began)}`
-      : `${nameOf(of)} has been failing ${words}`,
+      : `${nameOf(of)} has been failing ${words}${after?.title ?? ""}`,
     impact: `${counted(surge.failed, "call")}${whose(tags, read.length < surge.failed)} failed permanently (recent failure rate ${percent(surge.share)}${normally})`,
     ...(newest === undefined
       ? {}
       : { cause: short(newest.where === "" ? newest.message : `${newest.where}: ${newest.message}`) }),
-    outlook: "The failed calls are not retried. Their callers have received the error",
+    outlook: `The failed calls are not retried. Their callers have received the error${after?.advice ?? ""}`,
     calls: surge.failed,
     tags,
     page: pageOf(["invocations"], list),
-    actions: [...remedies, openAction("List the failures", failures, "invocations", "failures", nameOf(of))],
+    actions: [
+      ...(after?.remedies ?? remedies),
+      openAction("List the failures", failures, "invocations", "failures", nameOf(of)),
+    ],
     state: { isFinal: true },
   };
   return { finding, where: newest?.where ?? "" };
+}
+
+/** `title` and `advice` continue the finding's title and outlook. */
+type AfterRollback = {
+  readonly title: string;
+  readonly advice: string;
+  readonly remedies: readonly IncidentAction[];
+};
+
+/** Undefined unless the calls failed on releases that have been rolled back. A pause would then stop only the release that works. */
+function afterRollback(
+  { engine }: Survey,
+  of: Handler,
+  deployments: readonly string[],
+): AfterRollback | undefined {
+  const past = pastRollbackOf(engine, of);
+  if (
+    past === undefined ||
+    deployments.length === 0 ||
+    !deployments.every((one) => past.deployments.has(one))
+  )
+    return undefined;
+  return {
+    title: `, and was rolled back to ${past.to}`,
+    advice:
+      ". To restart them from their failed step, repeat the rollback with --restart-failed. The incident is resolved when calls succeed again",
+    remedies: [past.review("Show the calls that --restart-failed would restart")],
+  };
 }

@@ -13,6 +13,7 @@ import { lastHealthyBefore, verifyServed } from "../admin/versions/roll-back-tar
 import type { Engine } from "../engine/engine.ts";
 import type { HandlerHealth } from "../history/handler-health.ts";
 import { releasesOf, type JudgedRelease, type ServiceReleases } from "../history/releases.ts";
+import { openAction } from "./actions.ts";
 import { command, pageOf, type Handler } from "./finding.ts";
 import type { Survey } from "./survey.ts";
 
@@ -31,12 +32,16 @@ export type Beginning = {
   readonly rollBack?: IncidentAction;
 };
 
-/** `deployments`: those of the failing calls. `since`: when they began to fail. */
+/**
+ * `deployments`: those of the failing calls. `since`: when they began to fail. `blocksKeys`: they hold keys with queues, so a later
+ * release may be unproven only because no call can reach it.
+ */
 export async function beginningOf(
   survey: Pick<Survey, "engine">,
   { service, handler }: Handler,
   deployments: readonly string[],
   since: number,
+  blocksKeys = false,
 ): Promise<Beginning> {
   const { engine } = survey;
   const plain = { words: `since ${sentenceTime(since)}` };
@@ -58,9 +63,50 @@ export async function beginningOf(
   const name = label ?? reported;
   const words = `since ${name === undefined ? "the release" : `release ${name}`} of ${sentenceTime(registeredAt)}`;
   // After a hotfix that works, the calls that are left behind need a move, not a rollback.
-  const isCurrentBroken = current === failingOn || isBroken(healthOn(current, handler));
-  const target = isCurrentBroken ? await targetOf(engine, history, first, handler) : undefined;
+  const isUntested = blocksKeys && !history.isRolledBack && healthOn(current, handler)?.verdict !== "healthy";
+  const needsRollback = current === failingOn || isFailing(current, handler) || isUntested;
+  const target = needsRollback ? await targetOf(engine, history, first, handler) : undefined;
   return { words, ...(target && { rollBack: rollBackAction(history, target, `${handler} is failing`) }) };
+}
+
+/** False if the release that receives new calls is failing. A moved call could fail permanently there. */
+export function isSafeToMove(engine: Engine, service: string, handler?: string): boolean {
+  const current = releasesOf(engine, service)?.current;
+  return current !== undefined && !isFailing(current, handler);
+}
+
+export type PastRollback = {
+  /** The name of the release that receives new calls. */
+  readonly to: string;
+  /** The deployments of the releases that were rolled back. */
+  readonly deployments: ReadonlySet<string>;
+  /** False after an activation, which moves no invocation. */
+  readonly hasMovedCalls: boolean;
+  /** A dry run of the same rollback. It lists the incompatible calls, and those that can be restarted. */
+  readonly review: (label: string) => IncidentAction;
+};
+
+/** Undefined unless the latest change of the service was a rollback, and the handler is not failing on its target. */
+export function pastRollbackOf(engine: Engine, { service, handler }: Handler): PastRollback | undefined {
+  const history = releasesOf(engine, service);
+  if (history?.isRolledBack !== true) return undefined;
+  const { current, releases, changes } = history;
+  const health = healthOn(current, handler);
+  const isOutageSince =
+    health !== undefined &&
+    health.failingStreak > 0 &&
+    health.outcomes.lastFailureAt > (changes.at(-1)?.at ?? 0);
+  if (isBroken(health) || isOutageSince) return undefined;
+  const left = releases.filter(
+    ({ info }) => info.health === "rolled-back" && info.deployment !== current.info.deployment,
+  );
+  const words = ["services", "rollback", service, "--to", current.reference, "--dry-run"];
+  return {
+    to: current.info.name,
+    deployments: new Set(left.map(({ info }) => info.deployment)),
+    hasMovedCalls: changes.at(-1)?.cause === "rollback",
+    review: (label) => openAction(label, pageOf(["services", service]), ...words),
+  };
 }
 
 /** For a service whose current deployment is unreachable: a rollback, if that is a new release that has not proven healthy. */
@@ -111,6 +157,10 @@ function healthOn({ handlers }: JudgedRelease, handler: string): HandlerHealth |
 function isBroken(health: HandlerHealth | undefined): boolean {
   if (health === undefined || health.verdict === "healthy" || health.verdict === "waiting") return false;
   return health.outcomes.failed + health.outcomes.stalled > 0;
+}
+
+function isFailing(release: JudgedRelease, handler: string | undefined): boolean {
+  return release.info.health === "failing" || (handler !== undefined && isBroken(healthOn(release, handler)));
 }
 
 /** The calls of an incident that have its most common error. */

@@ -28,7 +28,7 @@ import {
   type Finding,
   type Handler,
 } from "./finding.ts";
-import { beginningOf } from "./release.ts";
+import { beginningOf, isSafeToMove, pastRollbackOf } from "./release.ts";
 import { BLOCKED_MS } from "./standing-queues.ts";
 import { LASTING_MS, readStopped, STOPPED, type Held, type Stopped } from "./stopped-rows.ts";
 import { tagsOf, type Survey } from "./survey.ts";
@@ -122,20 +122,28 @@ async function manyFail(
   calls: readonly Stopped[],
   { severity, since, unread }: Pick<Finding, "severity" | "since"> & { readonly unread: number },
 ): Promise<Finding> {
-  const { who, behind, queued: _queued, ...hit } = await survey.hit(calls, listOf(handler), unread);
+  const { engine } = survey;
+  const { who, behind, queued, ...hit } = await survey.hit(calls, listOf(handler), unread);
   const usual = mostCommon(calls, ({ group }) => group);
   const { words, rollBack } = await beginningOf(
     survey,
     handler,
     usual.map(({ failedOn }) => failedOn),
     since,
+    queued > 0,
   );
-  const current = survey.engine.tables.service(handler.service)?.deployment;
+  const current = engine.tables.service(handler.service)?.deployment;
   const areLeftBehind = calls.every(({ deployment }) => deployment !== current);
   const others = calls.length - usual.length;
-  const isHandlerPaused = isPaused(survey.engine.tables, handler);
+  const isHandlerPaused = isPaused(engine.tables, handler);
+  const past = pastRollbackOf(engine, handler);
+  const isRolledBack = usual.every(({ failedOn }) => past?.deployments.has(failedOn) === true);
+  const stranded = strandedOf(survey, handler, calls);
   // A pause stops every caller, so it is suggested only if the handler fails for all of them.
-  const mayPause = severity === "page" && !isHandlerPaused && !areLeftBehind;
+  const mayPause = severity === "page" && !isHandlerPaused && !areLeftBehind && !isRolledBack;
+  const mayMove =
+    areLeftBehind && stranded === undefined && isSafeToMove(engine, handler.service, handler.handler);
+  const outlook = isHandlerPaused ? outlookDuringPause(calls) : outlookOf(calls, survey.now);
   return {
     identity: failingIdentity(handler),
     kind: "failing",
@@ -145,13 +153,14 @@ async function manyFail(
     title: `${nameOf(handler)} has been failing ${words}`,
     impact: `${who} ${calls.length + unread === 1 ? "is" : "are"} failing${areLeftBehind ? " on code that new calls no longer use" : ""}${behind}`,
     cause: `${usual.at(-1)?.cause}${others === 0 ? "" : ` (and ${counted(others, "call")} with other errors)`}`,
-    outlook: isHandlerPaused ? outlookDuringPause(calls) : outlookOf(calls, survey.now),
+    outlook: outlook + (stranded?.advice ?? ""),
     ...hit,
     actions: [
       ...(rollBack === undefined ? [] : [rollBack]),
-      ...(areLeftBehind ? [moveAction(selectionOf(handler, calls, unread))] : []),
+      ...(stranded === undefined ? [] : [stranded.review]),
+      ...(mayMove ? [moveAction(selectionOf(handler, calls, unread))] : []),
       ...(mayPause ? [pauseAction(handler)] : []),
-      ...retryActions(handler, calls, unread),
+      ...retryActions(handler, stranded?.others ?? calls, unread),
     ],
   };
 }
@@ -172,6 +181,7 @@ async function fewFail(
   const state = calls.every(isAbandoned)
     ? `paused by an error since ${sentenceTime(pausedAt)}`
     : `failing since ${sentenceTime(since)}`;
+  const stranded = strandedOf(survey, handler, calls);
   return {
     identity: `poisoned ${nameOf(handler)}`,
     kind: "poisoned",
@@ -183,13 +193,35 @@ async function fewFail(
     cause: mayCrash
       ? `${first.id} has lost its connection in several attempts in a row. The call may be crashing the handlers' process, which also interrupts other calls`
       : (mostCommon(calls, ({ group }) => group)[0]?.cause ?? ""),
-    outlook: outlookOf(calls, survey.now),
+    outlook: outlookOf(calls, survey.now) + (stranded?.advice ?? ""),
     ...hit,
     ...(count === 1 && first !== undefined ? { page: pageOf(["invocations", first.id]) } : {}),
     actions: [
       ...(first === undefined ? [] : [describeAction(count === 1 ? "Inspect it" : "Inspect one", first.id)]),
-      ...(mayCrash ? crashActions(first) : retryActions(handler, calls, unread)),
+      ...(stranded === undefined ? [] : [stranded.review]),
+      ...(mayCrash ? crashActions(first) : retryActions(handler, stranded?.others ?? calls, unread)),
     ],
+  };
+}
+
+/** `advice` continues the outlook. `others`: the calls that are not stranded. */
+type Stranded = {
+  readonly advice: string;
+  readonly review: IncidentAction;
+  readonly others: readonly Stopped[];
+};
+
+/** The calls that a rollback could not move. A move to its target would fail again, and a retry would run the broken code. */
+function strandedOf({ engine }: Survey, handler: Handler, calls: readonly Stopped[]): Stranded | undefined {
+  const past = pastRollbackOf(engine, handler);
+  if (past?.hasMovedCalls !== true) return undefined;
+  const others = calls.filter(({ deployment }) => !past.deployments.has(deployment));
+  if (others.length === calls.length) return undefined;
+  const count = counted(calls.length - others.length, "call");
+  return {
+    advice: `. The rollback to ${past.to} has not moved ${count}. An incompatible call needs a fixed release that you move it to, or must be cancelled`,
+    review: past.review("Show why the rollback left calls behind"),
+    others,
   };
 }
 

@@ -13,7 +13,7 @@ import {
 import { isSilent } from "../admin/deployments/deployment-reach.ts";
 import { moveAction, openAction } from "./actions.ts";
 import { nameOf, pageOf, short, type Finding } from "./finding.ts";
-import { rollBackOfUnreachable } from "./release.ts";
+import { isSafeToMove, rollBackOfUnreachable } from "./release.ts";
 import type { Row, Seen, Survey } from "./survey.ts";
 
 /** A planned restart of handlers takes less than this. */
@@ -148,6 +148,9 @@ async function switchedOff(
   const services = short([...new Set(seen.map((one) => one.service))].join(", "));
   const refusal = engine.health().deploymentRefusals?.get(id);
   const rollBack = current.includes(service) ? await rollBackOfUnreachable(engine, service) : undefined;
+  const mayMove =
+    current.length === 0 &&
+    [...new Set(seen.map((one) => one.service))].every((name) => isSafeToMove(engine, name));
   const actions: IncidentAction[] = [
     ...(rollBack === undefined ? [] : [rollBack]),
     openAction("Inspect the deployment", pageOf(["services"]), "deployments", "describe", id),
@@ -183,7 +186,7 @@ async function switchedOff(
     ),
     outlook: outlookOf(firstStart),
     ...hit,
-    actions: current.length === 0 ? [moveAction({ deployment: id }), ...actions] : actions,
+    actions: mayMove ? [moveAction({ deployment: id }), ...actions] : actions,
   };
 }
 
