@@ -40,7 +40,7 @@ export type Finding = Omit<Incident, "id" | "since" | "healedAt" | "continuedIn"
   readonly graceMs?: number;
   /** No alert is sent. Only incidents that release 0.1.0 stored have this. */
   readonly isUnsent?: true;
-  /** The affected invocations that were read. They identify a problem that continues under another identity. */
+  /** The affected invocations that were read, or schedules. They identify a problem that continues under another identity. */
   readonly callIds?: readonly string[];
   readonly state?: DetectorState;
 };

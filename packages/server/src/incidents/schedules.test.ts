@@ -166,3 +166,21 @@ test("a schedule may be renamed twice and back, but one new name does not hide t
   await desk(rig).delete("jobs/report");
   assert.deepEqual(await stopped(), ["jobs/payout"]);
 });
+
+test("pausing a schedule whose run failed closes its incident, and does not call it resolved", async (t) => {
+  const rig = await WatchRig.start(t, [
+    jobs(
+      DAILY,
+      failsIf(() => true),
+    ),
+  ]);
+  await rig.after(6);
+  await rig.after(1);
+  await desk(rig).pause("jobs/payout", { reason: "later" });
+  await rig.after(0);
+  const { open } = await rig.after(6);
+  assert.deepEqual(await rig.sent(2), ["began schedule ticket", "healed schedule ticket"]);
+  assert.match(rig.taken[1].text, new RegExp(`^Closed: .* failed in its last run\\n.*${open[0].id}`));
+  await desk(rig).resume("jobs/payout", {});
+  assert.deepEqual(await titlesAfter(rig, 0), ["ticket: Schedule jobs/payout failed in its last run"]);
+});

@@ -157,6 +157,8 @@ function findingOf(group: readonly Troubled[], isPart: boolean): Finding[] {
       outlook,
       calls: Math.max(calls, group.length),
       schedules: group.slice(0, SCHEDULES_SHOWN).map((each) => each.name),
+      // Another problem of the same schedule, such as a pause, continues this incident instead of resolving it.
+      callIds: group.map((each) => `schedule ${each.name}`),
       tags: [],
       page: pageOf(isOne ? ["schedules", name] : ["schedules"]),
       actions: [
