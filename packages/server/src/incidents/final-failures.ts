@@ -32,6 +32,8 @@ import { RECENT_MS, seriesOf, type Usual } from "./usual.ts";
 /** Fewer failures are not reported. A share is computed from at least the second number of calls, if that many have ended. */
 const FAILED_MIN = 5;
 const ENDED_MIN = 20;
+/** With fewer earlier calls than this, a handler has no history. */
+const PAST_MIN = 10;
 /** The smallest abnormal increase of the share, and the share that is abnormal without a history. */
 const SHARE_MIN = 0.2;
 const SHARE_WITHOUT_PAST = 0.9;
@@ -124,17 +126,19 @@ function surgeIn(
 ): Surge | undefined {
   for (let from = recent.length - 1; from >= 0; from--) {
     const { at, ended, failed } = sumOf(recent.slice(from));
-    const since = Math.min(at, known);
-    const past = sumOf([...older, ...recent.filter((one) => one.at < since)]);
-    const usualShare = past.ended < ENDED_MIN ? undefined : past.failed / past.ended;
-    const unusual = usualShare === undefined ? shareWithoutPast : unusualShare(usualShare, ended);
-    if (failed >= FAILED_MIN && failed >= ended * unusual)
+    const pastOf = (since: number): Ended => sumOf([...older, ...recent.filter((one) => one.at < since)]);
+    const unusual = thresholdOf(pastOf(Math.min(at, known)), ended, shareWithoutPast);
+    if (failed >= FAILED_MIN && failed >= ended * unusual) {
+      const since = Math.min(onsetOf(recent, from, pastOf) ?? at, known);
+      const past = pastOf(since);
+      const usualShare = past.ended < PAST_MIN ? undefined : past.failed / past.ended;
       return {
         ...sumOf(recent.filter((one) => one.at >= since)),
         at: since,
         share: failed / ended,
         usualShare,
       };
+    }
     if (ended >= (failed === 0 ? ENDED_MIN / 2 : ENDED_MIN)) break;
   }
   return undefined;
@@ -152,6 +156,37 @@ function surgeOnRelease({ engine, now }: Survey, { service, handler }: Handler):
   if (failed < FAILED_MIN || usual === undefined) return undefined;
   const usualShare = usual.failed / totalOf(usual);
   return { at: health.outcomes.streakSince, ended: failed, failed, share: 1, usualShare };
+}
+
+/** The share of `ended` calls that is abnormal after `past`. */
+function thresholdOf(past: Ended, ended: number, shareWithoutPast: number): number {
+  if (past.ended >= ENDED_MIN) return unusualShare(past.failed / past.ended, ended);
+  if (past.ended < PAST_MIN) return shareWithoutPast;
+  // A short history may have had few failures by chance, so two failures and two successes are added (Agresti-Coull).
+  return Math.min(shareWithoutPast, unusualShare((past.failed + 2) / (past.ended + 4), ended));
+}
+
+/**
+ * The start of the interval, up to `latest`, at which the failure rate most likely rose. A surge becomes significant only some time after
+ * that, and its first failures must not count as normal. Undefined without a history.
+ */
+function onsetOf(
+  recent: readonly Ended[],
+  latest: number,
+  pastOf: (since: number) => Ended,
+): number | undefined {
+  const candidates = recent.slice(0, latest + 1).flatMap(({ at }, from) => {
+    const [before, after] = [pastOf(at), sumOf(recent.slice(from))];
+    const hasRisen = before.ended >= PAST_MIN && after.failed / after.ended > before.failed / before.ended;
+    return hasRisen ? [{ at, fit: logLikelihood(before) + logLikelihood(after) }] : [];
+  });
+  return candidates.toSorted((a, b) => b.fit - a.fit)[0]?.at;
+}
+
+/** Of these outcomes, if all calls had the same probability of failing. */
+function logLikelihood({ ended, failed }: Ended): number {
+  const term = (count: number): number => (count > 0 ? count * Math.log(count / ended) : 0);
+  return term(failed) + term(ended - failed);
 }
 
 function unusualShare(usual: number, ended: number): number {
