@@ -107,11 +107,8 @@ function stoppedOf(
 }
 
 /** Undefined if a step's own retry policy applies instead of the handler's. */
-function retriesEnd(
-  tables: Tables,
-  { deployment, target, retryCount, nextRetryAt }: Row,
-  now: number,
-): RetriesEnd | undefined {
+function retriesEnd(tables: Tables, row: Row, now: number): RetriesEnd | undefined {
+  const { deployment, target, retryCount, nextRetryAt } = row;
   if (retryCount === 0) return undefined;
   const policy = tables.handlerSettings(deployment, target.service, target.handler).retryPolicy;
   let at = Math.max(now, nextRetryAt);
@@ -122,5 +119,18 @@ function retriesEnd(
     at += SPREAD * wait * (isLast ? policy.maxAttempts - failures : 1);
     if (isLast) break;
   }
+  const attemptMs = attemptDuration(row);
+  if (attemptMs > 0) {
+    const runningMs = row.status === "running" ? now - (row.breaks.at(-1)?.to ?? now) : 0;
+    at += attemptMs * Math.max(1, policy.maxAttempts - retryCount) - Math.min(attemptMs, runningMs);
+  }
   return { at, how: policy.onMaxAttempts };
+}
+
+/** The median duration of the failed attempts since the last progress, ms. A mean would include the downtime of a server. */
+function attemptDuration({ breaks, startedAt, lastEntryAt }: Row): number {
+  const durations = breaks.flatMap(({ why, from }, index) =>
+    why === "backing-off" && from >= lastEntryAt ? [from - Math.max(lastEntryAt, breaks[index - 1]?.to ?? startedAt)] : [],
+  );
+  return durations.toSorted((a, b) => a - b)[Math.floor((durations.length - 1) / 2)] ?? 0;
 }

@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+
+import { MINUTE } from "@holdfast/protocol";
+import { handler, service } from "@holdfast/sdk";
+
+import { START, WatchRig } from "./testing/watch-rig.ts";
+
+/** Sends one call whose step takes `minutes` in each of ten attempts, and then fails. */
+async function startCall(t: TestContext, minutes: number) {
+  const retry = { attempts: 10, initial: "1m", max: "1m" } as const;
+  const build = handler({ retry }, (ctx) =>
+    ctx.run("compile", async () => {
+      await rig.takes(minutes * MINUTE);
+      throw new Error("timed out");
+    }),
+  );
+  const builds = service("builds", { build });
+  const rig: WatchRig = await WatchRig.start(t, [builds]);
+  const { invocationId } = await rig.past.client.send(builds.build);
+  return { rig, builds, invocationId };
+}
+
+test("the forecast of the last retry includes the duration of attempts", async (t) => {
+  const { rig } = await startCall(t, 4);
+  // Ten attempts, and nine delays of 60 to 80 seconds.
+  for (const minutes of [4, 3]) {
+    const [{ outlook }] = (await rig.after(minutes)).open;
+    const end = (Date.parse(/at about (\S+Z)/.exec(outlook)[1]) - START) / MINUTE;
+    assert.ok(end >= 49 && end <= 52, outlook);
+  }
+});
