@@ -30,3 +30,11 @@ test("the forecast of the last retry includes the duration of attempts", async (
     assert.ok(end >= 49 && end <= 52, outlook);
   }
 });
+
+test("the downtime of the server does not count as the duration of a step", async (t) => {
+  const { rig, builds } = await startCall(t, 1_000);
+  await rig.after(0);
+  await rig.outage(120 * MINUTE, "first", [builds]);
+  assert.deepEqual(await rig.kindsAfter(1), []);
+  assert.match((await rig.after(60)).open[0].title, /has been running for 1h 1m/);
+});
