@@ -4,6 +4,8 @@ import { test, type TestContext } from "node:test";
 import { MINUTE } from "@holdfast/protocol";
 import { handler, service } from "@holdfast/sdk";
 
+import { findStoppedCalls } from "./stopped-calls.ts";
+import { Survey } from "./survey.ts";
 import { START, WatchRig } from "./testing/watch-rig.ts";
 
 /** Sends one call whose step takes `minutes` in each of ten attempts, and then fails. */
@@ -37,4 +39,16 @@ test("the downtime of the server does not count as the duration of a step", asyn
   await rig.outage(120 * MINUTE, "first", [builds]);
   assert.deepEqual(await rig.kindsAfter(1), []);
   assert.match((await rig.after(60)).open[0].title, /has been running for 1h 1m/);
+});
+
+test("a failing call stays in its incident if an attempt starts during the check", async (t) => {
+  const { rig, invocationId } = await startCall(t, 4);
+  const { engine } = rig.past;
+  await rig.after(4);
+  const [finding] = await findStoppedCalls(new Survey(engine, new Map()), new Set());
+  const survey = new Survey(engine, new Map([[finding.identity, { since: finding.since, finding }]]));
+  await rig.after(2);
+  assert.equal(engine.tables.invocations.get(invocationId).status, "running");
+  const found = await findStoppedCalls(survey, new Set());
+  assert.deepEqual(found[0]?.callIds, [invocationId]);
 });

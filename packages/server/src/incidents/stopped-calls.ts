@@ -30,7 +30,7 @@ import {
 } from "./finding.ts";
 import { beginningOf, isSafeToMove, pastRollbackOf } from "./release.ts";
 import { BLOCKED_MS } from "./standing-queues.ts";
-import { LASTING_MS, readStopped, STOPPED, type Held, type Stopped } from "./stopped-rows.ts";
+import { knownFailing, LASTING_MS, readStopped, STOPPED, type Held, type Stopped } from "./stopped-rows.ts";
 import { tagsOf, type Survey } from "./survey.ts";
 
 /** Fewer calls than this are poisoned, however the other calls fare. From the second number on they are not. */
@@ -49,7 +49,7 @@ const NOT_RESUMABLE = new Set(["journal-mismatch", "crash-loop"]);
 export async function findStoppedCalls(survey: Survey, away: ReadonlySet<string>): Promise<Finding[]> {
   const findings: Finding[] = [];
   // Under a pause or a limit, a call that has failed is ready until its next attempt.
-  const isKnown = (handler: Handler): boolean => survey.known.has(failingIdentity(handler));
+  const isKnown = (handler: Handler): boolean => knownFailing(survey, handler).length > 0;
   const handlers = survey.handlers(
     (group) =>
       !away.has(group.deployment) &&

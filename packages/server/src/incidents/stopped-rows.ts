@@ -5,13 +5,14 @@ import {
   failureSeen,
   newestFailure,
   openSteps,
+  pausesOf,
   type InvocationEvent,
   type Tables,
 } from "@holdfast/engine";
 import { isUndoName, MINUTE } from "@holdfast/protocol";
 import { failingSince } from "@holdfast/storage";
 
-import { failingIdentity, short, type Handler } from "./finding.ts";
+import { failingIdentity, nameOf, short, type Finding, type Handler } from "./finding.ts";
 import { isOf, type Row, type Seen, type Survey } from "./survey.ts";
 
 /** A call that has been failing for less than this may have met only a transient error. */
@@ -48,6 +49,16 @@ type StoppedCalls = {
   readonly unread: number;
 };
 
+/** The findings of the last check about open calls that fail. */
+export function knownFailing({ known }: Survey, handler: Handler): Finding[] {
+  const identities = [
+    failingIdentity(handler),
+    `poisoned ${nameOf(handler)}`,
+    `stuck-undo ${nameOf(handler)}`,
+  ];
+  return identities.flatMap((identity) => known.get(identity)?.finding ?? []);
+}
+
 export async function readStopped(
   survey: Survey,
   handler: Handler,
@@ -61,22 +72,28 @@ export async function readStopped(
       (group) => isOf(handler)(group) && status.includes(group.status) && !away.has(group.deployment),
     );
   const searches = [STOPPED, ["running"], ...(survey.known.has(failingIdentity(handler)) ? [["ready"]] : [])];
+  const take = (row: Row): void => {
+    if (row.status === "completed" || survey.explained.has(row.id) || away.has(row.deployment ?? "")) return;
+    const pause = row.status === "paused" ? row.events.findLast(({ kind }) => kind === "paused") : undefined;
+    const stopped = stoppedOf(survey, tables, row, pause);
+    if (stopped !== undefined) failing.set(row.id, stopped);
+    else if (pause !== undefined) held.set(row.id, { ...survey.see(row), since: pause.at });
+  };
   for (const status of searches.filter((each) => stored(each) > 0)) {
     const age = status === STOPPED ? {} : { createdBefore: survey.now - LASTING_MS / 2 };
-    for await (const row of survey.rows({ ...handler, status, ...age }, limit)) {
-      if (row.status === "completed" || survey.explained.has(row.id) || away.has(row.deployment ?? ""))
-        continue;
-      const pause =
-        row.status === "paused" ? row.events.findLast(({ kind }) => kind === "paused") : undefined;
-      const stopped = stoppedOf(survey, tables, row, pause);
-      if (stopped !== undefined) failing.set(row.id, stopped);
-      else if (pause !== undefined) held.set(row.id, { ...survey.see(row), since: pause.at });
-    }
+    for await (const row of survey.rows({ ...handler, status, ...age }, limit)) take(row);
+  }
+  const unread = Math.max(0, stored(STOPPED) - limit);
+  // A call that changes its status during the check can be missed by every search, so the calls of the last check are read by id.
+  const earlier = unread > 0 ? [] : knownFailing(survey, handler).flatMap(({ callIds = [] }) => callIds);
+  for await (const row of survey.rowsOf(earlier.filter((id) => !failing.has(id) && !held.has(id)))) {
+    const isHeldByPause = row.status === "ready" && pausesOf(tables, row.target).length > 0;
+    if (isOf(handler)(row.target) && !isHeldByPause) take(row);
   }
   return {
     failing: [...failing.values()],
     held: [...held.values()],
-    unread: Math.max(0, stored(STOPPED) - limit),
+    unread,
   };
 }
 
@@ -130,7 +147,9 @@ function retriesEnd(tables: Tables, row: Row, now: number): RetriesEnd | undefin
 /** The median duration of the failed attempts since the last progress, ms. A mean would include the downtime of a server. */
 function attemptDuration({ breaks, startedAt, lastEntryAt }: Row): number {
   const durations = breaks.flatMap(({ why, from }, index) =>
-    why === "backing-off" && from >= lastEntryAt ? [from - Math.max(lastEntryAt, breaks[index - 1]?.to ?? startedAt)] : [],
+    why === "backing-off" && from >= lastEntryAt
+      ? [from - Math.max(lastEntryAt, breaks[index - 1]?.to ?? startedAt)]
+      : [],
   );
   return durations.toSorted((a, b) => a - b)[Math.floor((durations.length - 1) / 2)] ?? 0;
 }
