@@ -33,14 +33,6 @@ test("the forecast of the last retry includes the duration of attempts", async (
   }
 });
 
-test("the downtime of the server does not count as the duration of a step", async (t) => {
-  const { rig, builds } = await startCall(t, 1_000);
-  await rig.after(0);
-  await rig.outage(120 * MINUTE, "first", [builds]);
-  assert.deepEqual(await rig.kindsAfter(1), []);
-  assert.match((await rig.after(60)).open[0].title, /has been running for 1h 1m/);
-});
-
 test("a failing call stays in its incident if an attempt starts during the check", async (t) => {
   const { rig, invocationId } = await startCall(t, 4);
   const { engine } = rig.past;

@@ -18,8 +18,7 @@ const MANY = 10;
 
 type Running = Seen & { readonly step: string; readonly since: number };
 
-/** `startedAt`: when this server began to run attempts. A step that was open before then has been started again. */
-export async function findSlowSteps(survey: Survey, usual: Usual, startedAt: number): Promise<Finding[]> {
+export async function findSlowSteps(survey: Survey, usual: Usual): Promise<Finding[]> {
   const { now } = survey;
   const findings: Finding[] = [];
   for (const [handler, limit] of survey.handlers(({ status }) => status === "running")) {
@@ -32,14 +31,13 @@ export async function findSlowSteps(survey: Survey, usual: Usual, startedAt: num
       const step = [...row.open.values()].find(
         ({ kind, since }) => kind === "run" && now - since >= SLOW_MS_MIN,
       );
-      if (step === undefined) continue;
-      const began = Math.max(step.since, startedAt);
       // Time in which it was paused or suspended, or waited for its next attempt, is not the step's.
       const rested = row.breaks.reduce(
-        (sum, { from, to }) => sum + Math.max(0, to - Math.max(from, began)),
+        (sum, { from, to }) => sum + Math.max(0, to - Math.max(from, step?.since ?? now)),
         0,
       );
-      running.push({ ...survey.see(row), step: step.detail, since: began + rested });
+      if (step !== undefined)
+        running.push({ ...survey.see(row), step: step.detail, since: step.since + rested });
     }
     for (const [name, calls] of Map.groupBy(running, ({ step }) => stepSeriesName(step))) {
       const of = { ...handler, step: name };
