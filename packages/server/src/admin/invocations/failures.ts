@@ -53,12 +53,15 @@ export async function getFailures(exchange: AdminExchange): Promise<AdminAnswer>
   return { body };
 }
 
-/** The newest release of any service. Undefined if no service has had more than one. */
+/** The newest release of any service. Undefined if there has been only one registration. */
 function latestRelease(tables: Tables): StoredRelease | undefined {
-  const later = [...tables.services.keys()].flatMap(
-    (name) => releaseHistory(tables, name)?.releases.slice(1) ?? [],
-  );
-  return later.toSorted((a, b) => a.registeredAt - b.registeredAt).at(-1);
+  const releases = [...tables.services.keys()]
+    .flatMap((name) => releaseHistory(tables, name)?.releases ?? [])
+    .toSorted((a, b) => a.registeredAt - b.registeredAt);
+  const last = releases.at(-1);
+  const isEarlier = ({ deployment, registeredAt }: StoredRelease): boolean =>
+    deployment !== last?.deployment || registeredAt !== last.registeredAt;
+  return releases.some(isEarlier) ? last : undefined;
 }
 
 function groupInfo(group: FailureGroup, began: StoredRelease | undefined): FailureGroupInfo {
