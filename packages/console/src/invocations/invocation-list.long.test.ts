@@ -63,10 +63,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
 
   test("the overview resumes all that are paused, after it has said how many", async () => {
     const page = await rig.open("/");
-    await page
-      .getByRole("link", { name: /bank\/charge/ })
-      .first()
-      .click();
+    await page.getByRole("link", { name: /2 calls to bank\/charge have been paused/ }).click();
     await press(page, "Resume…");
     const question = page.getByRole("dialog", { name: "Resume 2 invocations?" });
     await press(question, "Leave them");
