@@ -63,12 +63,15 @@ describe("many invocations in the console", IN_BROWSER, () => {
 
   test("the overview resumes all that are paused, after it has said how many", async () => {
     const page = await rig.open("/");
-    await page.getByRole("link", { name: /2 calls to bank\/charge have been paused/ }).click();
-    await press(page, "Resume…");
+    await page
+      .getByRole("link", { name: /bank\/charge/ })
+      .first()
+      .click();
+    await press(page, "Resume after the cause is fixed…");
     const question = page.getByRole("dialog", { name: "Resume 2 invocations?" });
     await press(question, "Leave them");
     assert.equal((await statuses()).filter((status) => status === "paused").length, 2);
-    await press(page, "Resume…");
+    await press(page, "Resume after the cause is fixed…");
     await press(question, "Resume 2");
     await page.getByText("2 resumed.").waitFor();
     await until(async () => !(await statuses()).includes("paused"), "nothing is paused");
