@@ -13,7 +13,7 @@ export const COMPILER_FILE = "typescript.cjs";
  */
 export async function minifiedCompiler(build, root) {
   const require = createRequire(join(root, "packages/cli/package.json"));
-  const wanted = require("./package.json").dependencies.typescript;
+  const wanted = require("./package.json").devDependencies.typescript;
   if (require("typescript/package.json").version !== wanted)
     throw new Error(`packages/cli needs TypeScript ${wanted}. Run \`npm install\``);
   const { outputFiles } = await build({
