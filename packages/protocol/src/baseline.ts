@@ -3,6 +3,7 @@
  * also throws is not caused by the change.
  */
 import type { Outlook, OutlookFailure } from "./outlook.ts";
+import { stepValueObjection } from "./step-values.ts";
 import { olderSdk, type Objection, type Verdict } from "./verdict.ts";
 
 /** "incompatible": the current code cannot replay the journal, so the invocation cannot continue there. */
@@ -18,7 +19,7 @@ export function baselineOf({ kind, outlook }: Verdict): Baseline | undefined {
 }
 
 export function needsBaseline({ outlook }: Verdict): boolean {
-  return outlook?.needsBaseline === true;
+  return outlook?.needsBaseline === true || Array.isArray(outlook?.stepValues);
 }
 
 /**
@@ -27,6 +28,20 @@ export function needsBaseline({ outlook }: Verdict): boolean {
  * @param isSchedule No run of a schedule is waiting yet, so its waits are not compared.
  */
 export function conclude(verdict: Verdict, baseline: Baseline | undefined, isSchedule: boolean): Verdict {
+  const concluded = compareLookAhead(verdict, baseline, isSchedule);
+  const now = verdict.outlook?.stepValues;
+  if (concluded.kind !== "goes-on" || now === undefined) return concluded;
+  const before =
+    typeof baseline === "object" && baseline.isReplacement !== true
+      ? (baseline.stepValues ?? [])
+      : "unreadable";
+  if (now === "unreadable" || before === "unreadable") return { ...concluded, valuesNotCompared: true };
+  const { failsAlready: _failsAlready, ...kept } = concluded;
+  const objection = stepValueObjection(now, before);
+  return objection === undefined ? concluded : { ...kept, ...objection };
+}
+
+function compareLookAhead(verdict: Verdict, baseline: Baseline | undefined, isSchedule: boolean): Verdict {
   const { outlook, since } = verdict;
   if (outlook === undefined)
     return verdict.kind === "goes-on" ? { ...olderSdk("look ahead"), replays: true } : verdict;

@@ -24,10 +24,20 @@ export type Outlook = {
   /** Signals that have arrived and that the handler has not taken, each with their number. */
   readonly untaken: ReadonlyArray<readonly [wait: string, count: number]>;
   readonly failure?: OutlookFailure;
+  /** What completed steps take from the handler's variables. Absent if they take nothing. */
+  readonly stepValues?: readonly StepValues[] | "unreadable";
   /** The verdict if nothing else is found, such as an order of random values that cannot be confirmed. */
   readonly doubt?: Doubt;
   /** Set by the server in a baseline: this code replaced other code at its address after the invocation or schedule was created. */
   readonly isReplacement?: true;
+};
+
+export type StepValues = {
+  readonly name: string;
+  /** Counts the steps with this name, from 0. */
+  readonly index: number;
+  /** A hash of each primitive value, by a path such as "item.sku". */
+  readonly hashes: ReadonlyArray<readonly [path: string, hash: number]>;
 };
 
 export type Doubt = {
@@ -55,23 +65,35 @@ const ENDS: ReadonlySet<unknown> = new Set(["return", "error", "wait", "step"]);
 
 /** Validates an outlook that another program has sent. */
 export function isOutlook(value: unknown): value is Outlook {
-  const { end, current, waits, ahead, untaken, failure, doubt } = { ...(value as object) } as Record<
-    string,
-    unknown
-  >;
+  const { end, current, waits, ahead, untaken, failure, doubt, stepValues } = {
+    ...(value as object),
+  } as Record<string, unknown>;
   return (
     ENDS.has(end) &&
     [current, waits, ahead].every((list) => Array.isArray(list) && list.every(isString)) &&
     Array.isArray(untaken) &&
     untaken.every((entry) => Array.isArray(entry) && isString(entry[0]) && typeof entry[1] === "number") &&
     (failure === undefined || isFailure(failure)) &&
-    (doubt === undefined || isDoubt(doubt))
+    (doubt === undefined || isDoubt(doubt)) &&
+    (Array.isArray(stepValues)
+      ? stepValues.every(isStepValues)
+      : (stepValues ?? "unreadable") === "unreadable")
   );
 }
 
 function isFailure(value: unknown): boolean {
   const { name, message = "", place = "", timers } = { ...(value as object) } as Record<string, unknown>;
   return [name, message, place].every(isString) && typeof timers === "number";
+}
+
+function isStepValues(value: unknown): boolean {
+  const { name, index, hashes } = { ...(value as object) } as Record<string, unknown>;
+  return (
+    typeof name === "string" &&
+    typeof index === "number" &&
+    Array.isArray(hashes) &&
+    hashes.every((entry) => Array.isArray(entry) && typeof entry[0] === "string")
+  );
 }
 
 function isDoubt(value: unknown): boolean {

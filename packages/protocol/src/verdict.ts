@@ -22,6 +22,8 @@ export type Verdict = (Objection | { readonly kind: "goes-on" }) & {
   readonly outlook?: Outlook;
   /** The invocation is compatible only because it fails in the same way with its current code. */
   readonly failsAlready?: true;
+  /** The invocation is compatible, but the values of its completed steps could not be compared with the current code. */
+  readonly valuesNotCompared?: true;
   /** The verdict is unknown only because an older SDK, which has replayed the journal without a mismatch, cannot look ahead. */
   readonly replays?: true;
 };
@@ -49,7 +51,7 @@ export type ObjectionCause =
   | "moved"
   | "replaced"
   | "other-arguments"
-  /** A random value, an awakeable or a signal that the invocation has used would go to another call of `ctx`, or might. */
+  /** A random value, an awakeable or a signal that the invocation has used would go to another call of `ctx`, or might. Or a completed step has used another value. */
   | "other-values"
   /** A step that the invocation has started no longer has an undo function. */
   | "undo-removed"

@@ -21,6 +21,8 @@ export const carts = object("carts", { inactivityTimeout: 0 }, {
   },
   remind: async (ctx) => {
     ctx.state.set("cart", { items: 2 });
+    const hold = "hold_" + ctx.uuid();
+    await ctx.run("hold", () => void hold);
     await ctx.sleep("3d");
     const cart = await ctx.state.get("cart");
     // remind
@@ -72,6 +74,12 @@ describe("holdfast check", { concurrency: 2 }, () => {
       assert.match(report, /1 compatible invocation was judged only up to a wait/);
     });
 
+    it(`reports an id that a completed step has used in another form, against ${source}`, async () => {
+      const { code, stdout } = await run("check", version(["hold_", "hold-"]), "--strict", ...against);
+      assert.equal(code, 1);
+      assert.match(stdout, /1 unknown at `hold`: the step has completed with another value of `hold`/);
+    });
+
     it(`reports new errors after a sleep and in a schedule, against ${source}`, async () => {
       const file = version(
         ["// remind", 'if (!cart.currency) throw new TerminalError("no currency");'],
@@ -92,7 +100,7 @@ describe("holdfast check", { concurrency: 2 }, () => {
     await text("journals", "export", file, "--omit", "items,email");
     const contents = readFileSync(file, "utf8");
     assert.match(contents, /"state":\[\["cart"/);
-    assert.doesNotMatch(contents, /not approved|items\\":2|ada@/);
+    assert.doesNotMatch(contents, /not approved|items\\":2|ada@|"hashes"/);
   });
 
   it("fails if it could judge no invocation, because their service was renamed", async () => {

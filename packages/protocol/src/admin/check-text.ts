@@ -58,11 +58,20 @@ function sumOf(counts: Readonly<Record<string, number>>): number {
 const IDS_SHOWN = 3;
 
 /** What "compatible" does not cover in this report. */
-export function checkNotes({ upToWait = 0, alreadyFailing, schedules }: AnyReport): readonly string[] {
+export function checkNotes({
+  upToWait = 0,
+  valuesNotCompared = 0,
+  alreadyFailing,
+  schedules,
+}: AnyReport): readonly string[] {
   const notes = [];
   if (upToWait > 0)
     notes.push(
       `${counted(upToWait, "compatible invocation was", "compatible invocations were")} judged only up to a wait for a signal, promise, awakeable or call, or partway through a long loop.`,
+    );
+  if (valuesNotCompared > 0)
+    notes.push(
+      `For ${counted(valuesNotCompared, "compatible invocation")}, the values that completed steps have used were not compared with the current code. A reordered loop or a changed id would go unnoticed.`,
     );
   if (alreadyFailing !== undefined && alreadyFailing.count > 0)
     notes.push(

@@ -28,6 +28,8 @@ export type CheckReport = {
   readonly cannotTell: number;
   /** Compatible invocations that were judged only up to a wait whose value is unknown. */
   readonly upToWait: number;
+  /** Compatible invocations whose completed steps could not be compared with the current code for the values that they used. */
+  readonly valuesNotCompared: number;
   /** Compatible invocations that fail in the same way with their current code. At most 1,000 are listed. */
   readonly alreadyFailing: { readonly count: number; readonly invocations: readonly CheckedInvocation[] };
   readonly schedules: ScheduleReport;
@@ -125,6 +127,7 @@ type Gathered = Finding & {
 export class CheckTally {
   #compatible = 0;
   #upToWait = 0;
+  #valuesNotCompared = 0;
   readonly #alreadyFailing = { count: 0, invocations: [] as CheckedInvocation[] };
   readonly #groups = new Map<string, Gathered>();
   readonly #otherServices = new Map<string, number>();
@@ -136,9 +139,10 @@ export class CheckTally {
     else this.#addFinding(invocation, findingOf(subject, verdict));
   }
 
-  #addCompatible(invocation: CheckedInvocation, { outlook, failsAlready }: Verdict): void {
+  #addCompatible(invocation: CheckedInvocation, { outlook, failsAlready, valuesNotCompared }: Verdict): void {
     this.#compatible += 1;
     if (outlook?.isPartial === true) this.#upToWait += 1;
+    if (valuesNotCompared === true) this.#valuesNotCompared += 1;
     if (failsAlready === true && (this.#alreadyFailing.count += 1) <= LISTED_MAX)
       this.#alreadyFailing.invocations.push(invocation);
   }
@@ -187,6 +191,7 @@ export class CheckTally {
       stop: incompatible,
       cannotTell: unknown,
       upToWait: this.#upToWait,
+      valuesNotCompared: this.#valuesNotCompared,
       alreadyFailing: { ...this.#alreadyFailing },
       groups,
       otherServices: Object.fromEntries(this.#otherServices),

@@ -181,6 +181,7 @@ export class HandlerContext implements Context {
     if (typeof step !== "function") refuseStep(stepName, step);
     const given = withRecordedDurations(this.#session, options as RunOptions<unknown> | undefined);
     const known = given === undefined ? undefined : stepOptionsFrom(given);
+    this.#session.environment.onStep?.(stepName, step);
     return this.#session.run(stepName, step, known, this.run) as Promise<Output>;
   }
 

@@ -73,7 +73,7 @@ function programOf(handler: DefinedHandler): Trial["program"] {
     callSites: new CallSites(),
     output: handler.output,
     isExclusive: handler.kind === "exclusive",
-    source: () => String(handler.run),
+    handler: handler.run,
     invoke(session, input): unknown {
       const { service, handler: name, key } = session.start;
       const place = { kind: "input", service, handler: name, key, ...scopeOf(session.start) } as const;

@@ -27,6 +27,7 @@ import { errorOf } from "../replay/failure.ts";
 import { type Mismatch } from "../replay/mismatch.ts";
 import type { Program } from "../replay/session.ts";
 import { queueMicrotask } from "../replay/turns.ts";
+import { systemScopeReader } from "./closure-scopes.ts";
 import {
   failureOfError,
   failureOfHandler,
@@ -48,6 +49,7 @@ import {
 } from "./objections.ts";
 import { ObservedSession } from "./observed-session.ts";
 import { SimulatedEngine } from "./simulated-engine.ts";
+import { StepValueCollector } from "./step-values.ts";
 
 /** How long a handler may wait for something of its own, ms. */
 const PATIENCE_MS = 2_000;
@@ -76,8 +78,8 @@ export function openTrial(
 
 export interface Trial {
   readonly start: StartMessage;
-  /** `source` returns the text of the handler's function. */
-  readonly program: Program & { readonly source: () => string };
+  /** `handler` is the user's function. */
+  readonly program: Program & { readonly handler: (...args: never[]) => unknown };
   readonly environment: Environment;
   /** True if the code serves the service, but not this handler of it. */
   readonly lacksHandler: (service: string, handler: string) => boolean;
@@ -98,6 +100,7 @@ class Replay implements EngineEnd {
   readonly #engine: SimulatedEngine;
   readonly #session: ObservedSession;
   readonly #lookAhead: LookAheadRun;
+  readonly #stepValues: StepValueCollector | undefined;
   readonly #stopTimer: () => void;
   #resolve!: (verdict: Verdict) => void;
   #mismatch: Mismatch | undefined = undefined;
@@ -113,6 +116,9 @@ class Replay implements EngineEnd {
     this.#trial = trial;
     this.#engine = new SimulatedEngine(start.lookAhead, journal, environment.now);
     const { trialTimers: timers, elapsed, codec } = environment;
+    // The hashes pass through the server, which must learn nothing about encrypted values.
+    const reader = codec.isRandomized === true ? () => undefined : systemScopeReader;
+    this.#stepValues = start.lookAhead && new StepValueCollector(reader, program.handler, journal);
     // Real attempts of the same invocation may be in flight in this process, so the trial shares no state with them.
     const apart: Environment = {
       ...environment,
@@ -125,6 +131,7 @@ class Replay implements EngineEnd {
       callSites: false,
       acknowledges: false,
       onMismatch: (mismatch) => (this.#mismatch ??= mismatch),
+      onStep: (name, fn) => this.#stepValues?.add(name, fn),
       wake: () => this.#failed === undefined && this.#lookAhead.wake(),
     };
     this.#stopTimer = timers.set(PATIENCE_MS, () => this.#cutOff(HANGS));
@@ -217,7 +224,7 @@ class Replay implements EngineEnd {
       // If the handler has thrown, the differing command is only a result of that error.
       if (this.#failed?.isEarly === true && !isEnding(mismatch.recorded)) return this.#failed.certain;
       return mismatchObjection(mismatch, {
-        source: this.#trial.program.source(),
+        source: String(this.#trial.program.handler),
         hasMet: (name) => this.#session.notes.get(sinceSubject(name)) !== undefined,
       });
     }
@@ -238,7 +245,7 @@ class Replay implements EngineEnd {
     if (failed?.isThrown === true && awaitedBefore !== undefined && this.#lookAhead.timers === 0)
       return failed.certain;
     if (failed === undefined && this.#engine.lacksData) return LACKS_DATA;
-    const source = this.#trial.program.source();
+    const source = String(this.#trial.program.handler);
     const outlook = this.#lookAhead.outlook(hasEnded, failed?.thrown, source);
     if (awaitedBefore !== undefined) {
       const waits = waitsIn(awaitedBefore);
@@ -252,7 +259,9 @@ class Replay implements EngineEnd {
     else if (lookAhead !== undefined)
       objection ??= unconfirmedWait(outlook, awaitedBefore && waitsIn(awaitedBefore));
     const doubt = session.positions.doubt && doubtObjection(session.positions.doubt);
-    return { ...(objection ?? doubt ?? GOES_ON), outlook: { ...outlook, ...(doubt && { doubt }) } };
+    const stepValues = this.#stepValues?.values;
+    const found = { ...(doubt && { doubt }), ...(stepValues && { stepValues }) };
+    return { ...(objection ?? doubt ?? GOES_ON), outlook: { ...outlook, ...found } };
   }
 
   #cutOff(verdict: Verdict): void {

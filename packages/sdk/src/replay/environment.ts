@@ -54,6 +54,8 @@ export interface Environment {
   readonly isWatched?: boolean | undefined;
   /** Tells a trial what differs from the journal. */
   readonly onMismatch?: (mismatch: Mismatch) => void;
+  /** Tells a trial the name and the user's function of each step. */
+  readonly onStep?: (name: string, fn: unknown) => void;
   /** Called in a trial before the attempt suspends. True means that the trial has delivered a notification, so the attempt continues. */
   readonly wake?: () => boolean;
 }

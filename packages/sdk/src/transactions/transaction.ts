@@ -68,6 +68,7 @@ export function transaction<Db extends Database, Output>(
     );
   const { isolationLevel, readOnly, undo, ...limits } = optionsFrom(withRecordedDurations(session, options));
   const plan = { session, db: driver, name: name.toWellFormed(), isolationLevel, work: work as Plan["work"] };
+  session.environment.onStep?.(plan.name, work);
   if (readOnly === true)
     return session.run(plan.name, (step) => read(plan, step), limits, transaction) as Promise<Output>;
   return start({ ...plan, tickets: Tickets.of(driver) }, limits, undo) as Promise<Output>;

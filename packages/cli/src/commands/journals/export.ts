@@ -76,17 +76,19 @@ function lineWithout(omission: Omission, line: JournalLine): string {
     {
       ...line,
       ...(line.tags && { tags: Object.fromEntries(tags) }),
-      ...(baseline && { baseline: withoutMessage(baseline) }),
+      ...(baseline && { baseline: withoutValues(baseline) }),
     },
     messages,
   );
 }
 
-/** The message of an error that the current code would throw may quote an omitted field. */
-function withoutMessage(baseline: Baseline): Baseline {
-  if (baseline === "incompatible" || baseline.failure === undefined) return baseline;
+/** The message of an error may quote an omitted field, and a short value can be guessed from its hash. */
+function withoutValues(baseline: Baseline): Baseline {
+  if (baseline === "incompatible") return baseline;
+  const rest: Baseline = { ...baseline, ...(baseline.stepValues && { stepValues: "unreadable" }) };
+  if (baseline.failure === undefined) return rest;
   const { message: _message, ...failure } = baseline.failure;
-  return { ...baseline, failure };
+  return { ...rest, failure };
 }
 
 /** `holdfast journals export services.ts` is one slip away from `holdfast check services.ts`. */
