@@ -37,6 +37,17 @@ describe("the engine's clock", () => {
     assert.equal(time.clock.now(), Math.floor(time.wall));
   });
 
+  it("is never behind a wall clock that advances between two reads", () => {
+    let passed = 0;
+    const clock = new EngineClock({
+      now: () => START + (passed += 1),
+      elapsed: () => passed,
+      after: () => () => {},
+      soon: () => {},
+    });
+    assert.equal(clock.aheadOfWall, 0);
+  });
+
   it("goes on as time passes when the wall clock is set back, and says how far ahead it is", () => {
     const time = new Time();
     time.pass(1_000);

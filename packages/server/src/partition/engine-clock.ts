@@ -32,7 +32,8 @@ export class EngineClock implements Clock {
 
   /** How far this clock is ahead of the wall clock, ms. */
   get aheadOfWall(): number {
-    return this.now() - this.#base.now();
+    // The wall clock can advance between the two reads.
+    return Math.max(0, this.now() - this.#base.now());
   }
 
   elapsed(): number {
