@@ -52,6 +52,11 @@ export function resolveUser(text: string, files: AccountFiles): ImageAccount {
   return { uid: ownUid, gid, groups: supplementary, home: user?.[5] || "/", warnings };
 }
 
+/** `uid` is the user that replaces root. */
+export function missingUserWarning(uid: number): string {
+  return `The image has no USER, so it runs as user ${uid} instead of root. If it fails with "Permission denied", add a USER that owns the folders that it writes to.`;
+}
+
 /** For an image whose account files cannot be read. Undefined for a numeric user, which the kubelet verifies. */
 export function unverifiedAccount(text: string): ImageAccount | undefined {
   const [name = ""] = text.split(":");

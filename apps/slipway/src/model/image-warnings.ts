@@ -1,11 +1,11 @@
 import { reasonOf } from "@holdfast/protocol";
 
 import { appContainersOf, documentsFor, fieldsAt, type PatchDocument } from "./cluster-patch.ts";
-import { hasAccountName, resolveUser, SUBSTITUTE_ID } from "./image-user.ts";
+import { hasAccountName, missingUserWarning, resolveUser, SUBSTITUTE_ID } from "./image-user.ts";
 import type { Plan } from "./plan.ts";
 
 /** The fields of an image that have another effect in a cluster than under Docker. */
-export function clusterImageWarnings({ imageConfig = {}, settings }: Plan): readonly string[] {
+export function clusterImageWarnings({ imageConfig = {}, settings, workers = [] }: Plan): readonly string[] {
   const { user = "", account, healthcheck, volumes } = imageConfig;
   const [name = "", group = ""] = user.split(":");
   // Only a plan of an earlier release has a user name without an account.
@@ -15,10 +15,9 @@ export function clusterImageWarnings({ imageConfig = {}, settings }: Plan): read
       `Slipway has not verified that the image's USER "${name}" is not root. Redeploy this version to verify it.`,
     ]),
   ];
-  if (name === "" && !choosesUser(settings.kubernetes))
-    warnings.push(
-      `The image has no USER, so it runs as user ${SUBSTITUTE_ID} instead of root. If it fails with "Permission denied", add a USER that owns the folders that it writes to.`,
-    );
+  const processes = ["web", ...workers.map((worker) => worker.name)];
+  if (name === "" && !processes.every((process) => choosesUser(process, settings.kubernetes)))
+    warnings.push(missingUserWarning(SUBSTITUTE_ID));
   if (account === undefined && group !== "")
     warnings.push(
       `The group "${group}" of the image's USER may not apply in a cluster. Set securityContext.runAsGroup in the patch.`,
@@ -35,9 +34,9 @@ export function clusterImageWarnings({ imageConfig = {}, settings }: Plan): read
   return warnings;
 }
 
-function choosesUser(patch: readonly PatchDocument[] = []): boolean {
-  const web = documentsFor(patch, "Deployment", "web");
-  return [...web.map(({ spec }) => spec?.template?.spec), ...appContainersOf(web)].some(
+function choosesUser(process: string, patch: readonly PatchDocument[] = []): boolean {
+  const documents = documentsFor(patch, "Deployment", process);
+  return [...documents.map(({ spec }) => spec?.template?.spec), ...appContainersOf(documents)].some(
     (each) => fieldsAt(each, "securityContext")["runAsUser"] !== undefined,
   );
 }

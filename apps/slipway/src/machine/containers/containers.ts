@@ -6,7 +6,7 @@ import { basename, dirname, join } from "node:path";
 import { TerminalError } from "@holdfast/sdk";
 
 import { commandWords, containerCommand } from "../../model/command-words.ts";
-import { resolveUser, type ImageAccount } from "../../model/image-user.ts";
+import { missingUserWarning, resolveUser, type ImageAccount } from "../../model/image-user.ts";
 import type { Images } from "../../model/interfaces/images.ts";
 import type { ImageVersion, InstanceSpec } from "../../model/interfaces/region.ts";
 import { SIGTERM } from "../../model/stop-signal.ts";
@@ -108,7 +108,8 @@ export class Containers {
     const { dataDirectory, network } = this.#options;
     const image = await this.#images.get(version.image ?? "");
     await using contents = this.#contentsOf(image, this.#folderOf(version.deployment));
-    const { warnings } = await this.#accountOf(image, contents);
+    const account = await this.#accountOf(image, contents);
+    const warnings = image.Config.User ? account.warnings : [missingUserWarning(account.uid)];
     const files =
       version.files === undefined
         ? undefined

@@ -149,12 +149,13 @@ function userTests(open: Open): void {
     "1001": "1001 0  /",
     toor: "65532 65532  / is root",
     ghost: "65532 65532  / is not in",
+    "": "65532 65532  / has no USER",
   };
   it("applies the user, groups and home of USER, and never runs as root", async (t) => {
     const { specOf, start, region } = await open(t);
     for (const [User, expected] of Object.entries(cases)) {
       const spec = await specOf({ config: { User } });
-      const warning = /is root|is not in/.exec((await region.imageWarnings(spec)).join())?.[0] ?? "";
+      const warning = /is root|is not in|has no USER/.exec((await region.imageWarnings(spec)).join())?.[0] ?? "";
       const take = await start(spec);
       const [, uid, gid, groups = ""] =
         /Uid:\t(\d+).*\nGid:\t(\d+)[^]*Groups:\t(.*)/.exec(await take("read=/proc/self/status")) ?? [];
@@ -209,7 +210,8 @@ function volumeTests(open: Open): void {
     const { specOf, start, region } = await open(t);
     const versions = [["/shop/data"], ["/shop"], ["/shop/data/", "/shop"], ["/shop/data"]];
     for (const [index, paths] of versions.entries()) {
-      const spec = await specOf({ config: { Volumes: Object.fromEntries(paths.map((path) => [path, {}])) } });
+      const Volumes = Object.fromEntries(paths.map((path) => [path, {}]));
+      const spec = await specOf({ config: { User: "65532", Volumes } });
       assert.deepEqual(await region.imageWarnings(spec), []);
       const take = await start(spec);
       await take("append=/shop/data/orders");

@@ -300,6 +300,9 @@ describe("the containers of a manifest", () => {
     assert.equal(warn([named("shop", { securityContext: { runAsUser: 5 } })]), "");
     assert.equal(warn([ofPods({ securityContext: { runAsUser: 5 } })]), "");
     assert.equal(warn([named("shop")], { imageConfig: { user: "5" } }), "");
+    const server = named("shop", { securityContext: { runAsUser: 5 } });
+    assert.equal(warn([server], MAIL), "");
+    assert.match(warn([server, named("mail")], MAIL), /has no USER/);
   });
 
   it("get their release settings from a Job without a name, as the warning advises", () => {
