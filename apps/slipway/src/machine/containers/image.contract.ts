@@ -155,7 +155,8 @@ function userTests(open: Open): void {
     const { specOf, start, region } = await open(t);
     for (const [User, expected] of Object.entries(cases)) {
       const spec = await specOf({ config: { User } });
-      const warning = /is root|is not in|has no USER/.exec((await region.imageWarnings(spec)).join())?.[0] ?? "";
+      const warning =
+        /is root|is not in|has no USER/.exec((await region.imageWarnings(spec)).join())?.[0] ?? "";
       const take = await start(spec);
       const [, uid, gid, groups = ""] =
         /Uid:\t(\d+).*\nGid:\t(\d+)[^]*Groups:\t(.*)/.exec(await take("read=/proc/self/status")) ?? [];

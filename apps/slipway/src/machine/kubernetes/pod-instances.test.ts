@@ -78,6 +78,29 @@ describe("traffic to a pod", () => {
   });
 });
 
+it("the status of a restarted pod names the liveness probe that may have stopped it", () => {
+  const { report, first } = open();
+  const ended = (exitCode, reason) => ({
+    restartCount: 3,
+    state: { terminated: { exitCode, reason } },
+    livenessProbe: HTTP,
+  });
+  const reasonsOf = (containers) => {
+    report(pod("a", containers));
+    const { lastExit, trouble } = viewOf(first());
+    return [lastExit.reason, trouble.reason];
+  };
+  for (const exitCode of [0, 137, 143])
+    for (const reason of reasonsOf({ app: ended(exitCode) }))
+      assert.match(reason, /exit code \d+\. .*livenessProbe of its container "app" \(GET \/readyz/);
+  for (const containers of [
+    { app: ended(1) },
+    { app: ended(137, "OOMKilled") },
+    { app: { ...ended(143), livenessProbe: undefined }, sidecar: ended(0) },
+  ])
+    assert.doesNotMatch(reasonsOf(containers).join(), /Probe/);
+});
+
 describe("a pod that fails its health checks", () => {
   async function failing(t, handle, ...others) {
     t.mock.timers.enable({ apis: ["Date"] });

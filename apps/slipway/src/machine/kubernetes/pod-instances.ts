@@ -2,11 +2,11 @@ import { connect } from "node:net";
 
 import type { Address, Instance, InstanceStatus, InstanceTrouble } from "../../model/interfaces/region.ts";
 import { probe, type ProbeResult } from "../region/health-probe.ts";
-import { annotationOf, conditionOf, containerOf, type ClusterObject } from "./kinds.ts";
+import { annotationOf, conditionOf, CONTAINER, containerOf, type ClusterObject } from "./kinds.ts";
 import type { InstanceMemory, Memory } from "./memory.ts";
 import type { Namespace } from "./namespace.ts";
 import { portOf, type Program } from "./objects.ts";
-import { areContainersReady } from "./probes.ts";
+import { areContainersReady, suspectProbesOf } from "./probes.ts";
 import { lastExitOf, obstacleOf, type Obstacle } from "./reasons.ts";
 
 /** Between the health checks of a pod that passes them, ms. The others are checked at each `check`. */
@@ -251,7 +251,7 @@ export function isOfVersion({ pod }: PodInstance, version: string): boolean {
 
 /** Undefined unless it has ended too often, and has not run for long since. */
 export function endsOf({ pod, program }: PodInstance): Obstacle | undefined {
-  const { restartCount = 0, state } = containerOf(pod) ?? {};
+  const { restartCount = 0, state, lastState } = containerOf(pod) ?? {};
   const ends = restartCount + (state?.running === undefined ? 1 : 0);
   const exit = lastExitOf(pod, program.spec.memoryBytes);
   if (
@@ -260,7 +260,8 @@ export function endsOf({ pod, program }: PodInstance): Obstacle | undefined {
     (state?.running !== undefined && Date.now() - exit.at > FORGIVEN_MS)
   )
     return undefined;
-  const advice = exit.reason.endsWith("exit code 0") ? ". It has to go on running" : "";
+  const advice =
+    (state?.terminated ?? lastState?.terminated)?.exitCode === 0 ? ". It has to go on running" : "";
   return { code: "region_unhealthy", reason: `${exit.reason}${advice}`, isFinal: true };
 }
 
@@ -276,11 +277,15 @@ export function viewOf(instance: PodInstance): Instance {
   const { program, index, pod, hasServed, isUnresponsive, isStalled } = instance;
   const { deployment, worker, memoryBytes } = program.spec;
   const { restartCount: restarts = 0, state } = containerOf(pod) ?? {};
-  const lastExit = lastExitOf(pod, memoryBytes);
+  const suspects = suspectProbesOf(pod, CONTAINER);
+  const explained = (text: string): string => (suspects === undefined ? text : `${text}. ${suspects}`);
+  const exit = lastExitOf(pod, memoryBytes);
+  const lastExit = exit && { ...exit, reason: explained(exit.reason) };
   const named = worker === undefined ? {} : { worker };
   const obstacle = obstacleOf(pod);
   const isStuck = obstacle?.isFinal === true || obstacle?.pull?.isDenied === true;
-  const reason = (isStuck ? obstacle : endsOf(instance))?.reason;
+  const ends = endsOf(instance);
+  const reason = isStuck ? obstacle.reason : ends && explained(ends.reason);
   const kind: InstanceTrouble["kind"] =
     hasServed || (worker !== undefined && lastExit !== undefined) ? "end" : "start";
   return {

@@ -82,9 +82,10 @@ export function failingProbeOf(pod: ClusterObject): string | undefined {
   return pendingStartupOf(pod) ?? (names.length > 0 ? names.join(", and ") : undefined);
 }
 
-/** Names the probes that may have stopped a container. A pod's status does not record why the kubelet stopped it. */
-export function suspectProbesOf(pod: ClusterObject): string | undefined {
+/** Names the probes that may have stopped any container, or the one named `only`. A pod's status does not record why the kubelet stopped it. */
+export function suspectProbesOf(pod: ClusterObject, only?: string): string | undefined {
   const names = containersOf(pod).flatMap((container) => {
+    if (only !== undefined && container.name !== only) return [];
     const { state, lastState } = container.status ?? {};
     const ended = state?.terminated ?? lastState?.terminated;
     if (ended === undefined || !STOPPED.has(ended.exitCode) || ended.reason === "OOMKilled") return [];
