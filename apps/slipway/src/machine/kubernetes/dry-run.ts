@@ -11,7 +11,7 @@ import type { CheckRequest, CheckResult } from "../../model/interfaces/region.ts
 import { ANTI_AFFINITY_WARNING, repelsOtherVersions } from "./anti-affinity.ts";
 import { missingIn } from "./changes-by-hand.ts";
 import { ApiError, hasStatus } from "./cluster-api.ts";
-import { missingGrants } from "./grants.ts";
+import { checkGrants } from "./grants.ts";
 import { KINDS, LABELS, type ClusterObject } from "./kinds.ts";
 import { selects } from "./label-selector.ts";
 import type { Namespace } from "./namespace.ts";
@@ -95,8 +95,13 @@ async function attempt(
   options: DryRunOptions,
 ): Promise<Findings> {
   const findings: Findings = { problems: new Map(), warnings: new Map(), delays: new Map() };
-  const missing = await missingGrants(options.namespace, web, options.signal);
+  const { missing, absent } = await checkGrants(options.namespace, web, options.signal);
   for (const { reason } of missing) findings.problems.set(reason, []);
+  for (const { kind, name } of absent)
+    findings.warnings.set(
+      `The optional ${kind} ${name} does not exist, so the pods run without it. To use it, create it with a grant and redeploy`,
+      [],
+    );
   if (missing.length === 0) {
     const { problems, warnings } = await overrideFindings(options.namespace, web, options.signal);
     for (const problem of problems) findings.problems.set(problem, []);

@@ -17,6 +17,12 @@ export interface MissingGrant extends Reference {
   readonly reason: string;
 }
 
+export interface Grants {
+  readonly missing: readonly MissingGrant[];
+  /** Optional objects that do not exist. They need no grant, provided that the pods get `withAbsentRenamed`. */
+  readonly absent: readonly Reference[];
+}
+
 /** `grant` is the annotation of an object: a comma-separated list of projects, environments ("shop/production") or "*". */
 function granteesOf(grant: string | undefined): readonly string[] {
   return grant?.match(/[^\s,]+/g) ?? [];
@@ -27,14 +33,15 @@ export function isGranted(grant: string | undefined, place: string): boolean {
   return granteesOf(grant).some((each) => [place, project, "*"].includes(each));
 }
 
-export async function missingGrants(
+export async function checkGrants(
   namespace: Namespace,
   { cluster }: InstanceSpec,
   signal?: AbortSignal,
-): Promise<MissingGrant[]> {
+): Promise<Grants> {
   const { patch = [], place = "" } = cluster ?? {};
   const missing: MissingGrant[] = [];
-  for (const { kind, name } of referencesOf(patch)) {
+  const absent: Reference[] = [];
+  for (const { kind, name, isOptional } of referencesOf(patch)) {
     if (!OBJECT_NAME.test(name)) {
       const reason = `${PATCH_FILE} names the ${kind} ${JSON.stringify(name)}. Use a name that consists of lowercase letters, digits, "-" and "."`;
       missing.push({ kind, name, reason });
@@ -43,6 +50,10 @@ export async function missingGrants(
     const object = await namespace.api
       .call<ClusterObject>(namespace.pathOf(kind, name), { ...(signal && { signal }) })
       .catch((error: unknown) => (hasStatus(error, 404) ? undefined : Promise.reject(error)));
+    if (object === undefined && isOptional === true) {
+      absent.push({ kind, name });
+      continue;
+    }
     const grant = object && annotationOf(object, "grant");
     if (isGranted(grant, place)) continue;
     // Existing grantees keep the grant, and the project's previews do not get it.
@@ -60,5 +71,5 @@ export async function missingGrants(
     const reason = `${PATCH_FILE} names the ${kind} ${name}, which does not exist or is not granted to ${place}. Remove it from the patch, or ask the cluster's administrator to create it if necessary and to run: ${words.map(shellWord).join(" ")}`;
     missing.push({ kind, name, reason });
   }
-  return missing;
+  return { missing, absent };
 }

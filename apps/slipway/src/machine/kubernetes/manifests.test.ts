@@ -11,7 +11,7 @@ import { clusterImageWarnings } from "../../model/image-warnings.ts";
 import { patchDocument } from "../../model/patch/fields.ts";
 import { clusterTermsOf, planOf, termsOf } from "../../model/plan.ts";
 import { settingsOfImage } from "../build/settings-of-image.ts";
-import { missingGrants } from "./grants.ts";
+import { checkGrants } from "./grants.ts";
 import { objectsOf, programOf } from "./objects.ts";
 import { overrideFindings } from "./overrides.ts";
 import { TEAM_MANIFESTS } from "./testing/team-manifests.ts";
@@ -449,7 +449,7 @@ describe("a partial patch", () => {
     const metadata = { annotations: { "slipway/for": "a;b" } };
     const namespace = { name: "apps", pathOf: () => "", api: { call: async () => ({ metadata }) } };
     const patch = [ofPods({ imagePullSecrets: [{ name: "a$(b)" }, { name: "--all" }, { name: "ok" }] })];
-    const missing = await missingGrants(namespace, { cluster: { patch, place: "shop/test" } });
+    const { missing } = await checkGrants(namespace, { cluster: { patch, place: "shop/test" } });
     assert.deepEqual(
       missing.map(({ reason }) => /kubectl .*/.exec(reason)?.[0]),
       [undefined, undefined, "kubectl -n apps annotate --overwrite secret ok 'slipway/for=a;b,shop/test'"],

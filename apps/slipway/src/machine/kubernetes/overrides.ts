@@ -5,6 +5,7 @@ import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { probePortsOf } from "../../model/patch/ports.ts";
 import { referencesOf, type Reference } from "../../model/patch/references.ts";
 import type { Findings } from "../../model/patch/translate.ts";
+import { hasStatus } from "./cluster-api.ts";
 import type { Namespace } from "./namespace.ts";
 import { portOf } from "./objects.ts";
 
@@ -15,7 +16,7 @@ const SOURCES = [
   ["secretRef", "Secret"],
 ] as const;
 
-/** The caller has verified the grants. Each message lacks its final period. */
+/** The caller has verified the grants. An optional object may be absent. Each message lacks its final period. */
 export async function overrideFindings(
   namespace: Namespace,
   web: InstanceSpec,
@@ -23,7 +24,9 @@ export async function overrideFindings(
 ): Promise<Findings> {
   const { patch = [] } = web.cluster ?? {};
   const read = ({ kind, name }: Reference): Promise<unknown> =>
-    namespace.api.call(namespace.pathOf(kind, name), { signal });
+    namespace.api
+      .call(namespace.pathOf(kind, name), { signal })
+      .catch((error: unknown) => (hasStatus(error, 404) ? undefined : Promise.reject(error)));
   const [problems, warnings]: [string[], string[]] = [[], []];
   const servers = appContainersOf(documentsFor(patch, "Deployment", "web"));
   const portless = patch.filter(({ omitsPort }) => omitsPort).map(({ metadata }) => metadata?.name);

@@ -1,10 +1,11 @@
 import { reasonOf } from "@holdfast/protocol";
 
 import type { Images, Pull } from "../../model/interfaces/images.ts";
+import { withAbsentRenamed, type Reference } from "../../model/patch/references.ts";
 import type { Size } from "./capacity.ts";
 import { changesByHand } from "./changes-by-hand.ts";
 import { ApiError, hasStatus } from "./cluster-api.ts";
-import { missingGrants } from "./grants.ts";
+import { checkGrants } from "./grants.ts";
 import { ALL_KINDS, annotationOf, FIELD_MANAGER, labelOf, type ClusterObject, type Kind } from "./kinds.ts";
 import type { Memory } from "./memory.ts";
 import type { Namespace } from "./namespace.ts";
@@ -148,12 +149,12 @@ export class Reconciler {
       if (isDone) this.refusals.delete(name);
       const isPausing = Date.now() - (this.refusals.get(name)?.at ?? 0) < AGAIN_MS;
       if (isDone || isEarly || isPausing || !namespace.isCurrent) return objects;
-      if (due.some(({ kind }) => kind === "Deployment" || kind === "Job" || kind === "Pod"))
-        await this.#requireGrants(program);
+      const makesPods = due.some(({ kind }) => kind === "Deployment" || kind === "Job" || kind === "Pod");
+      const absent = makesPods ? await this.#requireGrants(program) : [];
       this.placed.add(spec.deployment);
       onPlaced();
       for (const resize of resizes) await resize();
-      for (const object of due) await this.#apply(object);
+      for (const object of due) await this.#apply(withAbsentRenamed(object, absent));
       this.refusals.delete(name);
     } catch (error) {
       const refusal =
@@ -231,11 +232,13 @@ export class Reconciler {
     this.#options.onPlaced();
   }
 
-  async #requireGrants({ spec }: Program): Promise<void> {
-    const missing = await missingGrants(this.#options.namespace, spec);
+  /** Returns the optional objects that do not exist. */
+  async #requireGrants({ spec }: Program): Promise<readonly Reference[]> {
+    const { missing, absent } = await checkGrants(this.#options.namespace, spec);
     // Callers append a period, which must not become part of the last command.
     if (missing.length > 0)
       throw new NotGranted([...missing.map(({ reason }) => reason), "Then try again"].join("\n"));
+    return absent;
   }
 
   async #sweep(

@@ -1,10 +1,16 @@
 /** The objects of the namespace that a patch refers to. Each of them needs a grant from the cluster's administrator. */
 
 import { fieldsAt, isFields, itemsOf } from "../cluster-patch.ts";
+import { mapFields } from "./translate.ts";
+
+/** Replaces the name of an optional object that does not exist. No object of Slipway has this name. */
+const ABSENT_NAME = "slipway-absent-optional-object";
 
 export interface Reference {
   readonly kind: "Secret" | "ConfigMap" | "ServiceAccount" | "PersistentVolumeClaim";
   readonly name: string;
+  /** Every reference to this Secret or ConfigMap has `optional: true`. */
+  readonly isOptional?: boolean;
 }
 
 /** Fields that refer to such an object, each with the field that holds the name. */
@@ -36,16 +42,41 @@ export function referencesOf(patch: readonly unknown[]): readonly Reference[] {
     ]);
     return [...own, ...referencesIn({ sources, volumes, imagePullSecrets })];
   });
-  return [...new Map(found.map((each) => [`${each.kind} ${each.name}`, each])).values()];
+  const unique = new Map<string, Reference>();
+  for (const each of found) {
+    const key = `${each.kind} ${each.name}`;
+    if (!unique.has(key) || each.isOptional !== true) unique.set(key, each);
+  }
+  return [...unique.values()];
+}
+
+/**
+ * Points the references to `absent` objects at a placeholder name. Otherwise a pod could read an object that another team creates later,
+ * without a grant. The kubelet still treats each reference as that to a missing optional object.
+ */
+export function withAbsentRenamed<Value>(value: Value, absent: readonly Reference[]): Value {
+  if (absent.length === 0) return value;
+  return mapFields(value, (fields, holder) => {
+    const [kind, key = ""] = referringOf(holder);
+    const keys = [key, "name"].filter((each) =>
+      absent.some((object) => object.kind === kind && object.name === fields[each]),
+    );
+    return { ...fields, ...Object.fromEntries(keys.map((each) => [each, ABSENT_NAME])) };
+  }) as Value;
+}
+
+function referringOf(field: string): readonly [Reference["kind"]?, string?] {
+  return Object.hasOwn(REFERRING, field) ? (REFERRING[field] ?? []) : [];
 }
 
 function referencesIn(value: unknown, field = ""): readonly Reference[] {
   if (Array.isArray(value)) return value.flatMap((item) => referencesIn(item, field));
   if (!isFields(value)) return [];
-  const [kind, key = ""] = Object.hasOwn(REFERRING, field) ? (REFERRING[field] ?? []) : [];
+  const [kind, key = ""] = referringOf(field);
   if (kind === undefined) return Object.entries(value).flatMap(([name, each]) => referencesIn(each, name));
+  const isOptional = value["optional"] === true && kind !== "PersistentVolumeClaim";
   // A Secret is `secretName` in a volume, and `name` in a projected one.
   return [value[key], value["name"]]
     .filter((name) => typeof name === "string")
-    .map((name) => ({ kind, name }));
+    .map((name) => ({ kind, name, isOptional }));
 }

@@ -168,6 +168,34 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
     assert.deepEqual(await uids(), live);
   });
 
+  it("runs without a missing optional Secret, and reads a later one only with a grant", async () => {
+    const optional = { name: "extra", optional: true };
+    const patch = ofPods({
+      containers: [
+        {
+          name: "app",
+          command: ["/app", "say=[$WORD,$KEY]", "serve"],
+          envFrom: [{ secretRef: optional }],
+          env: [{ name: "KEY", valueFrom: { secretKeyRef: { ...optional, key: "WORD" } } }],
+          volumeMounts: [{ name: "extra", mountPath: "/extra" }],
+        },
+      ],
+      volumes: [{ name: "extra", secret: { secretName: "extra", optional: true } }],
+    });
+    const first = await deploy("wiki", {}, patch);
+    assert.equal(first.status, 0, first.text);
+    assert.match(first.text, /Warning: eu: The optional Secret extra does not exist/);
+    await kubectl("eu", "create secret generic extra --from-literal=WORD=hello");
+    const [{ spec }] = await list("pods", `slipway/deployment=${first.id}`);
+    assert.equal(JSON.stringify(spec).match(/slipway-absent-optional-object/g).length, 3);
+    assert.doesNotMatch((await stage.slipway("status", "wiki")).text, /has (changed|removed)/);
+    assert.match((await deploy("wiki", {}, patch)).text, /Secret extra, which .* not granted/);
+    await kubectl("eu", "annotate secret extra slipway/for=wiki");
+    const granted = await deploy("wiki", {}, patch);
+    assert.equal(granted.status, 0, granted.text);
+    await until(async () => (await stage.slipway("logs", granted.id)).text.includes("[hello,hello]"));
+  });
+
   it("shows the warnings of the API server", async () => {
     const patch = ofPods({
       affinity: {
