@@ -497,6 +497,7 @@ export class KubernetesRegion implements Region {
   async #tick(signal: AbortSignal): Promise<void> {
     for (let ticks = 0; !signal.aborted; ticks++) {
       this.#instances.check();
+      this.#instances.examineExits(signal);
       for (const look of this.#waiters) look();
       if (Date.now() - this.#passedAt > IDLE_MS) void this.#pass();
       if (ticks % 4 === 0) this.#remember();

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { hasStatus } from "./cluster-api.ts";
-import { CONTAINER } from "./kinds.ts";
+import { CONTAINER, type Terminated } from "./kinds.ts";
 import type { Namespace } from "./namespace.ts";
 
 const ATTEMPTS_MAX = 6;
@@ -58,15 +58,25 @@ export function probeFailuresIn(events: readonly PodEvent[], hasExited: boolean)
  * status of a pod that then exits with 0.
  */
 export function stopIn(events: readonly PodEvent[]): string | undefined {
-  const isStopped = events.some(
-    ({ reason, involvedObject }) =>
-      reason === "Killing" && involvedObject?.fieldPath === `spec.containers{${CONTAINER}}`,
-  );
-  if (!isStopped) return undefined;
+  if (!events.some(isStopOfApp)) return undefined;
   const eviction = events.find(({ reason }) => reason === "Evicted");
   return eviction
     ? `its pod was evicted by its node (${messageOf(eviction)})`
     : "its node stopped its container";
+}
+
+/** The kubelet's reason for stopping one run of the application's container, such as a failed liveness probe. */
+export function restartCauseIn(events: readonly PodEvent[], run: Terminated): string | undefined {
+  const { startedAt = "", finishedAt = "" } = run;
+  const stop = events.filter(isStopOfApp).findLast(({ lastTimestamp }) => {
+    const at = Date.parse(lastTimestamp ?? "");
+    return at > Date.parse(startedAt) && at <= Date.parse(finishedAt);
+  });
+  return stop && `The kubelet reported: ${messageOf(stop)}`;
+}
+
+function isStopOfApp({ reason, involvedObject }: PodEvent): boolean {
+  return reason === "Killing" && involvedObject?.fieldPath === `spec.containers{${CONTAINER}}`;
 }
 
 function messageOf({ message = "" }: PodEvent): string {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { describe, it } from "node:test";
+import { setImmediate } from "node:timers/promises";
 
 import { until } from "@holdfast/testkit";
 
@@ -99,6 +100,30 @@ it("the status of a restarted pod names the liveness probe that may have stopped
     { app: { ...ended(143), livenessProbe: undefined }, sidecar: ended(0) },
   ])
     assert.doesNotMatch(reasonsOf(containers).join(), /Probe/);
+});
+
+it("the status of a restarted pod quotes the kubelet's event only for the run that it ended", async (t) => {
+  const { namespace, instances, report, first } = open();
+  const at = (minute) => `2026-01-01T00:0${minute}:00Z`;
+  const event = {
+    reason: "Killing",
+    message: "Container app failed liveness probe, will be restarted",
+    lastTimestamp: at(2),
+    involvedObject: { fieldPath: "spec.containers{app}" },
+  };
+  const call = t.mock.fn(async () => ({ items: [event] }));
+  Object.assign(namespace, { api: { call } });
+  const reasonAfter = async (from, to) => {
+    const terminated = { exitCode: 2, startedAt: at(from), finishedAt: at(to) };
+    report(pod("a", { app: { livenessProbe: HTTP, lastState: { terminated } } }));
+    instances.examineExits(t.signal);
+    await setImmediate();
+    return viewOf(first()).lastExit.reason;
+  };
+  for (let round = 0; round < 2; round++)
+    assert.match(await reasonAfter(1, 2), /exit code 2\. The kubelet reported: .* failed liveness probe/);
+  assert.match(await reasonAfter(2, 3), /exit code 2$/);
+  assert.equal(call.mock.callCount(), 2);
 });
 
 describe("a pod that fails its health checks", () => {

@@ -2,11 +2,19 @@ import { connect } from "node:net";
 
 import type { Address, Instance, InstanceStatus, InstanceTrouble } from "../../model/interfaces/region.ts";
 import { probe, type ProbeResult } from "../region/health-probe.ts";
-import { annotationOf, conditionOf, CONTAINER, containerOf, type ClusterObject } from "./kinds.ts";
+import {
+  annotationOf,
+  conditionOf,
+  CONTAINER,
+  containerOf,
+  type ClusterObject,
+  type Terminated,
+} from "./kinds.ts";
 import type { InstanceMemory, Memory } from "./memory.ts";
 import type { Namespace } from "./namespace.ts";
 import { portOf, type Program } from "./objects.ts";
-import { areContainersReady, suspectProbesOf } from "./probes.ts";
+import { eventsOf, restartCauseIn } from "./pod-events.ts";
+import { areContainersReady, hasRestartingProbe, suspectProbesOf } from "./probes.ts";
 import { lastExitOf, obstacleOf, type Obstacle } from "./reasons.ts";
 
 /** Between the health checks of a pod that passes them, ms. The others are checked at each `check`. */
@@ -50,6 +58,8 @@ export interface PodInstance {
   answeredAt: number;
   /** Infinite while a check is in flight. */
   checkAt: number;
+  /** The last exit whose events were requested, and the cause that they name. */
+  examined?: { readonly finishedAt: string | undefined; cause?: string | undefined };
 }
 
 interface Check {
@@ -132,6 +142,26 @@ export class PodInstances {
     }
   }
 
+  /** Reads the events once for each exit that a probe may have caused. An exit code does not show that: Go as process 1 exits with 2. */
+  examineExits(signal: AbortSignal): void {
+    if (!this.#namespace.isCurrent) return;
+    for (const instance of this.#instances.values()) {
+      const { pod } = instance;
+      const run = lastRunOf(pod);
+      if (run === undefined || run.finishedAt === instance.examined?.finishedAt || !hasRestartingProbe(pod))
+        continue;
+      const examined: PodInstance["examined"] = { finishedAt: run.finishedAt };
+      instance.examined = examined;
+      void eventsOf(this.#namespace, pod.metadata.uid, signal).then(
+        (events) => {
+          examined.cause = restartCauseIn(events, run);
+          if (examined.cause !== undefined) this.#onChange();
+        },
+        () => undefined, // The region has closed.
+      );
+    }
+  }
+
   #assignTraffic(instances: readonly PodInstance[]): void {
     const isReady = ({ isAnswering, hasServed, pod }: PodInstance): boolean =>
       isAnswering && areContainersReady(pod) && (hasServed || conditionOf(pod, "Ready")?.status === "True");
@@ -173,6 +203,11 @@ export class PodInstances {
     instance.checkAt = now + (instance.isAnswering && instance.misses === 0 ? CHECK_MS : 0);
     if (before !== stateOf()) this.#onChange();
   }
+}
+
+function lastRunOf(pod: ClusterObject): Terminated | undefined {
+  const { state, lastState } = containerOf(pod) ?? {};
+  return state?.terminated ?? lastState?.terminated;
 }
 
 function update(instance: PodInstance, pod: ClusterObject): void {
@@ -251,7 +286,7 @@ export function isOfVersion({ pod }: PodInstance, version: string): boolean {
 
 /** Undefined unless it has ended too often, and has not run for long since. */
 export function endsOf({ pod, program }: PodInstance): Obstacle | undefined {
-  const { restartCount = 0, state, lastState } = containerOf(pod) ?? {};
+  const { restartCount = 0, state } = containerOf(pod) ?? {};
   const ends = restartCount + (state?.running === undefined ? 1 : 0);
   const exit = lastExitOf(pod, program.spec.memoryBytes);
   if (
@@ -260,8 +295,7 @@ export function endsOf({ pod, program }: PodInstance): Obstacle | undefined {
     (state?.running !== undefined && Date.now() - exit.at > FORGIVEN_MS)
   )
     return undefined;
-  const advice =
-    (state?.terminated ?? lastState?.terminated)?.exitCode === 0 ? ". It has to go on running" : "";
+  const advice = lastRunOf(pod)?.exitCode === 0 ? ". It has to go on running" : "";
   return { code: "region_unhealthy", reason: `${exit.reason}${advice}`, isFinal: true };
 }
 
@@ -274,11 +308,12 @@ export function statusOf({ program, pod, isServing, hasServed }: PodInstance): I
 }
 
 export function viewOf(instance: PodInstance): Instance {
-  const { program, index, pod, hasServed, isUnresponsive, isStalled } = instance;
+  const { program, index, pod, hasServed, isUnresponsive, isStalled, examined } = instance;
   const { deployment, worker, memoryBytes } = program.spec;
   const { restartCount: restarts = 0, state } = containerOf(pod) ?? {};
-  const suspects = suspectProbesOf(pod, CONTAINER);
-  const explained = (text: string): string => (suspects === undefined ? text : `${text}. ${suspects}`);
+  const reported = examined?.finishedAt === lastRunOf(pod)?.finishedAt ? examined?.cause : undefined;
+  const cause = reported ?? suspectProbesOf(pod, CONTAINER);
+  const explained = (text: string): string => (cause === undefined ? text : `${text}. ${cause}`);
   const exit = lastExitOf(pod, memoryBytes);
   const lastExit = exit && { ...exit, reason: explained(exit.reason) };
   const named = worker === undefined ? {} : { worker };

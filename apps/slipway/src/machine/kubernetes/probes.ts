@@ -82,6 +82,12 @@ export function failingProbeOf(pod: ClusterObject): string | undefined {
   return pendingStartupOf(pod) ?? (names.length > 0 ? names.join(", and ") : undefined);
 }
 
+/** Whether the application's container has a probe whose failure restarts it. */
+export function hasRestartingProbe(pod: ClusterObject): boolean {
+  const app = containersOf(pod).find(({ name }) => name === CONTAINER);
+  return (app?.livenessProbe ?? app?.startupProbe) !== undefined;
+}
+
 /** Names the probes that may have stopped any container, or the one named `only`. A pod's status does not record why the kubelet stopped it. */
 export function suspectProbesOf(pod: ClusterObject, only?: string): string | undefined {
   const names = containersOf(pod).flatMap((container) => {
