@@ -37,6 +37,8 @@ const END = /^\s+at callHandler\b/;
 /** Node's own frames precede the asynchronous ones. Their number depends on the phase of the event loop, so they must not count. */
 const RUNTIME_FRAME = /[ (]node:|\(<anonymous>\)$/;
 const RUNTIME_FRAMES_MAX = 5;
+/** What a formatter or a compiler changes: white space, quotes, separators, and the type arguments of a call. */
+const FORMATTING = /[\s"'`,;]|(?<=\w)<[^()\n]*>(?=\()/g;
 /** Words that do not distinguish one value from another. */
 const COMMON = new Set(["const", "let", "var", "await", "async", "return", "this", "ctx", "id", "promise"]);
 
@@ -87,7 +89,7 @@ export class CallLabels {
       // In `const { a, b } = create(ctx)`, the names inside `create` are the more precise ones.
       if (!outer.some((name) => names.includes(name))) names.push(...outer);
     }
-    const hash = hash32(utf8.encode(text.replaceAll(/\s/g, ""))).toString(36);
+    const hash = hash32(utf8.encode(text.replaceAll(FORMATTING, ""))).toString(36);
     return `${names.join(" ").slice(0, LABEL_LENGTH_MAX).toWellFormed()} ${HASH_MARK}${hash}`.trim();
   }
 

@@ -121,6 +121,10 @@ const SAFE = {
     "const a = ctx.uuid(), b = ctx.uuid(); if (seen.later) { const c = ctx.uuid(), d = ctx.uuid(); }",
     "const a = ctx.uuid(), b = ctx.uuid(); if (seen.later) { const d = ctx.uuid(), c = ctx.uuid(); }",
   ],
+  "the compiled or reformatted form of statements without names": [
+    `const m = new Map();\nm.set("yes", ctx.awakeable())\nm.set("no", ctx.awakeable())\n`,
+    "const m = new Map();\nm.set('yes', ctx.awakeable<boolean>());\nm.set('no', ctx.awakeable<boolean>());\n",
+  ],
   "a renamed list": ["const a = [1, 2].map(() => ctx.uuid());", "const b = [1, 2].map(() => ctx.uuid());"],
   "grouping in an object": [
     "const a = ctx.uuid(), b = ctx.uuid();",
