@@ -71,7 +71,7 @@ export function RollBackDialog({ asked: { service, to }, onAsk, onChange, onEnd 
       {plan !== undefined && (unchecked || uncheckable(plan) > 0) && (
         <label class="choice">
           <input type="checkbox" checked={unchecked} onChange={() => setUnchecked(!unchecked)} /> Move those
-          too that cannot be checked: both versions make the same calls
+          too that cannot be checked: both versions make the same calls, with the same ids and items
         </label>
       )}
       <ReasonField isRequired />

@@ -59,7 +59,7 @@ export type RollBack = {
     readonly running: number;
     /** An operator has paused them, and they stay paused. The rest is tried at once. */
     readonly held: number;
-    /** No check could tell whether they fit. */
+    /** Their verdict is unknown, or the values of their completed steps were not all compared. */
     readonly unchecked: number;
     readonly tags: TagCounts;
   };

@@ -109,7 +109,9 @@ function show(rollBack: RollBack, out: Output): void {
     out.print("To restart only one kind of failure, see: holdfast invocations failures");
   printGroups(out, rollBack.staying);
   if (uncheckable(rollBack) > 0)
-    out.print("\nIf both versions make the same calls of ctx, --unchecked moves these too.");
+    out.print(
+      "\n--unchecked moves these too. That is safe only if both versions make the same calls of ctx, with the same ids and items.",
+    );
 }
 
 async function restartFailed(

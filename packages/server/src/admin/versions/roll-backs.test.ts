@@ -22,3 +22,13 @@ test("if the target's SDK replays but cannot look ahead, failing and running inv
   suspend(attempt);
   assert.equal(takes(running), true, "it was suspended for the move");
 });
+
+test("an invocation whose step values were not compared moves, and is reported as not fully checked", () => {
+  const w = new World({ monitored: false });
+  for (const id of ["old", "new"]) w.register([service("shop", ["buy"])], { id });
+  const tally = new Tally({ tables: w.tables } as never, "old", false);
+  for (const verdict of [{ kind: "goes-on" }, { kind: "goes-on", valuesNotCompared: true }] as const)
+    tally.onVerdict({ id: w.invoke("shop/buy"), journalLength: 1, verdict });
+  const { count, unchecked } = tally.result().going;
+  assert.deepEqual([count, unchecked], [2, 1]);
+});

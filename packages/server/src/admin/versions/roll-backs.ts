@@ -79,7 +79,7 @@ export class Tally {
     }
     const going = this.#going;
     going.count += 1;
-    if (verdict.kind !== "goes-on") going.unchecked += 1;
+    if (verdict.kind !== "goes-on" || verdict.valuesNotCompared === true) going.unchecked += 1;
     if (row.status === "suspended") going.waiting += 1;
     else if (row.status === "running") going.running += 1;
     else if (isPausedByHand(row)) going.held += 1;
