@@ -26,19 +26,31 @@ export function needsBaseline({ outlook }: Verdict): boolean {
  * The final verdict of a trial that was asked to look ahead. The SDK's verdict holds if there is no baseline.
  *
  * @param isSchedule No run of a schedule is waiting yet, so its waits are not compared.
+ * @param repeated A second trial of the new code, after a conclusion with `valuesDiffer`. A value that differs between the two trials
+ * comes from a clock or a random source, such as the id of a span, and says nothing about the change.
  */
-export function conclude(verdict: Verdict, baseline: Baseline | undefined, isSchedule: boolean): Verdict {
+export function conclude(
+  verdict: Verdict,
+  baseline: Baseline | undefined,
+  isSchedule: boolean,
+  repeated?: Verdict,
+): Verdict {
   const concluded = compareLookAhead(verdict, baseline, isSchedule);
-  const now = verdict.outlook?.stepValues;
-  if (concluded.kind !== "goes-on" || now === undefined) return concluded;
-  const before =
-    typeof baseline === "object" && baseline.isReplacement !== true
-      ? (baseline.stepValues ?? [])
-      : "unreadable";
-  if (now === "unreadable" || before === "unreadable") return { ...concluded, valuesNotCompared: true };
+  const now = verdict.outlook;
+  if (concluded.kind !== "goes-on" || now?.stepValues === undefined) return concluded;
+  const notCompared = { ...concluded, valuesNotCompared: true } as const;
+  if (typeof baseline !== "object" || baseline.isReplacement === true) return notCompared;
+  if (now.stepValues === "unreadable" || baseline.stepValues === "unreadable") return notCompared;
+  const again = repeated?.outlook?.stepValues;
+  const objection = stepValueObjection(
+    now.stepValues,
+    baseline.stepValues ?? [],
+    typeof again === "object" ? again : [],
+  );
+  if (objection === undefined)
+    return (now.hasUnreadSteps ?? baseline.hasUnreadSteps) ? notCompared : concluded;
   const { failsAlready: _failsAlready, ...kept } = concluded;
-  const objection = stepValueObjection(now, before);
-  return objection === undefined ? concluded : { ...kept, ...objection };
+  return { ...kept, ...objection, valuesDiffer: true };
 }
 
 function compareLookAhead(verdict: Verdict, baseline: Baseline | undefined, isSchedule: boolean): Verdict {

@@ -26,6 +26,8 @@ export type Outlook = {
   readonly failure?: OutlookFailure;
   /** What completed steps take from the handler's variables. Absent if they take nothing. */
   readonly stepValues?: readonly StepValues[] | "unreadable";
+  /** `stepValues` lacks some completed steps, because a limit was reached or a value could not be read. */
+  readonly hasUnreadSteps?: true;
   /** The verdict if nothing else is found, such as an order of random values that cannot be confirmed. */
   readonly doubt?: Doubt;
   /** Set by the server in a baseline: this code replaced other code at its address after the invocation or schedule was created. */

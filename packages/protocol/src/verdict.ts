@@ -22,8 +22,10 @@ export type Verdict = (Objection | { readonly kind: "goes-on" }) & {
   readonly outlook?: Outlook;
   /** The invocation is compatible only because it fails in the same way with its current code. */
   readonly failsAlready?: true;
-  /** The invocation is compatible, but the values of its completed steps could not be compared with the current code. */
+  /** The invocation is compatible, but the values of its completed steps could not all be compared with the current code. */
   readonly valuesNotCompared?: true;
+  /** The verdict is unknown only because a completed step has used another value. Repeat the trial, and pass both to `conclude`. */
+  readonly valuesDiffer?: true;
   /** The verdict is unknown only because an older SDK, which has replayed the journal without a mismatch, cannot look ahead. */
   readonly replays?: true;
 };

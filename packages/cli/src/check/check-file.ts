@@ -31,6 +31,8 @@ export class FileCheck {
   #orphans: JournalLine[] | undefined;
   /** Collects the lines that need a baseline, while the source can still be asked for one. */
   #deferred: Deferred[] | undefined;
+  /** Of the lines whose trial is being repeated. */
+  readonly #firstVerdicts = new WeakMap<JournalLine, Verdict>();
   #seen = 0;
   #wake: () => void = () => {};
 
@@ -74,9 +76,15 @@ export class FileCheck {
 
   #conclude(line: JournalLine, verdict: Verdict): void {
     const { id, schedule, baseline } = line;
-    if (this.#deferred !== undefined && needsBaseline(verdict))
+    if (this.#deferred !== undefined && needsBaseline(verdict)) {
       this.#deferred.push({ id, ...(schedule && { schedule }) });
-    else this.#count(line, conclude(verdict, baseline, schedule !== undefined));
+      return;
+    }
+    const first = this.#firstVerdicts.get(line);
+    const concluded = conclude(first ?? verdict, baseline, schedule !== undefined, first && verdict);
+    if (concluded.valuesDiffer !== true || first !== undefined) return this.#count(line, concluded);
+    this.#firstVerdicts.set(line, verdict);
+    this.#judge(line);
   }
 
   #start(): JudgeProcess {

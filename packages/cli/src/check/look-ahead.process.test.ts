@@ -22,7 +22,8 @@ export const carts = object("carts", { inactivityTimeout: 0 }, {
   remind: async (ctx) => {
     ctx.state.set("cart", { items: 2 });
     const hold = "hold_" + ctx.uuid();
-    await ctx.run("hold", () => void hold);
+    const spanId = Math.random();
+    await ctx.run("hold", () => void [spanId, hold]);
     await ctx.sleep("3d");
     const cart = await ctx.state.get("cart");
     // remind

@@ -71,7 +71,7 @@ export function checkNotes({
     );
   if (valuesNotCompared > 0)
     notes.push(
-      `For ${counted(valuesNotCompared, "compatible invocation")}, the values that completed steps have used were not compared with the current code. A reordered loop or a changed id would go unnoticed.`,
+      `For ${counted(valuesNotCompared, "compatible invocation")}, the values that completed steps have used were not all compared with the current code. A reordered loop or a changed id could go unnoticed.`,
     );
   if (alreadyFailing !== undefined && alreadyFailing.count > 0)
     notes.push(

@@ -28,7 +28,7 @@ export type CheckReport = {
   readonly cannotTell: number;
   /** Compatible invocations that were judged only up to a wait whose value is unknown. */
   readonly upToWait: number;
-  /** Compatible invocations whose completed steps could not be compared with the current code for the values that they used. */
+  /** Compatible invocations whose completed steps could not all be compared with the current code for the values that they used. */
   readonly valuesNotCompared: number;
   /** Compatible invocations that fail in the same way with their current code. At most 1,000 are listed. */
   readonly alreadyFailing: { readonly count: number; readonly invocations: readonly CheckedInvocation[] };

@@ -1,6 +1,6 @@
 /**
  * Reads the variables that a function has captured. JavaScript has no reflection for that, so this uses an in-process session of
- * `node:inspector`, which opens no port and does not pause the process. One read costs about 0.3 ms, so only trials use it.
+ * `node:inspector`, which opens no port and does not pause the process. One read costs 0.3 ms or more, so only trials use it.
  */
 
 /** A copy of the variables of one block or function call. `description` is V8's name for it, such as "Closure (charge)" or "Module". */
@@ -43,6 +43,8 @@ export function systemScopeReader(): ScopeReader | undefined {
 }
 
 function connect(): ScopeReader | undefined {
+  // Deno would stop the process to ask for a permission.
+  if ("Deno" in globalThis) return undefined;
   try {
     const reader = inspectorReader((globalThis as unknown as { process: Builtins }).process);
     // Some runtimes have the module, but do not expose scopes.

@@ -187,3 +187,86 @@ it("reports that nothing was compared without the current code, or with encrypte
   assert.equal((await trial(sorted, { codec })).outlook.stepValues, "unreadable");
   assert.equal(await compare(asGiven, sorted, { codec }), "not compared");
 });
+
+it("accepts a step whose text names a variable that is not initialized yet", async () => {
+  const paying = (id) => async (ctx) => {
+    const order = id;
+    const payment = await ctx.run("reserve", () => ({ payment: use(order) }));
+    await ctx.run("ship", () => use(payment));
+  };
+  assert.equal(await compare(paying("a"), paying("a")), "compatible");
+  assert.equal(await compare(paying("a"), paying("b")), "order differs");
+});
+
+it("does not pass an error of a read to the handler", async () => {
+  class Cursor extends Array {
+    override [Symbol.iterator](): never {
+      throw new TypeError("use for await");
+    }
+  }
+  const go = async (ctx) => {
+    const rows = new Cursor();
+    await ctx.run("reserve", () => use(rows));
+  };
+  assert.equal(await compare(go, go), "not compared");
+});
+
+it("compares every step of a helper that gives its steps different names", async () => {
+  const post = (ctx, name, body) => ctx.run(name, () => use(body));
+  const posting = (id) => async (ctx) => {
+    await post(ctx, "prepare", "same");
+    await post(ctx, "reserve", id);
+  };
+  assert.equal(await compare(posting("a"), posting("b"), { steps: ["prepare", "reserve"] }), "body differs");
+});
+
+it("ignores the configuration around a wrapped handler, and compares a step with the same wrapper", async () => {
+  const traced =
+    (fn) =>
+    (...args) =>
+      fn(...args);
+  const configured = (url, prefix) =>
+    traced(async (ctx, order) => {
+      const id = prefix + order.id;
+      await ctx.run("prepare", () => use(url));
+      await ctx.run(
+        "reserve",
+        traced(() => use(id)),
+      );
+    });
+  const options = { steps: ["prepare", "reserve"] };
+  assert.equal(await compare(configured("blue", "a"), configured("green", "a"), options), "compatible");
+  assert.equal(await compare(configured("blue", "a"), configured("blue", "b"), options), "id differs");
+});
+
+it("ignores the variables of a CommonJS module whose handler is a bound method", async () => {
+  const bound = (url, id) =>
+    compileFunction(`const url = "${url}";
+      const shop = { go(ctx) { const id = "${id}"; return ctx.run("reserve", () => [url, id]); } };
+      return shop.go.bind(shop);`)();
+  assert.equal(await compare(bound("blue", "a"), bound("green", "a")), "compatible");
+  assert.equal(await compare(bound("blue", "a"), bound("blue", "b")), "id differs");
+});
+
+it("accepts minified names that have changed places, but not such values of other names", async () => {
+  const built = (a, b, values = "1, 2") =>
+    compileFunction(
+      `return function go(c){const [${a},${b}]=[${values}];return c.run("reserve",()=>[${a},${b}])}`,
+    )();
+  assert.equal(await compare(built("e", "t"), built("t", "e")), "compatible");
+  assert.equal(await compare(built("e", "t"), built("e", "t", "2, 2")), "e differs");
+  assert.equal(await compare(built("from", "to"), built("to", "from")), "to differs");
+});
+
+it("reads fewer steps in a large bundle, and reports that it has not compared all", async () => {
+  const bundled = (variables) => {
+    const names = Array.from({ length: variables }, (_, index) => `v${index}`).join();
+    return compileFunction(`var ${names}; const all = () => [${names}];
+      return async function go(ctx) { for (let n = 0; ; n++) await ctx.run("reserve", () => n); };`)();
+  };
+  const steps = (length) => ({ steps: Array.from({ length }, () => "reserve") });
+  assert.equal((await trial(bundled(10_000), steps(50))).outlook.stepValues.length, 5);
+  assert.equal(await compare(bundled(10_000), bundled(1), steps(6)), "not compared");
+  assert.equal(await compare(bundled(1), bundled(1), steps(50)), "compatible");
+  assert.equal(await compare(bundled(1), bundled(1), steps(51)), "not compared");
+});

@@ -3,7 +3,7 @@
  * result of a step, so a replay cannot notice that the new code has another item of a loop or another id in hand. A comparison with
  * the same values of the current code can.
  */
-import { MessageType, type EngineMessage, type StepValues } from "@holdfast/protocol";
+import { MessageType, type EngineMessage, type Outlook, type StepValues } from "@holdfast/protocol";
 
 import { withoutComments } from "../definition/since-names.ts";
 import { hash32 } from "../replay/hash.ts";
@@ -11,6 +11,11 @@ import type { Scope, ScopeReader } from "./closure-scopes.ts";
 
 /** These limits bound the time of a trial and the size of its verdict. */
 const STEPS_MAX = 50;
+/** A read copies every variable around a function, and a bundle has thousands. This many take about 40 ms. */
+const COPIED_VARIABLES_MAX = 50_000;
+/** The fixed cost of a read, as a number of variables. */
+const READ_COST = 400;
+const WRAPPED_FUNCTIONS_MAX = 6;
 const VALUES_PER_STEP_MAX = 50;
 const VISITS_PER_STEP_MAX = 500;
 const FUNCTIONS_PER_STEP_MAX = 4;
@@ -21,7 +26,6 @@ const STRING_LITERAL = /"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|`(?:[^`\\]|\\.)*
 const PLACEHOLDER = /\$\{[^}]*/g;
 /** A variable and the fields that follow it, such as `order.address?.zip`. */
 const REFERENCE = /(?<![\p{L}\d_$]|[^.]\.)[\p{L}_$][\p{L}\d_$]*(?:\??\.[\p{L}_$][\p{L}\d_$]*)*/gu;
-const GLOBAL_SCOPES: ReadonlySet<string> = new Set(["Global", "Script"]);
 const utf8 = new TextEncoder();
 
 export class StepValueCollector {
@@ -30,11 +34,10 @@ export class StepValueCollector {
   /** For each step name, whether its first, second, … step has a result in the journal. */
   readonly #completed = new Map<string, boolean[]>();
   readonly #calls = new Map<string, number>();
-  /** Texts of functions that have been read, and that call no other local function. */
-  readonly #read = new Set<string>();
   readonly #steps: StepValues[] = [];
-  #reads = 0;
-  #isUnreadable = false;
+  #stepsRead = 0;
+  #copiedVariables = 0;
+  #hasUnreadSteps = false;
 
   /** `reader` returns undefined if the values cannot or must not be read. */
   constructor(reader: () => ScopeReader | undefined, handler: object, journal: readonly EngineMessage[]) {
@@ -51,56 +54,115 @@ export class StepValueCollector {
     }
   }
 
-  /** Undefined if there is nothing to compare. */
-  get values(): readonly StepValues[] | "unreadable" | undefined {
-    if (this.#isUnreadable) return "unreadable";
-    return this.#steps.length === 0 ? undefined : this.#steps;
+  /** Empty if there is nothing to compare. */
+  get found(): Pick<Outlook, "stepValues" | "hasUnreadSteps"> {
+    if (this.#steps.length === 0) return this.#hasUnreadSteps ? { stepValues: "unreadable" } : {};
+    return { stepValues: this.#steps, ...(this.#hasUnreadSteps && { hasUnreadSteps: true }) };
   }
 
-  /** Call for each step that the handler starts. A step without a result is skipped, because a fix is meant to change its values. */
+  /**
+   * Call for each step that the handler starts. A step without a result is skipped, because a fix is meant to change its values.
+   * Never throws: the handler would get the error from `ctx.run`.
+   */
   add(name: string, fn: unknown): void {
     const index = this.#calls.get(name) ?? 0;
     this.#calls.set(name, index + 1);
-    const completed = this.#completed.get(name);
-    if (completed?.[index] !== true || this.#reads >= STEPS_MAX) return;
-    const text = textOf(fn);
-    // In a loop that gives each step its own name, the replay already compares the items.
-    if (completed.length === 1 && this.#read.has(text)) return;
+    if (this.#completed.get(name)?.[index] !== true) return;
+    const hashes = this.#hashesOf(fn);
+    if (hashes === undefined) this.#hasUnreadSteps = true;
+    else if (hashes.size > 0) this.#steps.push({ name, index, hashes: [...hashes] });
+  }
+
+  #hashesOf(fn: unknown): ReadonlyMap<string, number> | undefined {
+    if ((this.#stepsRead += 1) > STEPS_MAX || this.#copiedVariables >= COPIED_VARIABLES_MAX) return undefined;
     const reader = this.#reader();
-    if (reader === undefined) {
-      this.#isUnreadable = true;
-      return;
+    if (reader === undefined) return undefined;
+    try {
+      const around = surroundings.get(this.#handler) ?? new Surroundings(reader, this.#handler);
+      surroundings.set(this.#handler, around);
+      const localScopesOf = (each: unknown): readonly Scope[] => {
+        this.#copiedVariables += READ_COST + around.variables;
+        return around.localOf(reader.scopesOf(each));
+      };
+      return new CapturedValues(reader, localScopesOf, fn).hashes;
+    } catch {
+      // A subclass of Array, Map, Set or Date can run the user's code. The report counts the invocation as not compared.
+      return undefined;
     }
-    this.#reads += 1;
-    const values = new CapturedValues(reader, localScopesFor(this.#handler, reader), fn);
-    if (values.functions.size === 1) this.#read.add(text);
-    if (values.hashes.size > 0) this.#steps.push({ name, index, hashes: [...values.hashes] });
   }
 }
 
-type LocalScopes = (fn: unknown) => readonly Scope[];
+const surroundings = new WeakMap<object, Surroundings>();
 
-const localScopes = new WeakMap<object, LocalScopes>();
+/** The scopes around a handler and its wrappers. They hold configuration and clients, which differ from one process to the next. */
+class Surroundings {
+  /** The largest number of variables around the handler or one of its wrappers. */
+  readonly variables: number = 0;
+  readonly #shared: Array<{ readonly signature: string; readonly functions: readonly unknown[] }> = [];
+  /** The scope of a CommonJS module is that of a function without a name. */
+  readonly #modules = new Set(["Module"]);
 
-/** Leaves out modules and the scopes around the handler. They hold configuration and clients, which differ from one process to the next. */
-function localScopesFor(handler: object, reader: ScopeReader): LocalScopes {
-  const known = localScopes.get(handler);
-  if (known !== undefined) return known;
-  const around = reader.scopesOf(handler).filter(({ description }) => !GLOBAL_SCOPES.has(description));
-  const shared = new Set(around.map(signatureOf));
-  // The scope of a CommonJS module is that of a function without a name.
-  const moduleScope = around.at(-1)?.description === "Closure" ? "Closure" : "Module";
-  const local: LocalScopes = (fn) => {
-    const scopes = reader.scopesOf(fn).filter(({ description }) => !GLOBAL_SCOPES.has(description));
-    if ([moduleScope, "Module"].includes(scopes.at(-1)?.description ?? "")) scopes.pop();
-    return scopes.filter((scope) => !shared.has(signatureOf(scope)));
-  };
-  localScopes.set(handler, local);
-  return local;
+  constructor(reader: ScopeReader, handler: object) {
+    const functions = new Set<unknown>([handler]);
+    for (const fn of functions) {
+      const all = reader.scopesOf(fn);
+      const scopes = all.filter(isNotGlobal);
+      // A bound function shows no scopes. It is usually a method, whose own scope has a name.
+      if (all.length === 0 || scopes.at(-1)?.description === "Closure") this.#modules.add("Closure");
+      const variables = scopes.reduce((sum, { object }) => sum + Object.keys(object).length, 0);
+      this.variables = Math.max(this.variables, variables);
+      const inner = this.#withoutModule(scopes);
+      for (const scope of inner)
+        this.#shared.push({ signature: signatureOf(scope), functions: functionsIn(scope) });
+      for (const [variable = ""] of referencesIn(textOf(fn))) {
+        const scope = inner.find(({ object }) => Object.hasOwn(object, variable));
+        const value = scope && valueIn(scope, variable);
+        if (typeof value === "function" && functions.size < WRAPPED_FUNCTIONS_MAX) functions.add(value);
+      }
+    }
+  }
+
+  /** The scopes that belong to an invocation. */
+  localOf(scopes: readonly Scope[]): readonly Scope[] {
+    return this.#withoutModule(scopes.filter(isNotGlobal)).filter((scope) => !this.#isShared(scope));
+  }
+
+  #withoutModule(scopes: readonly Scope[]): readonly Scope[] {
+    return this.#modules.has(scopes.at(-1)?.description ?? "") ? scopes.slice(0, -1) : scopes;
+  }
+
+  /** A scope is a copy and has no identity. Its functions tell a wrapper of a step from the same wrapper of the handler. */
+  #isShared(scope: Scope): boolean {
+    const own = signatureOf(scope);
+    return this.#shared.some(({ signature, functions }) => {
+      if (signature !== own) return false;
+      const current = new Set(functionsIn(scope));
+      return functions.every((fn) => current.has(fn));
+    });
+  }
+}
+
+function isNotGlobal({ description }: Scope): boolean {
+  return description !== "Global" && description !== "Script";
 }
 
 function signatureOf({ description, object }: Scope): string {
   return `${description} ${Object.keys(object).join()}`;
+}
+
+function functionsIn(scope: Scope): unknown[] {
+  return Object.keys(scope.object)
+    .map((variable) => valueIn(scope, variable))
+    .filter((value) => typeof value === "function");
+}
+
+function valueIn({ object }: Scope, variable: string): unknown {
+  try {
+    return object[variable];
+  } catch {
+    // The variable is not initialized yet, such as the one that gets the step's result.
+    return undefined;
+  }
 }
 
 function textOf(fn: unknown): string {
@@ -112,18 +174,18 @@ class CapturedValues {
   /** By path, such as "item.sku". */
   readonly hashes = new Map<string, number>();
   /** The step's function, and the local functions that it refers to. */
-  readonly functions = new Set<unknown>();
+  readonly #functions = new Set<unknown>();
   readonly #reader: ScopeReader;
   #visits = 0;
 
-  constructor(reader: ScopeReader, scopesOf: LocalScopes, step: unknown) {
+  constructor(reader: ScopeReader, scopesOf: (fn: unknown) => readonly Scope[], step: unknown) {
     this.#reader = reader;
     // The loop also visits the functions that `#follow` adds.
-    for (const fn of this.functions.add(step)) {
+    for (const fn of this.#functions.add(step)) {
       const scopes = scopesOf(fn);
       const found = referencesIn(textOf(fn)).flatMap(([variable = "", ...fields]) => {
         const scope = scopes.find(({ object }) => Object.hasOwn(object, variable));
-        return scope === undefined ? [] : [this.#follow(variable, scope.object[variable], fields)];
+        return scope === undefined ? [] : [this.#follow(variable, valueIn(scope, variable), fields)];
       });
       this.#addBreadthFirst(found);
     }
@@ -131,8 +193,8 @@ class CapturedValues {
 
   #follow(path: string, value: unknown, [field, ...rest]: readonly string[]): Entry {
     if (this.#reader.isProxy(value)) return [path, undefined];
-    if (typeof value === "function" && this.functions.size < FUNCTIONS_PER_STEP_MAX)
-      this.functions.add(value);
+    if (typeof value === "function" && this.#functions.size < FUNCTIONS_PER_STEP_MAX)
+      this.#functions.add(value);
     if (field === undefined || typeof value !== "object" || value === null) return [path, value];
     const own = Object.getOwnPropertyDescriptor(value, field);
     // A method, as in `items.map(…)`, may use all of the value.

@@ -259,8 +259,7 @@ class Replay implements EngineEnd {
     else if (lookAhead !== undefined)
       objection ??= unconfirmedWait(outlook, awaitedBefore && waitsIn(awaitedBefore));
     const doubt = session.positions.doubt && doubtObjection(session.positions.doubt);
-    const stepValues = this.#stepValues?.values;
-    const found = { ...(doubt && { doubt }), ...(stepValues && { stepValues }) };
+    const found = { ...(doubt && { doubt }), ...this.#stepValues?.found };
     return { ...(objection ?? doubt ?? GOES_ON), outlook: { ...outlook, ...found } };
   }
 

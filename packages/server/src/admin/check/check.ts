@@ -137,13 +137,19 @@ class Check {
 
   async #judge(trial: TrialCase, input: TrialInput): Promise<Verdict> {
     const { id } = this.#code;
-    const verdict = await this.#trials.judge({ ...input.start, deployment: id }, input.journal);
+    const judge = (): Promise<Verdict> =>
+      this.#trials.judge({ ...input.start, deployment: id }, input.journal);
+    const verdict = await judge();
     if (this.#options.isReplayOnly === true) return verdict;
     let baseline: Baseline | undefined;
     if (trial.current === id)
       baseline = this.#options.mayBeReplaced === true ? undefined : this.#baselines.from(trial, verdict);
     else if (needsBaseline(verdict)) baseline = await this.#baselines.of(trial, input);
-    return conclude(verdict, baseline, trial.subject.schedule !== undefined);
+    const isSchedule = trial.subject.schedule !== undefined;
+    const concluded = conclude(verdict, baseline, isSchedule);
+    return concluded.valuesDiffer === true
+      ? conclude(verdict, baseline, isSchedule, await judge())
+      : concluded;
   }
 
   async #until(isDone: () => boolean): Promise<void> {

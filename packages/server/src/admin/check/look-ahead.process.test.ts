@@ -35,6 +35,11 @@ const paid = (then: (ctx) => unknown) => async (ctx) => {
   await ctx.run("pay", work, { undo: work });
   return then(ctx);
 };
+const traced = (id: string) => async (ctx) => {
+  const span = { id: Math.random(), subject: id };
+  await ctx.run("pay", () => span && work());
+  return afterSleep(step)(ctx);
+};
 const race =
   (...names: string[]) =>
   (ctx) =>
@@ -83,6 +88,13 @@ const CASES: Record<string, Case> = {
     }),
     expected: "incompatible throws",
     alone: "unknown no-baseline",
+  },
+  "a step in a span with a random id": { old: traced("a"), next: traced("a"), expected: "compatible" },
+  "another id in such a step": {
+    old: traced("a"),
+    next: traced("b"),
+    expected: "unknown other-values",
+    alone: "compatible",
   },
   "a return after a sleep": { old: afterSleep(step), next: afterSleep(() => 1), expected: "compatible" },
   "a timeout that throws in both versions": {
