@@ -2,24 +2,31 @@
  * Compares the look-ahead of new code with a baseline: the same trial on the invocation's current code. An error that the current code
  * also throws is not caused by the change.
  */
-import type { Outlook, OutlookFailure } from "./outlook.ts";
+import type { Detour, Outlook, OutlookFailure } from "./outlook.ts";
 import { stepValueObjection } from "./step-values.ts";
 import { olderSdk, type Objection, type Verdict } from "./verdict.ts";
 
-/** "incompatible": the current code cannot replay the journal, so the invocation cannot continue there. */
-export type Baseline = Outlook | "incompatible";
+/**
+ * - "incompatible": the current code cannot replay the journal, so the invocation cannot continue there.
+ * - "unreachable": its deployment has been removed, or does not respond.
+ */
+export type Baseline = Outlook | "incompatible" | "unreachable";
 
 /** Next to the error, `ctx.since` would be true for an invocation that is still waiting before it. */
 export const GUARD_ERROR: string =
   'To spare invocations that have started, begin the handler with const isNew = ctx.since("…"), and throw only if isNew';
 
 /** Undefined if the current code gave no usable result. */
-export function baselineOf({ kind, outlook }: Verdict): Baseline | undefined {
-  return outlook ?? (kind === "stops" ? "incompatible" : undefined);
+export function baselineOf(verdict: Verdict): Baseline | undefined {
+  if (verdict.outlook !== undefined || verdict.kind === "goes-on") return verdict.outlook;
+  if (verdict.kind === "stops") return "incompatible";
+  return verdict.cause === "unreachable" ? "unreachable" : undefined;
 }
 
 export function needsBaseline({ outlook }: Verdict): boolean {
-  return outlook?.needsBaseline === true || Array.isArray(outlook?.stepValues);
+  return (
+    outlook?.needsBaseline === true || outlook?.detour !== undefined || Array.isArray(outlook?.stepValues)
+  );
 }
 
 /**
@@ -35,10 +42,17 @@ export function conclude(
   isSchedule: boolean,
   repeated?: Verdict,
 ): Verdict {
-  const concluded = compareLookAhead(verdict, baseline, isSchedule);
+  const concluded = compareLookAhead(verdict, baseline === "unreachable" ? undefined : baseline, isSchedule);
   const now = verdict.outlook;
-  if (concluded.kind !== "goes-on" || now?.stepValues === undefined) return concluded;
+  if (concluded.kind !== "goes-on" || now === undefined) return concluded;
+  const { failsAlready: _failsAlready, ...kept } = concluded;
+  const detour =
+    now.detour && detourObjection(now.detour, typeof baseline === "object" ? baseline : undefined);
+  if (detour !== undefined) return { ...kept, ...detour };
+  if (now.stepValues === undefined) return concluded;
   const notCompared = { ...concluded, valuesNotCompared: true } as const;
+  if (baseline === "unreachable" && now.stepValues !== "unreadable")
+    return { ...kept, ...VALUES_UNCONFIRMED, valuesNotCompared: true };
   if (typeof baseline !== "object" || baseline.isReplacement === true) return notCompared;
   if (now.stepValues === "unreadable" || baseline.stepValues === "unreadable") return notCompared;
   const again = repeated?.outlook?.stepValues;
@@ -49,11 +63,49 @@ export function conclude(
   );
   if (objection === undefined)
     return (now.hasUnreadSteps ?? baseline.hasUnreadSteps) ? notCompared : concluded;
-  const { failsAlready: _failsAlready, ...kept } = concluded;
   return { ...kept, ...objection, valuesDiffer: true };
 }
 
-function compareLookAhead(verdict: Verdict, baseline: Baseline | undefined, isSchedule: boolean): Verdict {
+const VALUES_UNCONFIRMED: Objection = {
+  kind: "cannot-tell",
+  cause: "no-baseline",
+  reason: "the current code is unreachable, so the values that completed steps have used cannot be compared",
+  edit: "Start the current code again. If no loop was reordered and no id has changed: holdfast invocations move ID",
+};
+
+/** `before` is undefined if the current code is not available. */
+function detourObjection({ kind, at }: Detour, before: Outlook | undefined): Objection | undefined {
+  const isExpected = {
+    // A new block that handles an error of the current code is an improvement.
+    catch: before?.detour?.kind === "catch" || before?.end === "error",
+    finally: before?.detour !== undefined || before?.end === "error" || before?.end === "return",
+    repeat: before?.end !== "wait",
+  }[kind];
+  if (isExpected) return undefined;
+  if (kind === "repeat")
+    return {
+      kind: "cannot-tell",
+      cause: "inserted",
+      at,
+      reason:
+        "the new code runs another step with this name, and the current code does not. If that step was inserted before the completed one, the completed one runs twice",
+      edit: 'Give the new step its own name, and guard it: if (ctx.since("…")) { … }',
+    };
+  const comparison = before === undefined ? "is not available for comparison" : "does not";
+  return {
+    kind: "cannot-tell",
+    cause: before === undefined ? "no-baseline" : "throws",
+    at,
+    reason: `the new code continues in a ${kind} block, and the current code ${comparison}`,
+    edit: "Find out what the try block throws for the stored input, results and state. If that is intended: holdfast invocations move ID --unchecked",
+  };
+}
+
+function compareLookAhead(
+  verdict: Verdict,
+  baseline: Exclude<Baseline, "unreachable"> | undefined,
+  isSchedule: boolean,
+): Verdict {
   const { outlook, since } = verdict;
   if (outlook === undefined)
     return verdict.kind === "goes-on" ? { ...olderSdk("look ahead"), replays: true } : verdict;

@@ -465,7 +465,7 @@ export {
   type Baseline,
   baselineOf,
 } from "./baseline.ts";
-export type { Outlook, OutlookFailure, StepValues } from "./outlook.ts";
+export type { Detour, Outlook, OutlookFailure, StepValues } from "./outlook.ts";
 export {
   GOES_ON,
   handlerGone,

@@ -24,6 +24,7 @@ export type Outlook = {
   /** Signals that have arrived and that the handler has not taken, each with their number. */
   readonly untaken: ReadonlyArray<readonly [wait: string, count: number]>;
   readonly failure?: OutlookFailure;
+  readonly detour?: Detour;
   /** What completed steps take from the handler's variables. Absent if they take nothing. */
   readonly stepValues?: readonly StepValues[] | "unreadable";
   /** `stepValues` lacks some completed steps, because a limit was reached or a value could not be read. */
@@ -32,6 +33,14 @@ export type Outlook = {
   readonly doubt?: Doubt;
   /** Set by the server in a baseline: this code replaced other code at its address after the invocation or schedule was created. */
   readonly isReplacement?: true;
+};
+
+/** A next step or call that is a sign of trouble, unless the current code does the same. */
+export type Detour = {
+  /** `catch`, `finally`: it is in such a block. `repeat`: it has the name of a recorded step, and follows without a wait. */
+  readonly kind: "catch" | "finally" | "repeat";
+  /** The step or call, such as "`refund`". */
+  readonly at: string;
 };
 
 export type StepValues = {
@@ -67,7 +76,7 @@ const ENDS: ReadonlySet<unknown> = new Set(["return", "error", "wait", "step"]);
 
 /** Validates an outlook that another program has sent. */
 export function isOutlook(value: unknown): value is Outlook {
-  const { end, current, waits, ahead, untaken, failure, doubt, stepValues } = {
+  const { end, current, waits, ahead, untaken, failure, doubt, detour, stepValues } = {
     ...(value as object),
   } as Record<string, unknown>;
   return (
@@ -77,6 +86,7 @@ export function isOutlook(value: unknown): value is Outlook {
     untaken.every((entry) => Array.isArray(entry) && isString(entry[0]) && typeof entry[1] === "number") &&
     (failure === undefined || isFailure(failure)) &&
     (doubt === undefined || isDoubt(doubt)) &&
+    (detour === undefined || isDetour(detour)) &&
     (Array.isArray(stepValues)
       ? stepValues.every(isStepValues)
       : (stepValues ?? "unreadable") === "unreadable")
@@ -96,6 +106,11 @@ function isStepValues(value: unknown): boolean {
     Array.isArray(hashes) &&
     hashes.every((entry) => Array.isArray(entry) && typeof entry[0] === "string")
   );
+}
+
+function isDetour(value: unknown): boolean {
+  const { kind, at } = { ...(value as object) } as Record<string, unknown>;
+  return (kind === "catch" || kind === "finally" || kind === "repeat") && isString(at);
 }
 
 function isDoubt(value: unknown): boolean {

@@ -22,7 +22,10 @@ export type Verdict = (Objection | { readonly kind: "goes-on" }) & {
   readonly outlook?: Outlook;
   /** The invocation is compatible only because it fails in the same way with its current code. */
   readonly failsAlready?: true;
-  /** The invocation is compatible, but the values of its completed steps could not all be compared with the current code. */
+  /**
+   * No objection was found, but the values of completed steps were not all compared with the current code. The verdict is unknown if
+   * that code is only unreachable. An operator's move or rollback takes the invocation in either case.
+   */
   readonly valuesNotCompared?: true;
   /** The verdict is unknown only because a completed step has used another value. Repeat the trial, and pass both to `conclude`. */
   readonly valuesDiffer?: true;

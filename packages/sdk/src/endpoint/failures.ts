@@ -74,6 +74,18 @@ function withSchema(failed: Failed, { what, detail }: Omit<Misfit, "message">): 
   return { ...failed, certain, alone: certain };
 }
 
+/** The callee would fail with status 400. The caller of a send does not learn of that. */
+export function rejectedCall(
+  { service, handler }: { service: string; handler: string },
+  detail: string,
+): Failed {
+  const reason = `the new code calls ${service}/${handler} with an input that does not fit its schema`;
+  const edit = `Update the call. ${SCHEMA_EDIT}`;
+  const certain: Objection = { kind: "stops", cause: "schema", reason, edit, detail };
+  const thrown = { name: "InputRejected", message: reason, isTerminal: false };
+  return { thrown, isThrown: false, certain, alone: certain };
+}
+
 export function missingCallee({ service, handler }: { service: string; handler: string }): Failed {
   const reason = `the new code calls ${service}/${handler}, which it does not have`;
   const edit = "Keep the handler under this name, or update the call";

@@ -184,7 +184,7 @@ function sinceCall(wanted: string, { hasMet }: NewCode): string {
 }
 
 /** A step by its name, anything else with its verb. The key of a call and the target of a signal differ from run to run. */
-function shown(command: Command): string {
+export function shown(command: Command): string {
   if (command.type === MessageType.Run) return `\`${command.name ?? ""}\``;
   if ("handler" in command) return `\`${verb(command)} ${command.service}/${command.handler}\``;
   const isOfRun = command.type === MessageType.SendSignal || command.type === MessageType.CompleteAwakeable;

@@ -1,6 +1,7 @@
 /** The session of a trial. It behaves like any other session, and shows the trial what the protocol does not carry. */
 import { MessageType, type Command, type SleepCommand } from "@holdfast/protocol";
 
+import { traceOf, type Trace } from "../replay/call-labels.ts";
 import type { Awaited, DurablePromise, Operation, OperationKind, Reader } from "../replay/operations.ts";
 import { Session } from "../replay/session.ts";
 
@@ -14,6 +15,8 @@ export class ObservedSession extends Session {
   hasCalledHandler = false;
   /** The recorded sleeps without a name, each with the command that the code has issued for it. */
   readonly replayedSleeps: Array<{ readonly recorded: SleepCommand; readonly issued: SleepCommand }> = [];
+  /** The first step or call that is not in the journal, without reads of the clock. */
+  firstNewWork: { readonly command: Command; readonly trace: Trace } | undefined = undefined;
   #operations: Operation[] = [];
 
   /** The unsettled operations, without steps. */
@@ -46,6 +49,11 @@ export class ObservedSession extends Session {
   }
 
   override issue(...[command, entry]: Parameters<Session["issue"]>): Command | undefined {
+    const isWork =
+      command.type === MessageType.Call || (command.type === MessageType.Run && !this.isReadingClock);
+    // Undo steps have no entry: the SDK issues them.
+    if (isWork && entry !== undefined && this.peekRecorded() === undefined)
+      this.firstNewWork ??= { command, trace: traceOf(entry) };
     const recorded = super.issue(command, entry);
     if (
       command.type === MessageType.Sleep &&

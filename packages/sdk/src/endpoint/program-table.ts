@@ -43,10 +43,12 @@ export class ProgramTable {
     if (start.isTrial !== true) return new Session(start, engine, environment, program ?? absent(start));
     const lacksHandler = (service: string, handler: string): boolean =>
       this.#programs.get(service)?.has(handler) === false;
+    const inputSchemaOf: Trial["inputSchemaOf"] = (service, handler) =>
+      this.#programs.get(service)?.get(handler)?.input;
     return openTrial(start, engine, async (journal) =>
       program === undefined
         ? handlerGone(start)
-        : await verdictOf({ start, program, environment, lacksHandler }, journal),
+        : await verdictOf({ start, program, environment, lacksHandler, inputSchemaOf }, journal),
     );
   }
 }
@@ -74,6 +76,7 @@ function programOf(handler: DefinedHandler): Trial["program"] {
     output: handler.output,
     isExclusive: handler.kind === "exclusive",
     handler: handler.run,
+    input: handler.input,
     invoke(session, input): unknown {
       const { service, handler: name, key } = session.start;
       const place = { kind: "input", service, handler: name, key, ...scopeOf(session.start) } as const;

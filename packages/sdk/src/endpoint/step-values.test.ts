@@ -174,6 +174,11 @@ it("runs no getter and no trap of a proxy, and ends on a cycle", async () => {
   assert.equal(await compare(go, go), "compatible");
 });
 
+it("does not claim to have compared the arguments of a bound function", async () => {
+  const bound = (ctx, order) => ctx.run("reserve", use.bind(undefined, order.id));
+  assert.equal(await compare(bound, bound), "not compared");
+});
+
 it("asks the current code only if a completed step uses a variable", async () => {
   assert.equal(needsBaseline(await trial(asGiven)), true);
   assert.equal(needsBaseline(await trial((ctx) => ctx.run("reserve", () => use(1)))), false);

@@ -76,7 +76,8 @@ export class StepValueCollector {
   #hashesOf(fn: unknown): ReadonlyMap<string, number> | undefined {
     if ((this.#stepsRead += 1) > STEPS_MAX || this.#copiedVariables >= COPIED_VARIABLES_MAX) return undefined;
     const reader = this.#reader();
-    if (reader === undefined) return undefined;
+    // A bound function does not show its arguments.
+    if (reader === undefined || textOf(fn).endsWith("[native code] }")) return undefined;
     try {
       const around = surroundings.get(this.#handler) ?? new Surroundings(reader, this.#handler);
       surroundings.set(this.#handler, around);

@@ -95,6 +95,14 @@ it("tells the kinds of change apart, and each edit that it names saves the run",
   }
 });
 
+it("reports a renamed signal, not the step that followed it", async () => {
+  const signal = { type: MessageType.Signal, signalName: "document", result: { kind: "void" } };
+  const renamed = async (ctx) => [await ctx.signal("uploaded"), await run(ctx, "archive")];
+  const { kind, cause, reason } = await verdict(renamed, [signal, ...step(1, "archive")]);
+  assert.deepEqual([kind, cause], ["stops", "other-wait"]);
+  assert.match(reason, /"document" has arrived, but the new code waits for the signal "uploaded"/);
+});
+
 it("names the edit that keeps a removed sleep", async () => {
   const journal = [{ type: MessageType.Sleep, completionId: 1, wakeUpAt: 0, name: "window" }];
   const { edit } = await verdict((ctx) => ctx.run("charge", never), journal);

@@ -10,11 +10,13 @@ import {
   sinceSubject,
   verdictMessage,
   waitObjection,
+  type CallCommand,
   type Command,
   type EngineEnd,
   type EngineMessage,
   type ErrorMessage,
   type Objection,
+  type OneWayCallCommand,
   type SdkEnd,
   type SdkMessage,
   type StartMessage,
@@ -23,16 +25,19 @@ import {
 
 import type { Environment, ValueCodec } from "../replay/environment.ts";
 import { LeftExecutions } from "../replay/executions.ts";
-import { errorOf } from "../replay/failure.ts";
+import { errorOf, messageOf } from "../replay/failure.ts";
 import { type Mismatch } from "../replay/mismatch.ts";
 import type { Program } from "../replay/session.ts";
+import { scopeOf } from "../replay/stored-values.ts";
 import { queueMicrotask } from "../replay/turns.ts";
+import { describeIssues, validate, type StandardSchema } from "../standard-schema.ts";
 import { systemScopeReader } from "./closure-scopes.ts";
 import {
   failureOfError,
   failureOfHandler,
   failureOfMessage,
   missingCallee,
+  rejectedCall,
   type Failed,
 } from "./failures.ts";
 import { LookAheadRun, waitsIn } from "./look-ahead.ts";
@@ -79,10 +84,15 @@ export function openTrial(
 export interface Trial {
   readonly start: StartMessage;
   /** `handler` is the user's function. */
-  readonly program: Program & { readonly handler: (...args: never[]) => unknown };
+  readonly program: Program & {
+    readonly handler: (...args: never[]) => unknown;
+    readonly input: StandardSchema | undefined;
+  };
   readonly environment: Environment;
   /** True if the code serves the service, but not this handler of it. */
   readonly lacksHandler: (service: string, handler: string) => boolean;
+  /** Undefined for a handler that the code does not serve, or that has no schema. */
+  readonly inputSchemaOf: (service: string, handler: string) => StandardSchema | undefined;
 }
 
 export async function verdictOf(trial: Trial, journal: readonly EngineMessage[]): Promise<Verdict> {
@@ -200,6 +210,7 @@ class Replay implements EngineEnd {
     if (command.type === MessageType.Output && command.result.kind === "failure")
       this.#fail(failureOfError(errorOf(command.result.failure)));
     this.#checkCallee(command);
+    if ("parameter" in command) this.#checkInput(command);
     this.#lookAhead.accept(command);
   }
 
@@ -213,6 +224,29 @@ class Replay implements EngineEnd {
       this.#fail(missingCallee(command));
   }
 
+  /** Only for new calls: the callee of a recorded one is an invocation with a verdict of its own. */
+  #checkInput(command: CallCommand | OneWayCallCommand): void {
+    const { start, environment, inputSchemaOf } = this.#trial;
+    const { service, handler, key, parameter } = command;
+    const schema = inputSchemaOf(service, handler);
+    if (start.lookAhead === undefined || schema === undefined) return;
+    try {
+      const input = environment.codec.decode(parameter, {
+        kind: "input",
+        service,
+        handler,
+        key,
+        ...scopeOf(command),
+      });
+      const result = validate(schema, input);
+      // An asynchronous schema asks the outside world, and the trial does not wait for it.
+      if (result instanceof Promise) result.catch(() => {});
+      else if (result.issues !== undefined) this.#fail(rejectedCall(command, describeIssues(result.issues)));
+    } catch (error) {
+      this.#fail(rejectedCall(command, messageOf(error)));
+    }
+  }
+
   /** The session gives the attempt back, because a step is due. */
   closed(): void {
     this.#end(this.#conclusion(false));
@@ -223,15 +257,28 @@ class Replay implements EngineEnd {
     if (message.code === JOURNAL_MISMATCH && mismatch !== undefined) {
       // If the handler has thrown, the differing command is only a result of that error.
       if (this.#failed?.isEarly === true && !isEnding(mismatch.recorded)) return this.#failed.certain;
-      return mismatchObjection(mismatch, {
-        source: String(this.#trial.program.handler),
-        hasMet: (name) => this.#session.notes.get(sinceSubject(name)) !== undefined,
-      });
+      const source = String(this.#trial.program.handler);
+      const renamed = "waitsFor" in mismatch.now ? this.#renamedSignal(source) : undefined;
+      return (
+        renamed ??
+        mismatchObjection(mismatch, {
+          source,
+          hasMet: (name) => this.#session.notes.get(sinceSubject(name)) !== undefined,
+        })
+      );
     }
     const failed = failureOfMessage(message, this.#session.failure?.error, this.#session.notes.misfit);
     if (mismatch !== undefined || this.#session.peekRecorded() !== undefined) return failed.certain;
     this.#failed = { ...failed, isEarly: false };
     return this.#conclusion(false);
+  }
+
+  /** A replay that waits for a signal under a new name never gets to the commands that followed the old one. */
+  #renamedSignal(source: string): Objection | undefined {
+    const outlook = this.#lookAhead.outlook(false, undefined, source);
+    const untaken = outlook.untaken.filter(([wait]) => !outlook.ahead.includes(wait));
+    if (untaken.length === 0 || outlook.waits.length === 0) return undefined;
+    return waitObjection({ ...outlook, untaken }, { current: [], waits: [], untaken: [] });
   }
 
   /** The verdict for code that has matched the journal. It holds if there is no baseline to compare with. */

@@ -31,6 +31,8 @@ const LINE_LENGTH_MAX = 1_000;
 const FIELD = /^\s*\{?\s*["']?[\w$]+["']?\s*:/;
 /** Lines above a field in which the start of its object is searched. */
 const OBJECT_LINES_MAX = 20;
+/** Bounds the text that `textsBefore` returns for a frame. */
+const LINES_BEFORE_MAX = 100;
 const FRAME = /^\s+at (?:async )?(?:.*? \()?(.+):(\d+):(\d+)\)?$/;
 /** The first frame that is not the handler's code. `callHandler` is in `program-table.ts`. */
 const END = /^\s+at callHandler\b/;
@@ -73,16 +75,24 @@ export class CallLabels {
     return label;
   }
 
+  /** For each frame in the handler's code, innermost first, the source text that precedes its call. */
+  textsBefore({ stack }: Trace): string[] {
+    return framesOf(typeof stack === "string" ? stack : "").map((frame) => {
+      const { lines, row, column } = this.#positionOf(frame);
+      const above = lines.slice(Math.max(0, row - LINES_BEFORE_MAX), row);
+      const own = lines[row]?.slice(Math.max(0, column - LINE_LENGTH_MAX), column) ?? "";
+      return [...above.map((line) => line.slice(-LINE_LENGTH_MAX)), own].join("\n");
+    });
+  }
+
   #labelOf(stack: string, method: string): Label {
-    const frames = stack.split("\n").filter((frame) => !RUNTIME_FRAME.test(frame));
-    const [first = "", ...callers] = frames.slice(1, 1 + FRAMES_MAX);
+    const [first = "", ...callers] = framesOf(stack);
     const site = this.#siteOf(first);
     // The file may have changed since it was loaded, or a source map may be wrong.
     if (site === undefined || !site.after.includes(method)) return NO_SOURCE;
     const names = namesBefore(site.before);
     let text = site.text;
     for (const frame of callers) {
-      if (END.test(frame)) break;
       const caller = this.#siteOf(frame);
       const outer = namesBefore(caller?.before ?? "");
       text += caller?.text ?? "";
@@ -94,11 +104,26 @@ export class CallLabels {
   }
 
   #siteOf(frame: string): Site | undefined {
-    const [, file, row, column] = FRAME.exec(frame) ?? [];
-    if (file === undefined) return undefined;
-    if (!this.#lines.has(file)) this.#lines.set(file, this.#readFile(file)?.split("\n"));
-    return siteIn(this.#lines.get(file) ?? [], Number(row) - 1, Number(column) - 1);
+    const { lines, row, column } = this.#positionOf(frame);
+    return siteIn(lines, row, column);
   }
+
+  /** `row` and `column` count from 0. `lines` is empty if the file cannot be read. */
+  #positionOf(frame: string): { lines: readonly string[]; row: number; column: number } {
+    const [, file, row, column] = FRAME.exec(frame) ?? [];
+    if (file === undefined) return { lines: [], row: 0, column: 0 };
+    if (!this.#lines.has(file)) this.#lines.set(file, this.#readFile(file)?.split("\n"));
+    return { lines: this.#lines.get(file) ?? [], row: Number(row) - 1, column: Number(column) - 1 };
+  }
+}
+
+function framesOf(stack: string): string[] {
+  const frames = stack
+    .split("\n")
+    .filter((frame) => !RUNTIME_FRAME.test(frame))
+    .slice(1, 1 + FRAMES_MAX);
+  const end = frames.findIndex((frame) => END.test(frame));
+  return end === -1 ? frames : frames.slice(0, end);
 }
 
 interface Site {

@@ -84,7 +84,7 @@ function lineWithout(omission: Omission, line: JournalLine): string {
 
 /** The message of an error may quote an omitted field, and a short value can be guessed from its hash. */
 function withoutValues(baseline: Baseline): Baseline {
-  if (baseline === "incompatible") return baseline;
+  if (typeof baseline === "string") return baseline;
   const rest: Baseline = { ...baseline, ...(baseline.stepValues && { stepValues: "unreadable" }) };
   if (baseline.failure === undefined) return rest;
   const { message: _message, ...failure } = baseline.failure;

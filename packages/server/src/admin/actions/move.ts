@@ -52,6 +52,8 @@ export function prepareMove(
   if (verdict?.kind === "goes-on") return moved;
   if (verdict?.kind === "stops")
     throw new HoldfastError("move-would-stop", { ...about, reason: verdict.reason });
+  if (verdict?.valuesNotCompared === true)
+    return { record, reason: `bound to ${deployment} without a comparison of step values${stays}` };
   if (request.unchecked === true) return { record, reason: `bound to ${deployment} without a check${stays}` };
   throw new HoldfastError("move-unchecked", { ...about, reason: verdict?.reason ?? "it went on meanwhile" });
 }

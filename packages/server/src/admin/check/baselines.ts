@@ -15,11 +15,11 @@ export class Baselines {
     this.#engine = engine;
   }
 
-  /** Undefined if the current code is gone, unreachable, or cannot look ahead. Never rejects. */
+  /** Undefined if there is no current code, or if it cannot look ahead. Never rejects. */
   async of(trial: TrialCase, { start, journal }: TrialInput): Promise<Baseline | undefined> {
     const { current, subject } = trial;
     const code = this.#engine.tables.deployments.get(current ?? "");
-    if (code === undefined) return undefined;
+    if (code === undefined) return current === undefined ? undefined : "unreachable";
     const known = verdictOfManifest(code.manifest, subject);
     if (known !== undefined) return baselineOf(known);
     const trials = this.#trials.get(code.id) ?? this.#engine.trialsOn(code);

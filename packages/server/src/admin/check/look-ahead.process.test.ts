@@ -40,6 +40,30 @@ const traced = (id: string) => async (ctx) => {
   await ctx.run("pay", () => span && work());
   return afterSleep(step)(ctx);
 };
+const compensating = (body) => async (ctx, input) => {
+  try {
+    await ctx.sleep("3d");
+    await body(ctx, input);
+  } catch (error) {
+    // A brace in a comment or a string does not end the block: }
+    if (String(error) !== "}") await refund(ctx);
+  }
+};
+const refund = (ctx) => ctx.run("refund", work);
+const unlocking = (body) => async (ctx, input) => {
+  try {
+    await ctx.sleep("3d");
+    return await body(ctx, input);
+  } finally {
+    await ctx.run("unlock", work);
+  }
+};
+const readsZip = (ctx, input) => input.address.zip && step(ctx);
+const mails = (count: number) => async (ctx) => {
+  for (let n = 0; n < count; n++) await ctx.run("mail", work);
+  return ctx.signal("scanned");
+};
+const callee = { service: "cases", handler: "callee", kind: "plain" };
 const race =
   (...names: string[]) =>
   (ctx) =>
@@ -89,12 +113,17 @@ const CASES: Record<string, Case> = {
     expected: "incompatible throws",
     alone: "unknown no-baseline",
   },
-  "a step in a span with a random id": { old: traced("a"), next: traced("a"), expected: "compatible" },
+  "a step in a span with a random id": {
+    old: traced("a"),
+    next: traced("a"),
+    expected: "compatible",
+    alone: "unknown no-baseline",
+  },
   "another id in such a step": {
     old: traced("a"),
     next: traced("b"),
     expected: "unknown other-values",
-    alone: "compatible",
+    alone: "unknown no-baseline",
   },
   "a return after a sleep": { old: afterSleep(step), next: afterSleep(() => 1), expected: "compatible" },
   "a timeout that throws in both versions": {
@@ -218,6 +247,62 @@ const CASES: Record<string, Case> = {
     expected: "unknown undo-removed",
     alone: "unknown no-baseline",
   },
+  "a new TypeError that a catch block compensates": {
+    old: compensating(step),
+    next: compensating(readsZip),
+    expected: "unknown throws",
+    alone: "unknown no-baseline",
+  },
+  "an error that both versions compensate": {
+    old: compensating(late),
+    next: compensating(late),
+    expected: "compatible",
+    alone: "unknown no-baseline",
+  },
+  "a new catch block for an old error": {
+    old: afterSleep(late),
+    next: compensating(late),
+    expected: "compatible",
+    alone: "unknown no-baseline",
+  },
+  "a new catch block that is not entered": {
+    old: afterSleep(step),
+    next: compensating(step),
+    expected: "compatible",
+  },
+  "a new TypeError before a step in a finally block": {
+    old: unlocking(step),
+    next: unlocking(readsZip),
+    expected: "unknown throws",
+    alone: "unknown no-baseline",
+  },
+  "a new finally block after the last wait": {
+    old: afterSleep(() => 1),
+    next: unlocking(() => 1),
+    expected: "compatible",
+    alone: "unknown no-baseline",
+  },
+  "another step with the name of a completed one": {
+    old: mails(1),
+    next: mails(2),
+    expected: "unknown inserted",
+    alone: "compatible",
+  },
+  "a call whose input the callee's new schema rejects": {
+    old: afterSleep((ctx) => ctx.call(callee, {})),
+    next: afterSleep((ctx) => ctx.call(callee, {})),
+    expected: "incompatible schema",
+  },
+  "a send whose input the callee's new schema rejects": {
+    old: afterSleep((ctx) => void ctx.send(callee, {})),
+    next: afterSleep((ctx) => void ctx.send(callee, {})),
+    expected: "incompatible schema",
+  },
+  "a send with the callee's new field": {
+    old: afterSleep((ctx) => void ctx.send(callee, {})),
+    next: afterSleep((ctx) => void ctx.send(callee, { region: "eu" })),
+    expected: "compatible",
+  },
   "a call to a handler that is gone": {
     old: afterSleep(step),
     next: afterSleep((ctx) => ctx.call({ service: "cases", handler: "gone", kind: "plain" }, null)),
@@ -229,12 +314,16 @@ const entries = Object.entries(CASES);
 const casesService = (version: "old" | "next") =>
   service(
     "cases",
-    Object.fromEntries(
-      entries.map(([, each], n) => [
+    Object.fromEntries([
+      [
+        "callee",
+        handler({ input: z.object(version === "old" ? {} : { region: z.string() }) }, async () => {}),
+      ],
+      ...entries.map(([, each], n) => [
         `case${n}`,
         handler({ inactivityTimeout: each.waitsInMemory ? "1h" : 0 }, each[version] as never),
       ]),
-    ),
+    ]),
   );
 
 describe("a check of new code", () => {
@@ -305,11 +394,11 @@ describe("a check of new code", () => {
     );
   });
 
-  it("calls unchanged code compatible, and counts the invocation that fails with both", async () => {
+  it("calls unchanged code compatible, and counts the invocations that fail with both", async () => {
     const report = await post("/check", { url: (await served(casesService("old"))).url });
     assert.deepEqual(
       [report.compatible, report.groups, report.alreadyFailing.count],
-      [entries.length, [], 1],
+      [entries.length, [], 2],
     );
   });
 

@@ -27,8 +27,18 @@ test("an invocation whose step values were not compared moves, and is reported a
   const w = new World({ monitored: false });
   for (const id of ["old", "new"]) w.register([service("shop", ["buy"])], { id });
   const tally = new Tally({ tables: w.tables } as never, "old", false);
-  for (const verdict of [{ kind: "goes-on" }, { kind: "goes-on", valuesNotCompared: true }] as const)
+  const unreachable = {
+    kind: "cannot-tell",
+    cause: "no-baseline",
+    reason: "",
+    valuesNotCompared: true,
+  } as const;
+  for (const verdict of [
+    { kind: "goes-on" },
+    { kind: "goes-on", valuesNotCompared: true },
+    unreachable,
+  ] as const)
     tally.onVerdict({ id: w.invoke("shop/buy"), journalLength: 1, verdict });
   const { count, unchecked } = tally.result().going;
-  assert.deepEqual([count, unchecked], [2, 1]);
+  assert.deepEqual([count, unchecked], [3, 2]);
 });

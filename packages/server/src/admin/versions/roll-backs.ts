@@ -95,7 +95,7 @@ export class Tally {
     if (verdict.replays === true && row.status !== "suspended") this.#active.add(row.id);
     // With the SDK of version 0.1.0, a rollback would otherwise leave every failing invocation on the broken code.
     const isActive = verdict.replays === true && this.#active.has(row.id);
-    return this.#isUnchecked || isActive ? undefined : objection;
+    return this.#isUnchecked || isActive || verdict.valuesNotCompared === true ? undefined : objection;
   }
 
   result(): Judged {
