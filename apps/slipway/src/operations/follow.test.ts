@@ -16,3 +16,14 @@ test("a deployment that has ended is followed until its last step is recorded, a
   const read = () => Promise.resolve(seen.shift());
   assert.equal(await follow({ read, onChange: () => undefined, signal: new AbortController().signal }), last);
 });
+
+test("a live deployment is followed until no worker is pending", async () => {
+  const seen = ["pending", "pending", "overdue"].map((status) => ({
+    status: "ready",
+    steps: [],
+    workers: [{ name: "clock" }, { name: "mail", readiness: { status } }],
+  }));
+  const last = seen.at(-1);
+  const read = () => Promise.resolve(seen.shift());
+  assert.equal(await follow({ read, onChange: () => undefined, signal: new AbortController().signal }), last);
+});

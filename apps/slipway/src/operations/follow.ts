@@ -26,7 +26,7 @@ export async function follow({
     const detail = await read();
     if (detail === undefined) return undefined;
     onChange(detail);
-    if (hasEnded(detail)) {
+    if (hasEnded(detail) && pendingWorkers(detail).length === 0) {
       endedAt ??= Date.now();
       const isWriting = openSteps(detail.steps).length > 0;
       if (!isWriting || Date.now() - endedAt > LAST_STEP_MS) return detail;
@@ -42,6 +42,11 @@ export function openSteps(steps: readonly StepView[]): readonly StepView[] {
     ({ name, attempt, status }) =>
       status === "begun" && !steps.some((other) => other.name === name && other.attempt > attempt),
   );
+}
+
+/** Workers start after the switch, so a live deployment can have workers that are not ready yet. */
+export function pendingWorkers({ workers = [] }: DeploymentDetail): NonNullable<DeploymentDetail["workers"]> {
+  return workers.filter(({ readiness }) => readiness?.status === "pending");
 }
 
 /** It is live, or held, or never will be. */

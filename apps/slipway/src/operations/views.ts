@@ -10,8 +10,9 @@ import type { DeploymentStatus } from "../model/deployment-status.ts";
 import { differences, type Difference, type Version } from "../model/differences.ts";
 import { FAILURES, type FailureCode } from "../model/failure-codes.ts";
 import { possibleActions, type DeploymentAction } from "../model/gate.ts";
-import type { Instance, InstanceTrouble } from "../model/interfaces/region.ts";
-import { parsePlan } from "../model/plan.ts";
+import type { Instance, InstanceTrouble, WorkerReadiness } from "../model/interfaces/region.ts";
+import { readinessFieldsOf } from "../model/patch/worker-readiness.ts";
+import { parsePlan, type Plan } from "../model/plan.ts";
 import { isInScope, type Scope } from "../model/scope.ts";
 import type { Worker } from "../model/workers.ts";
 import { readVariables } from "../workflows/desired-state.ts";
@@ -121,6 +122,8 @@ export interface DeploymentDetail extends DeploymentView {
   /** If it has any. They have instances while it is live. */
   readonly workers?: readonly (Pick<Worker, "name" | "count"> & {
     readonly instances: readonly PlacedInstance[];
+    /** Set while the worker runs in a cluster, if the patch defines its readiness. */
+    readonly readiness?: WorkerReadiness;
   })[];
   readonly regions: readonly string[];
   /** From its regions, in whole sentences: what it waits for there, and what others have changed of it. */
@@ -317,6 +320,7 @@ export class Views {
       name,
       count,
       instances: instances.filter(({ worker }) => worker === name),
+      ...given("readiness", count === 0 ? null : this.#readinessOf(row, plan, name)),
     }));
     return {
       ...this.#view(row),
@@ -336,6 +340,12 @@ export class Views {
       ...(trouble === undefined ? {} : { trouble }),
       ...given("waitsFor", (await waitsFor(this.#core, row.environmentId, id)) ?? null),
     };
+  }
+
+  #readinessOf(row: DeploymentRow, { regions, settings }: Plan, worker: string): WorkerReadiness | null {
+    if (row.liveId !== row.id || row.status !== "ready") return null;
+    if (readinessFieldsOf(settings.kubernetes, worker).length === 0) return null;
+    return this.#core.regions.find(({ name }) => name === regions[0])?.readinessOf?.(row.id, worker) ?? null;
   }
 
   async #againstLive(row: DeploymentRow): Promise<readonly Difference[] | undefined> {

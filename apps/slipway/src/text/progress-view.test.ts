@@ -38,6 +38,15 @@ describe("the view of a deployment", () => {
     ]);
   });
 
+  it("names the worker that a live deployment waits for", () => {
+    const { view, clock, written } = createView();
+    const workers = [{ name: "mail", readiness: { status: "pending", reason: "the probe fails" } }];
+    view.show(detail([], { status: "ready", workers }));
+    clock.now += 2_000;
+    view.show(detail([], { status: "ready", workers }));
+    assert.match(written(), /waiting for the worker "mail": the probe fails/);
+  });
+
   it("shows each further warning of a step on its own line", () => {
     const { view, written } = createView();
     view.show(detail([{ ...BUILD, status: "done", endedAt: 2_000, note: "Warning: A.\nWarning: B." }]));

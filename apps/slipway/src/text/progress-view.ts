@@ -5,7 +5,7 @@
 
 import { shownLine } from "@holdfast/protocol";
 
-import { openSteps } from "../operations/follow.ts";
+import { openSteps, pendingWorkers } from "../operations/follow.ts";
 import type { DeploymentDetail, StepView } from "../operations/views.ts";
 import { formatElapsed } from "./elapsed.ts";
 import { controlSequence } from "./printable.ts";
@@ -107,7 +107,7 @@ export class ProgressView {
       shown,
       shown.active.length > 0
         ? detail.notes && shownLine(detail.notes.join(" "))
-        : waitingReason(detail, this.#options.now()),
+        : (workerWait(detail) ?? waitingReason(detail, this.#options.now())),
       whose,
     );
     this.#breakSilence(shown, whose);
@@ -226,4 +226,10 @@ function newlyShown(): Shown {
 
 function nameOf({ name, attempt }: StepView): string {
   return attempt === 1 ? name : `${name} (${attempt})`;
+}
+
+function workerWait(detail: DeploymentDetail): string | undefined {
+  const [worker] = pendingWorkers(detail);
+  const reason = worker?.readiness?.reason ?? "it is starting";
+  return worker && shownLine(`live, and waiting for the worker "${worker.name}": ${reason}`);
 }

@@ -53,6 +53,7 @@ export function endReport(detail: DeploymentDetail, facts: EndFacts, style: Styl
       `${green("●")} ${bold(name)} is live: ${bold(facts.url)}`,
       `    ${dim(`${id}, deployment #${number}${time}`)}`,
       ...(detail.workers === undefined ? [] : [`    ${dim(`workers: ${workersText(detail)}`)}`]),
+      ...overdueWorkerLines(detail, facts.words),
       ...earlierLines(detail, facts.words),
     ].join("\n");
   }
@@ -73,6 +74,18 @@ export function endReport(detail: DeploymentDetail, facts: EndFacts, style: Styl
     ...(facts.logs === undefined ? [] : [`    ${dim("logs")}    ${facts.logs}`]),
     `    ${dim("more")}    ${command(moreOf(detail))}`,
   ].join("\n");
+}
+
+function overdueWorkerLines({ id, workers = [] }: DeploymentDetail, words: CallingWords): readonly string[] {
+  return workers.flatMap(({ name, readiness: { status, reason = "" } = {} }) =>
+    status === "overdue"
+      ? [
+          `    Warning: The worker "${name}" is not ready: ${shownLine(reason)}.`,
+          "    Slipway does not roll back automatically, and no previous version of this worker is running.",
+          `    its log   ${commandText(words, `logs ${id} --process ${name}`)}`,
+        ]
+      : [],
+  );
 }
 
 export function workersText({ workers = [] }: DeploymentDetail): string {

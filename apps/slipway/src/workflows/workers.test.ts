@@ -6,6 +6,8 @@ import { until } from "@holdfast/testkit";
 
 import { Commands } from "../operations/commands.ts";
 import { World } from "../testing/world.ts";
+import { endReport } from "../text/report.ts";
+import { styleOf } from "../text/style.ts";
 
 const HOST = "shop.localhost";
 const ADA = { actor: "ada" };
@@ -36,6 +38,24 @@ async function handingOver(world) {
 }
 
 describe("workers", () => {
+  it("that do not become ready are reported to the deployer", async () => {
+    await using world = await withClock();
+    const { builder, regions } = world.machine;
+    const containers = [{ name: "app", readinessProbe: { exec: { command: ["false"] } } }];
+    const spec = { template: { spec: { containers } } };
+    builder.settings = { kubernetes: [{ kind: "Deployment", metadata: { name: "clock" }, spec }] };
+    builder.workers = [...builder.workers, { name: "mail", start: "./mail", count: 1 }];
+    regions[0].readinessOf = () => ({ status: "overdue", reason: "the probe fails" });
+    const id = await world.deploy();
+    const facts = { words: { program: "slipway", flags: "" }, url: "", above: [] };
+    const report = endReport(await world.views.deployment(id), facts, styleOf(false));
+    assert.deepEqual(report.match(/Warning.*/g), [
+      'Warning: The worker "clock" is not ready: the probe fails.',
+    ]);
+    await world.deploy();
+    assert.equal((await world.views.deployment(id)).workers[0].readiness, undefined);
+  });
+
   it("run in one region, count as instances, and are those of what is live", async () => {
     await using world = await withClock();
     const { builder, regions, database } = world.machine;

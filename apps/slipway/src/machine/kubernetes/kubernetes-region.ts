@@ -14,6 +14,7 @@ import type {
   Region,
   RunningCommand,
   VersionSpec,
+  WorkerReadiness,
 } from "../../model/interfaces/region.ts";
 import { referencesOf } from "../../model/patch/references.ts";
 import { needsImage } from "../../model/plan.ts";
@@ -40,6 +41,7 @@ import { exitReason, lastExitOf } from "./reasons.ts";
 import { Reconciler } from "./reconciler.ts";
 import { Releases } from "./releases.ts";
 import { rolloutTermsOf } from "./rollout-terms.ts";
+import { WorkerReadinessTracker } from "./worker-readiness.ts";
 
 const ROLLOUT_S = 600;
 /** Between two looks at everything, ms. A change is looked at without delay. */
@@ -82,6 +84,12 @@ export class KubernetesRegion implements Region {
   readonly #logs: PodLogs;
   readonly #capacity: Capacity;
   readonly #releases: Releases;
+  readonly #workers = new WorkerReadinessTracker({
+    waitOf: (program) => this.#waitOf(program),
+    isEarly: (program) => this.#isEarly(program),
+    minReadyMsOf: (program) => rolloutTermsOf(this.#site, program).minReadyMs,
+    patience: () => this.#patience(),
+  });
   /** One entry for each call of `whenHealthy` in flight. */
   readonly #awaited = new Set<{ readonly deployment: string }>();
   readonly #listeners = new Set<() => void>();
@@ -181,6 +189,10 @@ export class KubernetesRegion implements Region {
       program,
       this.#currentOf(program).filter(({ isServing }) => isServing).length,
     );
+  }
+
+  readinessOf(deployment: string, worker: string): WorkerReadiness {
+    return this.#workers.of(deployment, worker);
   }
 
   /** It waits for a cluster that is away only if the deployment has been there. */
@@ -498,6 +510,7 @@ export class KubernetesRegion implements Region {
     for (let ticks = 0; !signal.aborted; ticks++) {
       this.#instances.check();
       this.#instances.examineExits(signal);
+      this.#workers.follow(this.#programs, Date.now());
       for (const look of this.#waiters) look();
       if (Date.now() - this.#passedAt > IDLE_MS) void this.#pass();
       if (ticks % 4 === 0) this.#remember();

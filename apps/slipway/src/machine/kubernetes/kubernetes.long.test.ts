@@ -236,6 +236,25 @@ describe("a region in a cluster", { skip }, () => {
       assert.match(await get(await next.whenHealthy("shop-1", signal), "/"), /^\d+$/);
     });
 
+    it("reports whether a worker becomes ready", async (t) => {
+      const { region, appOf } = openClusterRig(t, site, { healthTimeoutMs: 5_000 });
+      const workerOf = async (worker, step) => {
+        const readinessProbe = { exec: { command: ["/app", step] }, periodSeconds: 1, timeoutSeconds: 10 };
+        const { kind, spec } = ofPods({ containers: [{ name: "app", readinessProbe }] });
+        const document = { kind, metadata: { name: worker }, spec: { ...spec, minReadySeconds: 2 } };
+        return { ...patched(await appOf("shop-1", "idle"), document), worker };
+      };
+      const instances = [await workerOf("good", "exit=0"), await workerOf("bad", "exit=1")];
+      region.apply({ generation: 1, instances });
+      const states = () => instances.map(({ worker }) => region.readinessOf("shop-1", worker));
+      await until(
+        () => states()[0].status === "ready" && states()[1].status === "overdue",
+        () => JSON.stringify(states()),
+        { pauseMs: 250 },
+      );
+      assert.match(states()[1].reason, /readinessProbe of its container "app"/);
+    });
+
     it("starts a worker when that of the version before has ended", async (t) => {
       const { region, appOf, logOf, kubectl } = openClusterRig(t, site);
       const workerOf = async (deployment) => ({

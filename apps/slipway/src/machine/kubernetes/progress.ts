@@ -88,7 +88,7 @@ export function waitOfInstances(
   return { ...wait, reason: `${wait.reason}. It needs ${pods} ready pods ${cause}` };
 }
 
-function waitOfStability(minReadyMs: number): Wait {
+export function waitOfStability(minReadyMs: number): Wait {
   const reason = `its pods have not stayed ready for ${minReadyMs / 1_000} s yet (minReadySeconds)`;
   return { stage: "stable", code: "region_unhealthy", reason, extraMs: minReadyMs };
 }

@@ -110,6 +110,13 @@ export interface Instance {
   readonly trouble?: InstanceTrouble;
 }
 
+/** Whether a worker has become ready since it was started. "overdue": it has exceeded a time limit, or cannot start. It may still become ready. */
+export interface WorkerReadiness {
+  readonly status: "pending" | "ready" | "overdue";
+  /** What it waits for, as a sentence without its final period. */
+  readonly reason?: string;
+}
+
 export interface InstanceTrouble {
   /** "start": it does not become healthy. "end": it does, and ends soon after, again and again. */
   readonly kind: "start" | "end";
@@ -173,6 +180,8 @@ export interface Region {
   whenHealthy(deployment: string, signal: AbortSignal, isDispensable?: () => boolean): Promise<Address>;
   /** Whether a running deployment has too few instances to take over from the live one. `whenHealthy` then scales it up. */
   lacksCapacity?(deployment: string): boolean;
+  /** For a worker of a live deployment whose patch defines readiness. */
+  readinessOf?(deployment: string, worker: string): WorkerReadiness;
   /** Resolves when all processes of the deployment that are no longer wanted have ended. */
   whenStopped(deployment: string): Promise<void>;
   list(): readonly Instance[];

@@ -6,7 +6,7 @@ import { resolveCommands } from "./commands.ts";
 import { choosePort, protocolFindings, resolvePortNames } from "./ports.ts";
 import { assignProcesses, workerImageFindings } from "./processes.ts";
 import { notesOf, readDocuments } from "./read-patch.ts";
-import { documentWarnings, skippedWarnings } from "./warnings.ts";
+import { documentWarnings, skippedWarnings, workerWarnings } from "./warnings.ts";
 
 const WARNINGS_MAX = 50;
 
@@ -66,6 +66,7 @@ export function resolvePatch(built: Built, hasCluster: boolean): ResolvedPatch {
   };
   const instances = countOf("web", settings.instances);
   const counted = workers.map((worker) => ({ ...worker, count: countOf(worker.name, worker.count) }));
+  warnings.unshift(...workerWarnings(patch, counted));
   const omitted = warnings.length - WARNINGS_MAX;
   if (omitted > 0) warnings.splice(WARNINGS_MAX, omitted, `${omitted} more warnings are not shown.`);
   return {

@@ -15,6 +15,7 @@ import {
 import type { Built } from "../interfaces/builder.ts";
 import { titleOf, type ReadDocument } from "./read-patch.ts";
 import { imageBaseName, isCompleteDeployment } from "./translate.ts";
+import { readinessFieldsOf } from "./worker-readiness.ts";
 
 const SKIPPED_ADVICE: ReadonlyMap<unknown, string> = new Map([
   ["Service", "Slipway routes traffic to the pods itself. A Service would select every version and preview."],
@@ -34,6 +35,19 @@ export function skippedWarnings(skipped: readonly Fields[]): readonly string[] {
   return [...advices].map(([advice, objects]) => {
     const titles = objects.map(({ kind, metadata }) => titleOf({ kind, name: fieldsAt(metadata)["name"] }));
     return `Slipway does not apply ${titles.join(", ")}. ${advice}`;
+  });
+}
+
+export function workerWarnings(
+  patch: readonly PatchDocument[],
+  workers: NonNullable<Built["workers"]>,
+): string[] {
+  return workers.flatMap(({ name, count }) => {
+    const fields = readinessFieldsOf(patch, name);
+    if (fields.length === 0 || count === 0) return [];
+    return [
+      `The ${fields.join(" and ")} of the worker "${name}" cannot delay the switch or fail the deployment. Unlike Kubernetes, Slipway stops the previous version's workers before it starts the new ones. If the new worker does not become ready, Slipway warns, but the version stays live.`,
+    ];
   });
 }
 

@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { parseSettings } from "../../model/app-settings.ts";
+import { planOf } from "../../model/plan.ts";
+
+const IMAGE = "registry.example/shop@sha256:" + "0".repeat(64);
+const MAIL = { workers: [{ name: "mail", start: "mail", count: 1 }] };
+
+const deployment = (name, pod, more = {}) => ({
+  kind: "Deployment",
+  ...(name && { metadata: { name } }),
+  spec: { ...more, template: { spec: pod } },
+});
+const app = (fields) => ({ containers: [{ name: "app", ...fields }] });
+
+function warningsOf(kubernetes, built = {}) {
+  const { app: settings } = parseSettings(JSON.stringify({ kubernetes }));
+  const all = { artifact: {}, image: IMAGE, imageConfig: { port: 8080 }, start: "", settings, ...built };
+  return planOf(all, [{ name: "eu", takes: "images" }]).patchWarnings?.join("\n") ?? "";
+}
+
+describe("a patch gets a warning", () => {
+  it("if it defines the readiness of a worker", () => {
+    const probed = app({ readinessProbe: { exec: { command: ["true"] } } });
+    assert.match(
+      warningsOf([deployment("mail", probed, { minReadySeconds: 40 })], MAIL),
+      /readinessProbe and minReadySeconds of the worker "mail" cannot delay the switch/,
+    );
+    for (const other of [deployment(undefined, probed), deployment("web", probed, { minReadySeconds: 40 })])
+      assert.doesNotMatch(warningsOf([other], MAIL), /cannot delay/);
+  });
+});

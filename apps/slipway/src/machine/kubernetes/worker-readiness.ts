@@ -1,0 +1,79 @@
+/** Tracks whether new workers become ready. Workers start after the switch, so the result is reported but fails no deployment. */
+
+import type { WorkerReadiness } from "../../model/interfaces/region.ts";
+import { readinessFieldsOf } from "../../model/patch/worker-readiness.ts";
+import type { Program } from "./objects.ts";
+import { waitOfStability, type Patience, type Wait } from "./progress.ts";
+
+/** Other waits for a cluster have no limit, but the deployer is waiting for this one, ms. */
+const AWAY_MS_MAX = 30_000;
+const PENDING: WorkerReadiness = { status: "pending" };
+
+export interface WorkerFacts {
+  /** Undefined while the worker has enough ready pods. */
+  readonly waitOf: (program: Program) => Wait | undefined;
+  /** Whether the previous version's workers are still stopping. Their grace period limits that wait. */
+  readonly isEarly: (program: Program) => boolean;
+  readonly minReadyMsOf: (program: Program) => number;
+  readonly patience: () => Patience;
+}
+
+interface Entry {
+  readonly spec: Program["spec"];
+  readonly patience: Patience;
+  readySince: number | undefined;
+  state: WorkerReadiness;
+}
+
+/** The state is in memory only. After a restart of Slipway, the time limits start again. */
+export class WorkerReadinessTracker {
+  readonly #facts: WorkerFacts;
+  /** By program name. */
+  #entries = new Map<string, Entry>();
+
+  constructor(facts: WorkerFacts) {
+    this.#facts = facts;
+  }
+
+  /** A worker that the region has not been told about yet is pending. */
+  of(deployment: string, worker: string): WorkerReadiness {
+    const entries = [...this.#entries.values()];
+    return (
+      entries.find(({ spec }) => spec.deployment === deployment && spec.worker === worker)?.state ?? PENDING
+    );
+  }
+
+  follow(programs: readonly Program[], now: number): void {
+    const next = new Map<string, Entry>();
+    for (const program of programs) {
+      const { name, spec } = program;
+      const known = this.#entries.get(name);
+      if (spec.worker === undefined) continue;
+      if (known === undefined && readinessFieldsOf(spec.cluster?.patch, spec.worker).length === 0) continue;
+      const entry = known ?? {
+        spec,
+        patience: this.#facts.patience(),
+        readySince: undefined,
+        state: PENDING,
+      };
+      if (entry.state.status !== "ready") entry.state = this.#judge(program, entry, now);
+      next.set(name, entry);
+    }
+    this.#entries = next;
+  }
+
+  #judge(program: Program, entry: Entry, now: number): WorkerReadiness {
+    const { waitOf, isEarly, minReadyMsOf } = this.#facts;
+    const obstacle = waitOf(program);
+    if (obstacle?.stage !== "cluster" && isEarly(program))
+      return { status: "pending", reason: "the previous version's workers are still stopping" };
+    const minReadyMs = minReadyMsOf(program);
+    entry.readySince = obstacle === undefined ? (entry.readySince ?? now) : undefined;
+    if (entry.readySince !== undefined && now - entry.readySince >= minReadyMs) return { status: "ready" };
+    const wait = obstacle ?? waitOfStability(minReadyMs);
+    const isOverdue =
+      entry.patience.judge(wait, now) !== undefined ||
+      (wait.stage === "cluster" && entry.patience.awayMs > AWAY_MS_MAX);
+    return { status: isOverdue ? "overdue" : entry.state.status, reason: wait.reason };
+  }
+}
