@@ -30,4 +30,23 @@ describe("a patch gets a warning", () => {
     for (const other of [deployment(undefined, probed), deployment("web", probed, { minReadySeconds: 40 })])
       assert.doesNotMatch(warningsOf([other], MAIL), /cannot delay/);
   });
+
+  it("if it refers to the variables of service links without enabling them", () => {
+    const pod = app({
+      env: [
+        { name: "OWN_SERVICE_HOST", value: "db" },
+        {
+          name: "URL",
+          value: "$(CATALOG_SERVICE_HOST) $(OWN_SERVICE_HOST) $(KUBERNETES_SERVICE_HOST) $(PORT)",
+        },
+      ],
+      command: ["sh", "-c", "run ${DB_SERVICE_PORT_SQL} $DB_PORT_5432_TCP_ADDR $(CACHE_PORT) $ADMIN_PORT"],
+    });
+    assert.match(
+      warningsOf([deployment(undefined, pod)]),
+      /refers to CATALOG_SERVICE_HOST, DB_SERVICE_PORT_SQL, DB_PORT_5432_TCP_ADDR, CACHE_PORT, but/,
+    );
+    const enabled = deployment(undefined, { enableServiceLinks: true });
+    assert.doesNotMatch(warningsOf([deployment("web", pod), enabled]), /service links/);
+  });
 });

@@ -6,7 +6,7 @@ import { resolveCommands } from "./commands.ts";
 import { choosePort, protocolFindings, resolvePortNames } from "./ports.ts";
 import { assignProcesses, workerImageFindings } from "./processes.ts";
 import { notesOf, readDocuments } from "./read-patch.ts";
-import { documentWarnings, skippedWarnings, workerWarnings } from "./warnings.ts";
+import { documentWarnings, serviceLinkWarnings, skippedWarnings, workerWarnings } from "./warnings.ts";
 
 const WARNINGS_MAX = 50;
 
@@ -49,6 +49,7 @@ export function resolvePatch(built: Built, hasCluster: boolean): ResolvedPatch {
     ...findings.flatMap((each) => each.warnings),
     ...ports.warnings,
     ...commands.warnings,
+    ...serviceLinkWarnings(patch, built),
     ...documents.flatMap((each) =>
       [...each.warnings, ...documentWarnings(each, patch, built)].map(
         (warning) => `${each.label}: ${warning}`,

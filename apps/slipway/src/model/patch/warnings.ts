@@ -51,6 +51,45 @@ export function workerWarnings(
   });
 }
 
+/** The names that service links define. The kubelet sets those of the Service "kubernetes" in any case. */
+const SERVICE_LINK =
+  /\$[({]?(?!KUBERNETES_(?:SERVICE|PORT))([A-Z][A-Z\d_]{0,62}_(?:SERVICE_(?:HOST|PORT(?:_[A-Z\d_]+)?)|PORT_\d+_(?:TCP|UDP|SCTP)(?:_(?:ADDR|PORT|PROTO))?))\b/g;
+/** A service link also defines NAME_PORT. A shell variable with such a name usually has another source. */
+const PORT_LINK = /\$\((?!KUBERNETES_PORT\))([A-Z][A-Z\d_]{0,62}_PORT)\)/g;
+
+export function serviceLinkWarnings(
+  patch: readonly PatchDocument[],
+  { workers = [], release }: Built,
+): string[] {
+  const pods = [
+    ...["web", ...workers.map(({ name }) => name)].map((name) => documentsFor(patch, "Deployment", name)),
+    ...(release === undefined
+      ? []
+      : [[...documentsFor(patch, "Deployment", undefined), ...documentsFor(patch, "Job", undefined)]]),
+  ];
+  const names = new Set(pods.flatMap(missingLinksOf));
+  if (names.size === 0) return [];
+  return [
+    `The patch refers to ${[...names].join(", ")}, but Slipway disables service links, so Kubernetes does not set these variables. Unless they have another source, set "enableServiceLinks: true" in the pod, or use the Service's DNS name.`,
+  ];
+}
+
+/** `documents` are those of one pod. An explicit `enableServiceLinks` has the same effect as under kubectl. */
+function missingLinksOf(documents: readonly PatchDocument[]): readonly string[] {
+  const pods = documents.map((each) => fieldsAt(each, "spec", "template", "spec"));
+  if (pods.some((pod) => "enableServiceLinks" in pod)) return [];
+  const containers = pods.flatMap((pod) => [
+    ...itemsOf(pod["containers"]),
+    ...itemsOf(pod["initContainers"]),
+  ]);
+  const defined = new Set(containers.flatMap(({ env }) => itemsOf(env).map(({ name }) => name)));
+  const text = JSON.stringify(containers);
+  const patterns = containers.some((each) => "envFrom" in each) ? [SERVICE_LINK] : [SERVICE_LINK, PORT_LINK];
+  return patterns
+    .flatMap((pattern) => [...text.matchAll(pattern)].map(([, name = ""]) => name))
+    .filter((name) => !defined.has(name));
+}
+
 export function documentWarnings(
   read: ReadDocument,
   patch: readonly PatchDocument[],
