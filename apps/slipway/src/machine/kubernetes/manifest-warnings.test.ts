@@ -49,4 +49,12 @@ describe("a patch gets a warning", () => {
     const enabled = deployment(undefined, { enableServiceLinks: true });
     assert.doesNotMatch(warningsOf([deployment("web", pod), enabled]), /service links/);
   });
+
+  for (const kind of ["Ingress", "HTTPRoute"])
+    it(`that the access rules of its ${kind} do not apply`, () => {
+      assert.match(
+        warningsOf([{ kind, metadata: { name: "shop" } }]),
+        /access rules.*do not apply.*every path/,
+      );
+    });
 });

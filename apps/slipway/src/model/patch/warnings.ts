@@ -19,8 +19,14 @@ import { readinessFieldsOf } from "./worker-readiness.ts";
 
 const SKIPPED_ADVICE: ReadonlyMap<unknown, string> = new Map([
   ["Service", "Slipway routes traffic to the pods itself. A Service would select every version and preview."],
-  ["Ingress", 'Add its host names with "slipway domain add".'],
-  ["HTTPRoute", 'Add its host names with "slipway domain add".'],
+  [
+    "Ingress",
+    'Its paths and annotations, including access rules such as IP allowlists and authentication, do not apply: Slipway\'s edge serves every path to every client. If that is acceptable, add its host names with "slipway domain add".',
+  ],
+  [
+    "HTTPRoute",
+    'Its matches, filters and attached policies, including access rules, do not apply: Slipway\'s edge serves every path to every client. If that is acceptable, add its host names with "slipway domain add".',
+  ],
   [
     "Job",
     'To run a command before each version starts, set "release" in slipway.json. That command gets the Deployment\'s env, service account and volumes. If the Job\'s differ, add a "kind: Job" document without a name that sets them for the container "app".',
