@@ -162,7 +162,7 @@ export const FAILURES = {
   },
   smoke_failed: {
     meaning: "The application's front page answers with an error, so no visitor was sent there.",
-    hint: "Visit the deployment's own address, and look at its log.",
+    hint: 'Check its log. If the application has no page at /, set "health" in slipway.json to a path that works.',
     isRetryable: false,
   },
   secret_decrypt_failed: {

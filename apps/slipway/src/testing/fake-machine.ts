@@ -264,6 +264,8 @@ export class FakeEdge implements Edge {
   readonly visits = new Map<string, number>();
   /** The front pages of these answer 500. */
   readonly brokenDeployments = new Set<string>();
+  /** A path for which even these respond with 200. */
+  workingPath: string | undefined = undefined;
   /** The ends of requests that are under way, by deployment. */
   readonly requests = new Map<string, Promise<void>>();
 
@@ -276,9 +278,15 @@ export class FakeEdge implements Edge {
     if (this.changes.findLast((change) => change.startsWith(`${host} `)) !== line) this.changes.push(line);
   }
 
-  visit(host: string, _: AbortSignal, deployment = this.routes.get(host)?.deployment): Promise<EdgeAnswer> {
+  visit(
+    host: string,
+    _: AbortSignal,
+    deployment = this.routes.get(host)?.deployment,
+    path = "/",
+  ): Promise<EdgeAnswer> {
     if (deployment === undefined) return Promise.reject(new Error(`${host} leads nowhere`));
-    return Promise.resolve({ status: this.brokenDeployments.has(deployment) ? 500 : 200, deployment });
+    const isBroken = this.brokenDeployments.has(deployment) && path !== this.workingPath;
+    return Promise.resolve({ status: isBroken ? 500 : 200, deployment });
   }
 
   whenDrained(deployment: string, signal: AbortSignal): Promise<void> {

@@ -287,7 +287,10 @@ function addressText({ host, port }: Address): string {
   return `${host}:${port}`;
 }
 
-/** Asks for the front page as a visitor does: through the edge, by the host name, but before the host name leads there. */
+/**
+ * Requests "/" through the edge before the switch. An API may have no page there, so a configured health path decides if "/" returns a
+ * server error.
+ */
 function visit(
   ctx: Context,
   machine: Machine,
@@ -296,6 +299,8 @@ function visit(
 ): Promise<number> {
   const { deployment } = claim.request;
   const { clock, database, edge } = machine;
+  const { health } = plan.settings;
+  let fallback: readonly string[] = [];
   return shownStep(
     ctx,
     machine,
@@ -306,6 +311,7 @@ function visit(
       describe: (status) => `http://${host} answers ${status}`,
       // A rollback has no step "pull", which reports the first kind for a new deployment.
       warn: async () => [
+        ...fallback,
         ...(isFirstTime ? [] : await warningsBeforeStart(machine, deployment)),
         ...(await warningsAfterStart(machine, deployment, plan)),
       ],
@@ -317,14 +323,24 @@ function visit(
         );
         if (!isFine && !(await isReady(machine, deployment))) throw gone(deployment);
         const limit = AbortSignal.timeout(VISIT_MS);
-        const { status } = await edge
-          .visit(host, AbortSignal.any([signal, limit]), deployment)
-          .catch((error: unknown) => {
-            throw limit.aborted
-              ? new Error(`The front page of ${deployment} has not answered within a minute.`)
-              : error;
-          });
+        const statusOf = async (path: string): Promise<number> => {
+          const response = await edge
+            .visit(host, AbortSignal.any([signal, limit]), deployment, path)
+            .catch((error: unknown) => {
+              throw limit.aborted
+                ? new Error(`${deployment} has not responded to GET ${path} within a minute.`)
+                : error;
+            });
+          return response.status;
+        };
+        const status = await statusOf("/");
         if (status < STATUS_SERVER_ERROR) return status;
+        if (health !== undefined && (await statusOf(health)) < STATUS_SERVER_ERROR) {
+          fallback = [
+            `GET / returns ${status}. The deployment continues because its health path ${health} succeeds.`,
+          ];
+          return status;
+        }
         const message = `The front page of ${deployment} answers ${status}, so nobody was sent there.`;
         if (attempt === VISIT_RETRY.attempts)
           throw new TerminalError(message, { code: "smoke_failed", status: 422 });

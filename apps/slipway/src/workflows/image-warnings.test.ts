@@ -43,6 +43,22 @@ it("shows the warnings about an image in the steps of a deployment", async () =>
   assert.match((await notesOf(await world.deploy())).pull, /could not check .*timeout\n.* wrote files/);
 });
 
+it("goes live with a warning if / fails and the health path succeeds", async () => {
+  await using world = await openWithImages();
+  const { builder, edge } = world.machine;
+  edge.workingPath = "/ready";
+  edge.brokenDeployments.has = () => true;
+  builder.settings = { health: "/broken" };
+  assert.equal((await world.views.deployment(await world.deploy())).failure.code, "smoke_failed");
+  builder.settings = { health: "/ready" };
+  const { isLive, steps } = await world.views.deployment(await world.deploy());
+  assert.equal(isLive, true);
+  assert.match(
+    steps.find(({ name }) => name === "visit").note,
+    /Warning: GET \/ returns 500.*\/ready succeeds/,
+  );
+});
+
 it("warns when the link to another project replaces a variable of the image", async () => {
   await using world = await openWithImages();
   await world.deploy({ project: "auth" });

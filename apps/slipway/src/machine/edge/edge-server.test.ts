@@ -265,6 +265,15 @@ describe("the edge", () => {
     await assert.rejects(edge.visit(HOST, signal), /no instance answered for shop\.localhost \(nothing runs/);
   });
 
+  it("can be visited at another path", async () => {
+    fra.serve(
+      "shop-1",
+      await serve(({ url }, response) => response.writeHead(url === "/up?a" ? 200 : 500).end()),
+    );
+    route("shop-1", 1);
+    assert.equal((await edge.visit(HOST, new AbortController().signal, "shop-1", "/up?a")).status, 200);
+  });
+
   it("serves a given deployment to requests of its own process, and not to visitors", async () => {
     const { signal } = new AbortController();
     fra.serve("shop-1", await serve((_, response) => response.writeHead(418).end()));

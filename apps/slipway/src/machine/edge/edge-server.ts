@@ -63,8 +63,8 @@ export class EdgeServer implements Edge {
     this.#changed();
   }
 
-  async visit(host: string, signal: AbortSignal, deployment?: string): Promise<EdgeAnswer> {
-    const page = this.#visitPage(host, signal, deployment);
+  async visit(host: string, signal: AbortSignal, deployment?: string, path = "/"): Promise<EdgeAnswer> {
+    const page = this.#visitPage(host, signal, deployment, path);
     const { targets = [] } =
       targetsOf(this.#regions).get(deployment ?? this.#routes.get(host)?.deployment ?? "") ?? {};
     if (targets[0]?.address.protocol !== "h2c") return page;
@@ -83,7 +83,12 @@ export class EdgeServer implements Edge {
     return deployment === undefined ? this.#pass : `${this.#pass} ${deployment}`;
   }
 
-  async #visitPage(host: string, signal: AbortSignal, deployment: string | undefined): Promise<EdgeAnswer> {
+  async #visitPage(
+    host: string,
+    signal: AbortSignal,
+    deployment: string | undefined,
+    path: string,
+  ): Promise<EdgeAnswer> {
     const address = await this.#listening.promise;
     return new Promise((resolve, reject) => {
       // Node's resolver does not know names below "localhost" everywhere, so the name is only in the header.
@@ -94,6 +99,7 @@ export class EdgeServer implements Edge {
       };
       const visit = httpRequest({
         ...address,
+        path,
         headers,
         agent: false,
         signal,

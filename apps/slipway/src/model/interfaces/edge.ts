@@ -49,9 +49,9 @@ export interface Edge {
 
   /**
    * Requests the host name's front page like a visitor. With `deployment`, requests that one, independent of the route. Throws if
-   * no instance answered. A gRPC server without pages is asked for its health instead, which is 200 or 503.
+   * no instance answered. A gRPC server without pages is asked for its health instead, which is 200 or 503. `path` replaces "/".
    */
-  visit(host: string, signal: AbortSignal, deployment?: string): Promise<EdgeAnswer>;
+  visit(host: string, signal: AbortSignal, deployment?: string, path?: string): Promise<EdgeAnswer>;
 
   /**
    * Resolves when no request is under way at the deployment. WebSockets and event streams do not count: the edge closes them when
