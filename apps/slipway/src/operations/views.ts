@@ -373,7 +373,9 @@ export class Views {
   }
 
   async #earlierProject(row: DeploymentRow): Promise<string | undefined> {
-    if (row.earlierId === null) return undefined;
+    // Unrelated projects can deploy the same image.
+    if (row.earlierId === null || (JSON.parse(row.source) as DeploymentSource).kind === "image")
+      return undefined;
     const { read } = this.#core.database;
     const before = await read
       .selectFrom("deployment")

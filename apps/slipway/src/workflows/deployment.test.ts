@@ -92,6 +92,21 @@ describe("a deployment", () => {
     );
   });
 
+  it("names an earlier project of the same folder, but not one of the same image", async () => {
+    await using world = await World.open();
+    await world.deploy();
+    const earlierOf = async (wanted) =>
+      (await world.views.deployment(await world.begin(wanted))).earlierProject;
+    const source = { kind: "image", image: "registry.example/shop:1" };
+    assert.equal(await earlierOf({ name: "blog" }), "shop");
+    await world.deploy({ name: "one", origin: "registry.example/shop" });
+    world.machine.images.canRun = true;
+    assert.equal(
+      await earlierOf({ name: "two", origin: "registry.example/shop", source, tree: undefined }),
+      undefined,
+    );
+  });
+
   it("goes on behind its last finished step after a crash", async () => {
     await using world = await World.open();
     const [region] = world.machine.regions;
