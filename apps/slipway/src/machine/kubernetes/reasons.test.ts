@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { changesByHand } from "./changes-by-hand.ts";
 import { Patience } from "./progress.ts";
-import { obstacleOf } from "./reasons.ts";
+import { exitReason, obstacleOf } from "./reasons.ts";
 
 const waiting = (reason, message, uid = "1") => ({
   metadata: { uid },
@@ -35,6 +35,14 @@ describe("what a cluster reports", () => {
       obstacleOf(waiting("ErrImagePull", 'pull "localhost:7070/a": 401 Unauthorized')).reason,
       /Unauthorized$/,
     );
+  });
+
+  it("names the remedy for a program with file capabilities", () => {
+    const message = "exec /usr/local/bin/httpd: operation not permitted\n";
+    for (const reason of ["Error", "StartError"])
+      assert.match(exitReason({ exitCode: 1, reason, message }), /setcap -r.*add: \[NET_BIND_SERVICE\]/);
+    const other = { exitCode: 1, reason: "Error", message: "chown /data: operation not permitted" };
+    assert.equal(exitReason(other), "its process ended with exit code 1");
   });
 
   it("names who has changed which fields, but no controller", () => {

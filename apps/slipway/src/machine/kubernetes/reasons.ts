@@ -2,6 +2,7 @@
 
 import type { FailureCode } from "../../model/failure-codes.ts";
 import type { InstanceExit } from "../../model/interfaces/region.ts";
+import { fileCapabilitiesAdvice } from "../region/file-capabilities.ts";
 import { conditionOf, containerOf, type ClusterObject, type Terminated } from "./kinds.ts";
 import { pendingStartupOf } from "./probes.ts";
 
@@ -114,14 +115,15 @@ export function exitReason({ exitCode, reason, message }: Terminated, memoryByte
     const limit = memoryBytes === undefined ? "" : `: its limit is ${Math.round(memoryBytes / 2 ** 20)} MB`;
     return `it was killed${reason === "Error" ? ", most likely" : ""} for memory${limit}. Raise "memory" in slipway.json`;
   }
+  const advice = exitCode === 0 ? "" : fileCapabilitiesAdvice(message ?? "", "cluster");
   if (reason === "StartError" || reason === "ContainerCannotRun") {
     const hint = message?.includes('"/bin/sh"')
       ? ". A command with variables, && or | needs a shell in the image"
-      : "";
+      : advice;
     return `its command could not be started: ${trimmed(message)}${hint}`;
   }
   if (reason === "ContainerStatusUnknown") return "its node has lost it";
-  return `its process ended with exit code ${exitCode}`;
+  return `its process ended with exit code ${exitCode}${advice}`;
 }
 
 /** How the application's container has last ended. */
