@@ -37,7 +37,7 @@ import { addressOf, isOfVersion, PodInstances, statusOf, viewOf } from "./pod-in
 import { PodLogs } from "./pod-logs.ts";
 import { failingProbeOf } from "./probes.ts";
 import { Patience, waitOfCommand, waitOfInstances, type Wait } from "./progress.ts";
-import { exitReason, lastExitOf } from "./reasons.ts";
+import { exitReason, lastExitOf, releaseReason } from "./reasons.ts";
 import { Reconciler } from "./reconciler.ts";
 import { Releases } from "./releases.ts";
 import { rolloutTermsOf } from "./rollout-terms.ts";
@@ -273,7 +273,7 @@ export class KubernetesRegion implements Region {
         if (reported.culprit !== undefined) await this.#logs.copyTail(reported.culprit);
         const hasJobFailed = failureOfJob(this.#namespace.get("Job", program.name)) !== undefined;
         const code = hasJobFailed ? "release_failed" : reported.code;
-        throw this.#failure(deployment, `${failed}: ${reported.reason}`, { code });
+        throw this.#failure(deployment, `${failed}: ${releaseReason(reported)}`, { code });
       }
       const [pod] = this.#namespace.podsOf(program.name);
       const latest = Date.now() + LAST_LINES_MS;

@@ -127,10 +127,10 @@ describe("a region in a cluster", { skip }, () => {
       region.apply({ generation: 1, instances: [spec] });
       await Promise.all([
         assert.rejects(region.whenHealthy("shop-1", signal), failure),
-        assert.rejects(
-          region.runOnce({ ...spec, deployment: "shop-2" }, "/app say=migrated", signal),
-          failure,
-        ),
+        assert.rejects(region.runOnce({ ...spec, deployment: "shop-2" }, "/app say=migrated", signal), {
+          ...failure,
+          message: /container "wait".*Move it to a separate/,
+        }),
       ]);
       assert.match(textOf(logOf("shop-1")), /container "wait" follows\nno-database\n/);
     });

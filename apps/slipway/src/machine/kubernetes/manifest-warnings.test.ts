@@ -57,4 +57,14 @@ describe("a patch gets a warning", () => {
         /access rules.*do not apply.*every path/,
       );
     });
+
+  it("if an init container can block the release command", () => {
+    const pod = { initContainers: [{ name: "wait", image: "<app>" }] };
+    assert.match(
+      warningsOf([deployment(undefined, pod)], { release: "migrate" }),
+      /blocks the release.*name: web/,
+    );
+    assert.doesNotMatch(warningsOf([deployment(undefined, pod)]), /blocks/);
+    assert.doesNotMatch(warningsOf([deployment("web", pod)], { release: "migrate" }), /blocks/);
+  });
 });

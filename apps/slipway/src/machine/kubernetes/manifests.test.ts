@@ -63,6 +63,17 @@ function podOf(plan, role) {
 const warningsOf = (plan) => plan.patchWarnings.join("\n");
 
 describe("an existing manifest", () => {
+  it("can have an init container with the deployed image that only the web process runs", () => {
+    const web = {
+      ...ofPods({ initContainers: [{ name: "wait", image: "<app>" }] }),
+      metadata: { name: "web" },
+    };
+    const yaml = [complete("shop", { containers: [{ name: "shop", image: "shop:1" }] }), web];
+    const plan = planWith(read(yaml.map((each) => JSON.stringify(each)).join("\n---\n")), MAIL);
+    assert.equal(podOf(plan).spec.initContainers[0].image, IMAGE);
+    assert.equal(podOf(plan, "release").spec.initContainers, undefined);
+  });
+
   it("configures the web process, and gives other processes only what is not about the server", () => {
     const plan = planWith(read(TEAM_MANIFESTS), { ...MAIL, imageConfig: { port: 80 } });
     assert.partialDeepStrictEqual(objects(plan).Deployment.spec, {

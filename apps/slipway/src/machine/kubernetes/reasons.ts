@@ -1,7 +1,9 @@
 /** Says in words what the cluster reports of pods. */
 
+import { itemsOf } from "../../model/cluster-patch.ts";
 import type { FailureCode } from "../../model/failure-codes.ts";
 import type { InstanceExit } from "../../model/interfaces/region.ts";
+import { INIT_CONTAINER_ADVICE } from "../../model/patch/warnings.ts";
 import { fileCapabilitiesAdvice } from "../region/file-capabilities.ts";
 import { conditionOf, containerOf, type ClusterObject, type Terminated } from "./kinds.ts";
 import { pendingStartupOf } from "./probes.ts";
@@ -80,6 +82,14 @@ export function obstacleOf(pod: ClusterObject): Obstacle | undefined {
   const reason =
     scheduled === undefined ? "it has no node yet" : "its node is getting its image and its volumes";
   return { code: "region_unhealthy", reason };
+}
+
+/** Why a release command has not started, with the remedy if an init container is the cause. */
+export function releaseReason({ reason, culprit }: Obstacle): string {
+  const isInit = itemsOf(culprit?.pod.spec?.["initContainers"]).some(
+    ({ name, restartPolicy }) => name === culprit?.name && restartPolicy !== "Always",
+  );
+  return isInit ? `${reason}. ${INIT_CONTAINER_ADVICE}` : reason;
 }
 
 function obstacleOfPull(container: string, reason: string, message: string): Obstacle {

@@ -33,6 +33,9 @@ const SKIPPED_ADVICE: ReadonlyMap<unknown, string> = new Map([
   ],
 ]);
 
+/** A sentence without its final period. */
+export const INIT_CONTAINER_ADVICE = `If an init container waits for the migration, it blocks the release command. Move it to a separate "kind: Deployment" document with "metadata: { name: web }" and no selector. There, 'image: "${APP_IMAGE}"' selects the deployed image`;
+
 export function skippedWarnings(skipped: readonly Fields[]): readonly string[] {
   const advices = Map.groupBy(
     skipped,
@@ -141,6 +144,11 @@ function sharingWarnings({ document, source }: ReadDocument, built: Built): stri
   );
   if (extra.length > 0 && others !== "")
     warnings.push(`The pods of ${others} also run the containers ${extra.join(", ")}.${advice}`);
+  if (
+    built.release !== undefined &&
+    itemsOf(pod?.initContainers).some((each) => each["restartPolicy"] !== "Always")
+  )
+    warnings.push(`${INIT_CONTAINER_ADVICE}.`);
   const labels = Object.keys(spec?.template?.metadata?.labels ?? {});
   if (labels.length > 0 && workers.length > 0 && !isComplete)
     warnings.push(
