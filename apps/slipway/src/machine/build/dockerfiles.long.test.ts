@@ -81,6 +81,15 @@ for (const [name, path] of [
   }
 
   describe(`Dockerfiles with ${name}`, { skip: version === undefined && "it is not installed" }, () => {
+    it("copies the sticky bit of a folder", async () => {
+      const own = await open();
+      const Dockerfile = `${BASE}COPY src /s\nRUN test -k /s/t -a ! -k /s/g && echo kept > /made\n`;
+      const made = await own.made({ Dockerfile, "src/g/a": "", "src/t/a": "" }, {}, (folder) => {
+        chmodSync(join(folder, "src/t"), 0o1777);
+      });
+      assert.equal(made, "kept");
+    });
+
     it("gives instructions and flags their effect", async () => {
       const own = await open();
       const built = await own.build(

@@ -60,6 +60,18 @@ describe("the store of trees", () => {
     );
   });
 
+  it("keeps the sticky bit of a folder, and no setuid or setgid bit", async () => {
+    const source = tree("source", { "group/a": "", "tmp/a": "", "plain/a": "", program: "" });
+    const modes = { group: 0o2775, tmp: 0o1777, plain: 0o755, program: 0o6755 };
+    for (const [name, mode] of Object.entries(modes)) chmodSync(join(source, name), mode);
+    const { digest } = await store.put(source, "shop-1", ALL);
+    await store.unpack(digest, join(root, "out"));
+    assert.deepEqual(
+      Object.keys(modes).map((name) => (statSync(join(root, "out", name)).mode & 0o7777).toString(8)),
+      ["775", "1777", "755", "755"],
+    );
+  });
+
   it("keeps odd names, and refuses by its name a file whose name is no UTF-8", async (t) => {
     if (process.platform !== "linux") {
       t.skip("other systems do not have such names");

@@ -8,7 +8,13 @@ import { setImmediate } from "node:timers/promises";
 import { requireFreeSpace } from "./free-space.ts";
 import type { SourceBudget } from "./source-budget.ts";
 import { padded, readHeader, type ReadBytes } from "./tar-header.ts";
-import { OWNER_READS, OWNER_USES_FOLDER, PERMISSIONS, PIECE_BYTES } from "./tar-writer.ts";
+import {
+  FOLDER_PERMISSIONS,
+  OWNER_READS,
+  OWNER_USES_FOLDER,
+  PERMISSIONS,
+  PIECE_BYTES,
+} from "./tar-writer.ts";
 
 /** PATH_MAX of Linux. */
 const PATH_BYTES_MAX = 4096;
@@ -31,7 +37,7 @@ export async function unpackTree(read: ReadBytes, directory: string, budget?: So
     const { type, size } = entry;
     const name = inside(entry.path.toString());
     const path = join(directory, name);
-    const mode = entry.mode & PERMISSIONS;
+    const mode = entry.mode & (type === "5" ? FOLDER_PERMISSIONS : PERMISSIONS);
     budget?.count(1, size);
     await budget?.requireSpace();
     if (type === "0") await writeContent(read, path, { mode: mode | OWNER_READS, size }, budget);

@@ -16,7 +16,10 @@ export const TREE_BYTES_MAX = 2 * 1024 * 1024 * 1024;
 /** Larger files are read and written in pieces of this size. */
 export const PIECE_BYTES = 1024 * 1024;
 const MODE_LINK = 0o755;
+/** Files lose setuid and setgid: unpacked on Slipway's machine, they would run with the rights of Slipway's user. */
 export const PERMISSIONS = 0o777;
+/** Includes the sticky bit. Setgid is omitted: folders inherit it from their parent, and buildah's COPY drops it. */
+export const FOLDER_PERMISSIONS = 0o1777;
 /** Whoever owns a folder has to be able to unpack into it and to delete it. */
 export const OWNER_USES_FOLDER = 0o700;
 export const OWNER_READS = 0o400;
@@ -40,7 +43,7 @@ export async function* packTree(root: string, options: PackOptions): AsyncGenera
   for await (const entry of walk(root, "", options.leaveOut)) {
     const { path } = entry;
     if (entry.kind === "directory") {
-      const mode = ((await lstat(join(root, path))).mode & PERMISSIONS) | OWNER_USES_FOLDER;
+      const mode = ((await lstat(join(root, path))).mode & FOLDER_PERMISSIONS) | OWNER_USES_FOLDER;
       yield* header({ path: `${path}/`, type: "5", mode, size: 0, target: "" });
     } else if (entry.kind === "link") {
       const target = await linkTarget(root, path, options.linksOut ?? "refuse");
