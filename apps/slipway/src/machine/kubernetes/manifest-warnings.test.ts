@@ -53,7 +53,7 @@ describe("a patch gets a warning", () => {
   for (const kind of ["Ingress", "HTTPRoute"])
     it(`that the access rules of its ${kind} do not apply`, () => {
       assert.match(
-        warningsOf([{ kind, metadata: { name: "shop" } }]),
+        warningsOf([{ apiVersion: "v1", kind, metadata: { name: "shop" } }]),
         /access rules.*do not apply.*every path/,
       );
     });

@@ -13,6 +13,7 @@ import type {
   InstanceTrouble,
 } from "../../model/interfaces/region.ts";
 import { KeptProcess, type ProgramExit, readExit } from "../process/kept-process.ts";
+import { fileCapabilitiesAdvice } from "./file-capabilities.ts";
 import { returnPort, takeFreePort, takePort } from "./free-port.ts";
 import { watchHealth, type WatchedProgram, type WatchTimes } from "./health-watch.ts";
 import { lastWords } from "./last-words.ts";
@@ -311,7 +312,11 @@ export class SupervisedInstance {
   #noteExit(at: number, reason: string): void {
     const lastLines = lastWords(this.#place.log);
     const isTaken = this.spec.worker === undefined && lastLines.some((line) => PORT_TAKEN.test(line));
-    this.reason = isTaken ? `${reason}, because it listens on a port that is taken. ${PORT_ADVICE}` : reason;
+    const output = [reason, ...lastLines].join("\n");
+    const advice = this.spec.image === undefined ? "" : fileCapabilitiesAdvice(output, "container");
+    this.reason = isTaken
+      ? `${reason}, because it listens on a port that is taken. ${PORT_ADVICE}`
+      : `${reason}${advice}`;
     this.#lastExit = { at, reason: this.reason, lastLines };
   }
 
