@@ -26,6 +26,7 @@ const PULL_ATTEMPTS_MAX = 66;
 export const UNPACK_RETRY: RetryOptions = { attempts: PULL_ATTEMPTS_MAX, max: "10s" };
 /** For the request alone. As a limit of the step, it would also count the wait for a database that is away. */
 const VISIT_MS = 60_000;
+const STATUS_CLIENT_ERROR = 400;
 const STATUS_SERVER_ERROR = 500;
 
 interface Facts {
@@ -37,7 +38,7 @@ interface Facts {
 }
 
 /**
- * Starts a deployment, and resolves when it is healthy and its front page answers. Nobody but Slipway has visited it by then. The
+ * Starts a deployment, and resolves when it is healthy and has passed the step "visit". It has received no traffic by then. The
  * caller calls `standDown` if this fails or is interrupted.
  */
 export async function bringUp(ctx: Context, machine: Machine, claim: Claim): Promise<void> {
@@ -335,7 +336,8 @@ function visit(
         };
         const status = await statusOf("/");
         if (status < STATUS_SERVER_ERROR) return status;
-        if (health !== undefined && (await statusOf(health)) < STATUS_SERVER_ERROR) {
+        // As in the health check, a configured path must respond with a status below 400.
+        if (health !== undefined && (await statusOf(health)) < STATUS_CLIENT_ERROR) {
           fallback = [
             `GET / returns ${status}. The deployment continues because its health path ${health} succeeds.`,
           ];

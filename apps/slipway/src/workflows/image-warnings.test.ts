@@ -59,6 +59,14 @@ it("goes live with a warning if / fails and the health path succeeds", async () 
   );
 });
 
+it("fails if / fails and the health path returns a client error through the edge", async () => {
+  await using world = await openWithImages();
+  const { builder, edge } = world.machine;
+  builder.settings = { health: "/ready" };
+  edge.visit = async (_host, _signal, deployment, path) => ({ status: path === "/" ? 500 : 404, deployment });
+  assert.equal((await world.views.deployment(await world.deploy())).failure?.code, "smoke_failed");
+});
+
 it("warns when the link to another project replaces a variable of the image", async () => {
   await using world = await openWithImages();
   await world.deploy({ project: "auth" });
