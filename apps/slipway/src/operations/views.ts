@@ -343,7 +343,8 @@ export class Views {
   }
 
   #readinessOf(row: DeploymentRow, { regions, settings }: Plan, worker: string): WorkerReadiness | null {
-    if (row.liveId !== row.id || row.status !== "ready") return null;
+    // The region does not run the workers otherwise, so they would stay pending.
+    if (row.liveId !== row.id || row.status !== "ready" || row.isHandingOver === 1) return null;
     if (readinessFieldsOf(settings.kubernetes, worker).length === 0) return null;
     return this.#core.regions.find(({ name }) => name === regions[0])?.readinessOf?.(row.id, worker) ?? null;
   }
@@ -410,7 +411,8 @@ export class Views {
       .innerJoin("project", "project.id", "environment.projectId")
       .selectAll("deployment")
       .select(["environment.name as environment", "environment.liveId", "environment.replacingId"])
-      .select(["project.name as project", "project.id as projectId", "project.earlierId"]);
+      .select(["project.name as project", "project.id as projectId", "project.earlierId"])
+      .select("environment.isHandingOver");
     return this.#scope === undefined ? all : all.where("project.name", "in", this.#scope);
   }
 
@@ -455,6 +457,7 @@ type DeploymentRow = Selectable<DeploymentTable> & {
   readonly project: string;
   readonly liveId: string | null;
   readonly replacingId: string | null;
+  readonly isHandingOver: number;
   readonly projectId: string;
   readonly earlierId: string | null;
 };

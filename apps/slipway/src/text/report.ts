@@ -81,7 +81,7 @@ function overdueWorkerLines({ id, workers = [] }: DeploymentDetail, words: Calli
     status === "overdue"
       ? [
           `    Warning: The worker "${name}" is not ready: ${shownLine(reason)}.`,
-          "    Slipway does not roll back automatically, and no previous version of this worker is running.",
+          "    Slipway does not roll back automatically, and does not keep the previous version of this worker running.",
           `    its log   ${commandText(words, `logs ${id} --process ${name}`)}`,
         ]
       : [],

@@ -56,6 +56,18 @@ describe("workers", () => {
     assert.equal((await world.views.deployment(id)).workers[0].readiness, undefined);
   });
 
+  it("are not pending while they are stopped for the next version", async () => {
+    await using world = await withClock();
+    const { builder, regions } = world.machine;
+    const spec = { minReadySeconds: 5 };
+    builder.settings = { kubernetes: [{ kind: "Deployment", metadata: { name: "clock" }, spec }] };
+    regions[0].readinessOf = () => ({ status: "pending" });
+    const { first, endWorker } = await handingOver(world);
+    const { isLive, workers } = await world.views.deployment(first);
+    endWorker();
+    assert.deepEqual([isLive, workers[0].readiness], [true, undefined]);
+  });
+
   it("run in one region, count as instances, and are those of what is live", async () => {
     await using world = await withClock();
     const { builder, regions, database } = world.machine;
