@@ -52,9 +52,13 @@ export function resolveUser(text: string, files: AccountFiles): ImageAccount {
   return { uid: ownUid, gid, groups: supplementary, home: user?.[5] || "/", warnings };
 }
 
-/** `uid` is the user that replaces root. */
-export function missingUserWarning(uid: number): string {
-  return `The image has no USER, so it runs as user ${uid} instead of root. If it fails with "Permission denied", add a USER that owns the folders that it writes to.`;
+/** `forcedUid` is the user of every container, if USER has no effect because Slipway does not run as root. */
+export function missingUserWarning(forcedUid?: number): string {
+  const remedy =
+    forcedUid === undefined
+      ? "add a USER that owns the folders that it writes to"
+      : "make the folders that it writes to writable for that user. A USER has no effect, because Slipway does not run as root";
+  return `The image has no USER, so it runs as user ${forcedUid ?? SUBSTITUTE_ID} instead of root. If it fails with "Permission denied", ${remedy}.`;
 }
 
 /** For an image whose account files cannot be read. Undefined for a numeric user, which the kubelet verifies. */

@@ -1,7 +1,7 @@
 import { reasonOf } from "@holdfast/protocol";
 
 import { appContainersOf, documentsFor, fieldsAt, type PatchDocument } from "./cluster-patch.ts";
-import { hasAccountName, missingUserWarning, resolveUser, SUBSTITUTE_ID } from "./image-user.ts";
+import { hasAccountName, missingUserWarning, resolveUser } from "./image-user.ts";
 import type { Plan } from "./plan.ts";
 
 /** The fields of an image that have another effect in a cluster than under Docker. */
@@ -17,7 +17,7 @@ export function clusterImageWarnings({ imageConfig = {}, settings, workers = [] 
   ];
   const processes = ["web", ...workers.map((worker) => worker.name)];
   if (name === "" && !processes.every((process) => choosesUser(process, settings.kubernetes)))
-    warnings.push(missingUserWarning(SUBSTITUTE_ID));
+    warnings.push(missingUserWarning());
   if (account === undefined && group !== "")
     warnings.push(
       `The group "${group}" of the image's USER may not apply in a cluster. Set securityContext.runAsGroup in the patch.`,

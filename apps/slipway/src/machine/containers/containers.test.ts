@@ -101,6 +101,17 @@ describe("containers", { skip: process.platform === "win32" }, () => {
     assert.deepEqual(await unsavedFilesOf(new ContainerEngine(socket), "1"), ["/var/lib/shop.db"]);
   });
 
+  it("warn about a missing USER, and advise adding one only if it would apply", async (t) => {
+    const { containers } = await open(t, HAS_IT);
+    const warningsAs = async (uid) => {
+      const getuid = t.mock.method(process, "getuid", () => uid);
+      const version = { deployment: "api-1", image: IMAGE };
+      return (await containers.warningsOf(version).finally(() => getuid.mock.restore())).join();
+    };
+    assert.match(await warningsAs(0), /has no USER, so it runs as user 65532.*add a USER/);
+    assert.match(await warningsAs(1000), /has no USER, so it runs as user 1000.*A USER has no effect/);
+  });
+
   it("need no login for an image that the engine has", async (t) => {
     const { containers } = await open(t, HAS_IT, () => Promise.reject(new Error("the helper has failed")));
     await containers.pull(IMAGE);

@@ -108,8 +108,7 @@ export class Containers {
     const { dataDirectory, network } = this.#options;
     const image = await this.#images.get(version.image ?? "");
     await using contents = this.#contentsOf(image, this.#folderOf(version.deployment));
-    const account = await this.#accountOf(image, contents);
-    const warnings = image.Config.User ? account.warnings : [missingUserWarning(account.uid)];
+    const { warnings } = await this.#accountOf(image, contents);
     const files =
       version.files === undefined
         ? undefined
@@ -242,9 +241,12 @@ export class Containers {
       resolveUser(User, User === "" ? { passwd: "", group: "" } : await contents.accountFiles());
     this.#accounts.set(Id, account);
     const uid = process.getuid?.() ?? 0;
-    if (uid === 0) return account;
-    const warning = `The image's USER "${User}" is not used, because Slipway does not run as root. The program runs as user ${uid}.`;
-    const warnings = User === "" || account.uid === uid ? account.warnings : [warning];
+    if (uid === 0) return User === "" ? { ...account, warnings: [missingUserWarning()] } : account;
+    const warning =
+      User === ""
+        ? missingUserWarning(uid)
+        : `The image's USER "${User}" is not used, because Slipway does not run as root. The program runs as user ${uid}.`;
+    const warnings = User !== "" && account.uid === uid ? account.warnings : [warning];
     return {
       ...account,
       uid,
