@@ -14,6 +14,7 @@ import {
 import { bringUpToDate } from "../admin/invocations/invocation-counts.ts";
 import type { Problem } from "../admin/problems.ts";
 import type { Alerts } from "../alerts/alerts.ts";
+import type { Clock } from "../base/clock.ts";
 import { iso } from "../base/shown-time.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { EngineHistory } from "../history/engine-history.ts";
@@ -44,6 +45,8 @@ const ASKED_SHARE = 1 / 10;
 const SERIES_MAX = 100;
 
 export type IncidentSources = {
+  /** Schedules the periodic checks. */
+  readonly clock: Pick<Clock, "after">;
   readonly history: Pick<EngineHistory, "read" | "latestDurations">;
   readonly problems: () => readonly Problem[];
   readonly unserved: () => Unserved;
@@ -78,7 +81,7 @@ export class IncidentWatch {
     this.#usual = new Usual(sources.history);
     this.#slowdowns = new Slowdowns(engine.now());
     this.#undos = new FailedUndoWatch(engine);
-    this.#stop = engine.clock.after(REST_MS_MIN, () => this.#lookInPassing());
+    this.#stop = sources.clock.after(REST_MS_MIN, () => this.#lookInPassing());
   }
 
   /** Rejects if the check fails, because an old report could wrongly say that all is well. */
@@ -165,7 +168,7 @@ export class IncidentWatch {
       this.#freshUntil = clock.elapsed() + restMs() * ASKED_SHARE;
     } finally {
       if (!this.#isClosed)
-        this.#stop = clock.after(Math.max(REST_MS_MIN, restMs()), () => this.#lookInPassing());
+        this.#stop = this.#sources.clock.after(Math.max(REST_MS_MIN, restMs()), () => this.#lookInPassing());
     }
   }
 

@@ -111,6 +111,7 @@ export async function serveOperators(
     (part) => part.close(),
   );
   const incidents = new IncidentWatch(engine, {
+    clock: engine.clock,
     history,
     problems: watch.problems,
     unserved: () => versions.known(),

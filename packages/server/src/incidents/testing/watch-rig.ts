@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { TestContext } from "node:test";
 
-import { TemporaryDirectory, until } from "@holdfast/testkit";
+import { HOUR, MINUTE } from "@holdfast/protocol";
+import { until } from "@holdfast/testkit";
 
 import type { Problem } from "../../admin/problems.ts";
 import { Past } from "../../admin/testing/shop-week/past.ts";
@@ -12,6 +13,11 @@ import { readReceivers } from "../../alerts/receivers.ts";
 import { IncidentWatch } from "../incident-watch.ts";
 
 export const START = Date.parse("2030-01-07T09:00:00Z");
+/**
+ * A simulated day has 5,760 periodic checks. `after` runs all of them only for this long at its beginning and its end, which is enough
+ * to announce or close an incident. In between, it runs one each hour.
+ */
+const DENSE_MS = 10 * MINUTE;
 
 export class WatchRig {
   /** What the receiver has taken, and the status with which it answers. */
@@ -25,10 +31,10 @@ export class WatchRig {
   watch: IncidentWatch;
   alerts: Alerts;
   #url: string;
+  #sparse = { from: 0, to: 0 };
 
   static async start(t: TestContext, services): Promise<WatchRig> {
     const rig = new WatchRig();
-    const directory = new TemporaryDirectory();
     const take = async (request, response) => {
       const body = JSON.parse(Buffer.concat(await request.toArray()).toString());
       rig.asked += 1;
@@ -38,12 +44,11 @@ export class WatchRig {
     const receiver = createServer((request, response) => void take(request, response));
     await new Promise((listening) => receiver.listen(0, "127.0.0.1", listening));
     rig.#url = `http://127.0.0.1:${receiver.address().port}/secret-path`;
-    rig.past = new Past(directory.path, START, () => ({ freeBytes: rig.freeBytes(), usedBytes: 0 }));
+    rig.past = new Past(START, () => ({ freeBytes: rig.freeBytes(), usedBytes: 0 }));
     t.after(async () => {
       await rig.#stop();
       await rig.past.close();
       receiver.close();
-      directory[Symbol.dispose]();
     });
     await rig.release("first", services);
     return rig;
@@ -63,6 +68,7 @@ export class WatchRig {
       onDefect: assert.ifError,
     });
     this.watch = new IncidentWatch(engine, {
+      clock: { after: (ms, wake) => engine.clock.after(this.#untilNextCheck(ms), wake) },
       history,
       problems: () => [...this.problems, ...this.alerts.problems()],
       unserved: () => ({ away: this.away, report: undefined }),
@@ -85,7 +91,10 @@ export class WatchRig {
 
   /** Moves the clock, and looks. */
   async after(minutes: number) {
-    await this.past.advanceTo(this.past.clock.now() + minutes * 60_000);
+    const start = this.past.clock.now();
+    const end = start + minutes * MINUTE;
+    this.#sparse = { from: start + DENSE_MS, to: end - DENSE_MS };
+    await this.past.advanceTo(end);
     await this.past.engine.checkpoint();
     // A look that began before the checkpoint may be under way. After it, the watch rests.
     await this.watch.report();
@@ -128,6 +137,11 @@ export class WatchRig {
       return this.taken.length >= count;
     }, `${count} messages`);
     return this.taken.map(({ event, kind, severity }) => `${event} ${kind} ${severity}`);
+  }
+
+  #untilNextCheck(ms: number): number {
+    const [now, { from, to }] = [this.past.clock.now(), this.#sparse];
+    return now < from ? ms : Math.max(ms, Math.min(HOUR, to - now));
   }
 
   async #stop(): Promise<void> {

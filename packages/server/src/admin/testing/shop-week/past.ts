@@ -1,7 +1,8 @@
-/** An engine on a real data directory and a simulated clock, for a past that a server then goes on with. */
+/** An engine on a simulated clock. With a data directory, a real server can continue from its state. */
 import { setImmediate as turn } from "node:timers/promises";
 
 import type { HandlerEndpoint, Servable } from "@holdfast/protocol";
+import { LogMemory, MemoryLog, MemoryStore, StoreMemory } from "@holdfast/storage";
 import { openDataDirectory } from "@holdfast/storage/data-directory";
 
 import { VirtualClock } from "../../../base/virtual-clock.ts";
@@ -25,12 +26,14 @@ export class Past {
   history!: EngineHistory;
   /** Applied by the next `release`. */
   limits: Partial<EngineLimits> = {};
-  readonly #dir: string;
+  readonly #dir: string | undefined;
+  readonly #memory = { log: new LogMemory(), store: new StoreMemory() };
   readonly #disk: () => { freeBytes: number; usedBytes: number };
   readonly #endpoints = new Map<string, HandlerEndpoint>();
   #opened = new AsyncDisposableStack();
 
-  constructor(dir: string, start: number, disk: () => { freeBytes: number; usedBytes: number }) {
+  /** Without `dir`, the data stays in memory. That saves about a second at each start, in which a directory starts its threads. */
+  constructor(start: number, disk: () => { freeBytes: number; usedBytes: number }, dir?: string) {
     this.clock = new VirtualClock(start);
     this.#dir = dir;
     this.#disk = disk;
@@ -42,7 +45,7 @@ export class Past {
     const { clock } = this;
     const [endpoint] = endpointsOf(services, { clock, log: () => {} }).values();
     this.#endpoints.set(name, endpoint);
-    const directory = await openDataDirectory(this.#dir, { onWarning: console.warn });
+    const directory = await this.#openStorage();
     const engine = await Engine.open({
       clock,
       log: directory.log,
@@ -68,6 +71,13 @@ export class Past {
       directory.noteEnd(engine.health());
       await directory.close();
     });
+  }
+
+  async #openStorage() {
+    if (this.#dir !== undefined) return await openDataDirectory(this.#dir, { onWarning: console.warn });
+    const log = await MemoryLog.open({ memory: this.#memory.log });
+    const store = await MemoryStore.open({ memory: this.#memory.store });
+    return { log, store, noteEnd: () => {}, close: () => Promise.all([log.close(), store.close()]) };
   }
 
   /** A release that is served at an address from now on. */

@@ -21,10 +21,11 @@ export async function writeWeek(opened: AsyncDisposableStack, data: string) {
   };
   const now = Date.now();
   const { freeBytes } = await diskUse(data);
-  const past = new Past(data, now - WEEK_MS, () => ({
+  const disk = () => ({
     freeBytes: freeBytes * (1 + (now - past.clock.now()) / DISK_LASTS_MS),
     usedBytes: 0,
-  }));
+  });
+  const past = new Past(now - WEEK_MS, disk, data);
   const work = (ms) => new Promise<void>((done) => void past.clock.after(ms, done));
   await liveThroughWeek(past, { charged: present.charged, work });
   const served = {
