@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { MINUTE } from "@holdfast/protocol";
 import { service, TerminalError } from "@holdfast/sdk";
 
 import { WatchRig } from "./testing/watch-rig.ts";
@@ -10,6 +11,12 @@ const dns = service("dns", {
     if (fails) throw new TerminalError("zone is locked");
   },
 });
+
+async function runInterval(rig: WatchRig, successes: number, failures: number): Promise<void> {
+  const calls = Array.from({ length: successes + failures }, (_, n) => n < failures);
+  await Promise.all(calls.map((fails) => rig.past.client.send(dns.update, fails)));
+  await rig.after(5);
+}
 
 /** Each interval of five minutes has this many successes and failures. */
 for (const [name, intervals, impact] of [
@@ -34,11 +41,20 @@ for (const [name, intervals, impact] of [
 ] as const) {
   test(`the first failures of a surge do not count as normal after ${name}`, async (t) => {
     const rig = await WatchRig.start(t, [dns]);
-    for (const [successes, failures] of intervals) {
-      const calls = Array.from({ length: successes + failures }, (_, n) => n < failures);
-      await Promise.all(calls.map((fails) => rig.past.client.send(dns.update, fails)));
-      await rig.after(5);
-    }
+    for (const [successes, failures] of intervals) await runInterval(rig, successes, failures);
     assert.match((await rig.after(0)).open[0]?.impact ?? "no incident", impact);
   });
 }
+
+test("a new surge does not include an earlier one that was resolved", async (t) => {
+  const rig = await WatchRig.start(t, [dns]);
+  await runInterval(rig, 60, 0);
+  await runInterval(rig, 0, 30);
+  await runInterval(rig, 40, 0);
+  assert.deepEqual(await rig.kindsAfter(60), []);
+  const began = rig.past.clock.now();
+  await runInterval(rig, 0, 10);
+  const [{ impact, since }] = (await rig.after(0)).open;
+  assert.match(impact, /^10 calls failed permanently/);
+  assert.ok(Date.parse(since) > began - 5 * MINUTE, since);
+});

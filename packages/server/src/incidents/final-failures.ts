@@ -139,9 +139,14 @@ function surgeIn(
         usualShare,
       };
     }
-    if (ended >= (failed === 0 ? ENDED_MIN / 2 : ENDED_MIN)) break;
+    if (isConclusive({ ended, failed })) break;
   }
   return undefined;
+}
+
+/** True if these calls are enough to show that the failure rate is normal. */
+function isConclusive({ ended, failed }: Omit<Ended, "at">): boolean {
+  return ended >= (failed === 0 ? ENDED_MIN / 2 : ENDED_MIN);
 }
 
 /** The history's intervals cannot separate a release from calls shortly before it. The outcome counts of the release can. */
@@ -175,11 +180,20 @@ function onsetOf(
   latest: number,
   pastOf: (since: number) => Ended,
 ): number | undefined {
-  const candidates = recent.slice(0, latest + 1).flatMap(({ at }, from) => {
-    const [before, after] = [pastOf(at), sumOf(recent.slice(from))];
-    const hasRisen = before.ended >= PAST_MIN && after.failed / after.ended > before.failed / before.ended;
-    return hasRisen ? [{ at, fit: logLikelihood(before) + logLikelihood(after) }] : [];
-  });
+  const rateOf = ({ ended, failed }: Ended): number => failed / ended;
+  const candidates: Array<{ readonly at: number; readonly fit: number }> = [];
+  for (let from = latest, end = latest; from >= 0; from--) {
+    const after = sumOf(recent.slice(from));
+    const [before, period] = [pastOf(after.at), sumOf(recent.slice(from, end))];
+    if (before.ended < PAST_MIN) break;
+    if (isConclusive(period)) {
+      // Failures before a period with a normal rate belong to an earlier surge.
+      if (rateOf(period) <= rateOf(before)) break;
+      end = from;
+    }
+    if (rateOf(after) > rateOf(before))
+      candidates.push({ at: after.at, fit: logLikelihood(before) + logLikelihood(after) });
+  }
   return candidates.toSorted((a, b) => b.fit - a.fit)[0]?.at;
 }
 
