@@ -29,9 +29,12 @@ async function start(t: TestContext) {
   };
   await send(25);
   await send(8, "key");
-  const served = await serve({ services: [plain, keyed], port: 0, log: () => {}, drainTimeout: 0 });
-  t.after(() => served.close());
-  await rig.past.moveTo("first", served.url);
+  const serveAt = async (name: string): Promise<void> => {
+    const served = await serve({ services: [plain, keyed], port: 0, log: () => {}, drainTimeout: 0 });
+    t.after(() => served.close());
+    await rig.past.moveTo(name, served.url);
+  };
+  await serveAt("first");
   const release = async (name: string, error?: Error, step?: string): Promise<void> => {
     await rig.after(1);
     await rig.release(name, Object.values(code(error, step)));
@@ -47,7 +50,7 @@ async function start(t: TestContext) {
     const [found] = (await rig.after(2)).open;
     return { ...found, kinds: found.actions.map(({ kind }) => kind) };
   };
-  return { rig, send, release, rollBack, incident };
+  return { rig, send, release, rollBack, serveAt, incident };
 }
 
 test("calls are not moved to a hotfix that is failing", async (t) => {
@@ -81,6 +84,20 @@ for (const count of [1, 6]) {
     assert.match(outlook, new RegExp(`The rollback to release-1 has not moved ${count} call`));
   });
 }
+
+test("a rollback is not said to have left behind the calls of a release before its target", async (t) => {
+  const { rig, send, release, rollBack, serveAt, incident } = await start(t);
+  await release("broken", stalls, "scan");
+  await send(6);
+  await rollBack();
+  await release("fixed");
+  await send(25);
+  await serveAt("fixed");
+  await release("next");
+  await rollBack();
+  await rig.after(0);
+  assert.doesNotMatch((await incident()).outlook, /rollback/);
+});
 
 test("after a rollback, permanent failures point to --restart-failed instead of a pause", async (t) => {
   const { rig, send, release, rollBack, incident } = await start(t);

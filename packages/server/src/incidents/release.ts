@@ -9,6 +9,7 @@ import {
   type IncidentAction,
 } from "@holdfast/protocol";
 
+import { legOf } from "../admin/versions/roll-back-plan.ts";
 import { lastHealthyBefore, verifyServed } from "../admin/versions/roll-back-target.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { HandlerHealth } from "../history/handler-health.ts";
@@ -78,7 +79,7 @@ export function isSafeToMove(engine: Engine, service: string, handler?: string):
 export type PastRollback = {
   /** The name of the release that receives new calls. */
   readonly to: string;
-  /** The deployments of the releases that were rolled back. */
+  /** The deployments of the releases that this rollback left. */
   readonly deployments: ReadonlySet<string>;
   /** False after an activation, which moves no invocation. */
   readonly hasMovedCalls: boolean;
@@ -90,16 +91,14 @@ export type PastRollback = {
 export function pastRollbackOf(engine: Engine, { service, handler }: Handler): PastRollback | undefined {
   const history = releasesOf(engine, service);
   if (history?.isRolledBack !== true) return undefined;
-  const { current, releases, changes } = history;
+  const { current, changes } = history;
   const health = healthOn(current, handler);
   const isOutageSince =
     health !== undefined &&
     health.failingStreak > 0 &&
     health.outcomes.lastFailureAt > (changes.at(-1)?.at ?? 0);
   if (isBroken(health) || isOutageSince) return undefined;
-  const left = releases.filter(
-    ({ info }) => info.health === "rolled-back" && info.deployment !== current.info.deployment,
-  );
+  const left = legOf(history, current).sources;
   const words = ["services", "rollback", service, "--to", current.reference, "--dry-run"];
   return {
     to: current.info.name,

@@ -49,7 +49,7 @@ export function legsOf(
 }
 
 /** Invocations are pinned to a deployment, not to a release, so the code that a deployment serves now decides whether they move. */
-function legOf(history: ServiceReleases, target: JudgedRelease): Leg {
+export function legOf(history: ServiceReleases, target: JudgedRelease): Leg {
   const newest = new Map(history.releases.map((release) => [release.info.deployment, release]));
   newest.delete(target.info.deployment);
   const left = leftBy({ history, target }).info.deployment;
