@@ -382,10 +382,10 @@ const INVOCATION_ACTIONS = {
   },
   move: {
     title: "Move",
-    summary: "move waiting invocations to another deployment, if its code fits",
+    summary: "move waiting invocations to another deployment that is compatible with them",
     description:
-      "The other code first replays each journal, without executing anything. What would stop there stays where it is. Sleeps and " +
-      "waits go on unchanged, one that backs off is tried at once, and a paused one stays paused.",
+      "The target deployment first replays each journal, without executing anything. Incompatible invocations are not moved. Sleeps and " +
+      "waits continue unchanged. An invocation that is backing off is retried immediately, and a paused invocation stays paused.",
     past: "moved",
     unchanged: "is there already",
     appliesTo: ["ready", "backing-off", "suspended", "paused"],

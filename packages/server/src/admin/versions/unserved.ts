@@ -124,7 +124,7 @@ function objectionTo(
       kind: "stops",
       cause: "unreachable",
       reason: `deployment ${deployment} cannot be reached`,
-      edit: `Start its handlers again. Or, if the newest code fits: ${toLatest(deployment)}`,
+      edit: `Start its handlers again. Or, if the latest deployment is compatible: ${toLatest(deployment)}`,
     };
   const judged = unfit.get(row.id);
   const isCurrent = judged?.deployment === deployment && judged.commandCount === row.commandCount;
