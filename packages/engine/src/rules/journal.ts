@@ -111,7 +111,9 @@ export function recordRunResult(
 ): void {
   const step = row.open.get(completionId);
   const cause = stepCause(step?.failures ?? 0);
-  if (step?.failures === 0 && row.lastFailure === undefined && result.kind !== "failure")
+  // The result of a concurrent step clears `lastFailure`, so only the events show that this step was interrupted too.
+  const wasInterrupted = row.lastFailure !== undefined || (row.events.at(-1)?.at ?? 0) > (step?.since ?? 0);
+  if (step?.failures === 0 && !wasInterrupted && result.kind !== "failure")
     fold.watcher?.stepSucceeded(row, step.detail, fold.at - step.since);
   row.open.delete(completionId);
   const entry = record(fold, row, { type: MessageType.RunCompletion, completionId, result }, cause);

@@ -61,6 +61,7 @@ export class IncidentWatch {
   readonly #sources: IncidentSources;
   readonly #ledger: Ledger;
   readonly #usual: Usual;
+  readonly #startedAt: number;
   readonly #unserved = new UnservedCalls();
   readonly #schedules = new StoppedSchedules();
   readonly #slowdowns: Slowdowns;
@@ -78,6 +79,7 @@ export class IncidentWatch {
     this.#engine = engine;
     this.#sources = sources;
     this.#ledger = new Ledger(engine.tables, engine.now());
+    this.#startedAt = engine.now();
     this.#usual = new Usual(sources.history);
     this.#slowdowns = new Slowdowns(engine.now());
     this.#undos = new FailedUndoWatch(engine);
@@ -178,7 +180,7 @@ export class IncidentWatch {
     const unserved = this.#sources.unserved();
     const findings = await this.#unserved.find(survey, unserved);
     findings.push(...(await findStoppedCalls(survey, unserved.away)));
-    findings.push(...(await findSlowSteps(survey, usual)));
+    findings.push(...(await findSlowSteps(survey, usual, this.#startedAt)));
     findings.push(...(await findFinalFailures(survey, usual)));
     await this.#undos.searchStoreOnce(survey);
     const waiting = await readWaitingCalls(survey);

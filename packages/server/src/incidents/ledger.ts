@@ -73,9 +73,12 @@ export class Ledger {
   /** The incidents that are not closed, by identity. */
   known(): ReadonlyMap<string, Known> {
     return new Map(
-      Array.from(this.#lasting, ([identity, { since, worst, acknowledgement }]) => {
+      Array.from(this.#lasting, ([identity, { since, worst, callIds = [], acknowledgement }]) => {
         const acknowledged = acknowledgement === undefined ? {} : { acknowledgedAt: acknowledgement.at };
-        return [identity, { since, finding: this.#found.get(identity) ?? worst, ...acknowledged }];
+        return [
+          identity,
+          { since, finding: this.#found.get(identity) ?? { ...worst, callIds }, ...acknowledged },
+        ];
       }),
     );
   }

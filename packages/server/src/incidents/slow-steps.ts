@@ -18,7 +18,8 @@ const MANY = 10;
 
 type Running = Seen & { readonly step: string; readonly since: number };
 
-export async function findSlowSteps(survey: Survey, usual: Usual): Promise<Finding[]> {
+/** `startedAt`: when this server began to run attempts. */
+export async function findSlowSteps(survey: Survey, usual: Usual, startedAt: number): Promise<Finding[]> {
   const { now } = survey;
   const findings: Finding[] = [];
   for (const [handler, limit] of survey.handlers(({ status }) => status === "running")) {
@@ -31,13 +32,18 @@ export async function findSlowSteps(survey: Survey, usual: Usual): Promise<Findi
       const step = [...row.open.values()].find(
         ({ kind, since }) => kind === "run" && now - since >= SLOW_MS_MIN,
       );
+      if (step === undefined) continue;
+      // A restart executes the step again, and the downtime is not known. A step that was already reported stays in its incident.
+      const known = survey.known.get(identityOf(handler, step.detail));
+      const wasSlow =
+        known !== undefined && known.since < startedAt && known.finding.callIds?.includes(row.id) === true;
+      const began = wasSlow ? step.since : Math.max(step.since, startedAt);
       // Time in which it was paused or suspended, or waited for its next attempt, is not the step's.
       const rested = row.breaks.reduce(
-        (sum, { from, to }) => sum + Math.max(0, to - Math.max(from, step?.since ?? now)),
+        (sum, { from, to }) => sum + Math.max(0, to - Math.max(from, began)),
         0,
       );
-      if (step !== undefined)
-        running.push({ ...survey.see(row), step: step.detail, since: step.since + rested });
+      running.push({ ...survey.see(row), step: step.detail, since: began + rested });
     }
     for (const [name, calls] of Map.groupBy(running, ({ step }) => stepSeriesName(step))) {
       const of = { ...handler, step: name };
@@ -55,6 +61,10 @@ export async function findSlowSteps(survey: Survey, usual: Usual): Promise<Findi
   return findings;
 }
 
+function identityOf(of: Handler, step: string): string {
+  return `slow-step ${nameOf(of)} ${stepSeriesName(step)}`;
+}
+
 async function findingOf(
   survey: Survey,
   of: Handler,
@@ -66,7 +76,7 @@ async function findingOf(
   const { id, step, since } = longest;
   const usually = usualMs === undefined ? "" : `, normally ${formatDuration(usualMs, 1)}`;
   return {
-    identity: `slow-step ${nameOf(of)} ${stepSeriesName(step)}`,
+    identity: identityOf(of, step),
     kind: "slow-step",
     severity: slow.length >= MANY ? "page" : "ticket",
     ...of,

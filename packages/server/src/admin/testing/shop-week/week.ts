@@ -1,4 +1,8 @@
 /** What happens to the shop in the seven days before the bad morning. */
+import assert from "node:assert/strict";
+
+import { Alerts } from "../../../alerts/alerts.ts";
+import { IncidentWatch } from "../../../incidents/incident-watch.ts";
 import { billingOf, remindersOf, searchOf, shopOf, type World } from "./company.ts";
 import type { Past } from "./past.ts";
 
@@ -11,6 +15,8 @@ export const CUSTOMERS = "ada bo cy di eli fay gus hal ida jo kit lou max ned oz
 );
 export const UNPAID_ORDERS = 90;
 export const BEHIND_APPROVAL = 38;
+/** More frequent checks for incidents would only take time. */
+const CHECK_MS = 10 * MINUTE;
 
 type Event = readonly [agoMs: number, happen: () => Promise<unknown>];
 
@@ -21,12 +27,32 @@ export async function liveThroughWeek(past: Past, world: World): Promise<void> {
   await past.release("billing-1", [billingOf(world, false)]);
   await past.release("search-1", [searchOf(world, 150)]);
   await past.release("reminders", [remindersOf(world)]);
-  const events = [...routine(past, world, shop), ...troubles(past, world, shop)];
+  using watching = new DisposableStack();
+  const events: Event[] = [
+    ...routine(past, world, shop),
+    ...troubles(past, world, shop),
+    // After the last restart, and before the import hangs. Checks see only the calls in a checkpoint.
+    [BROKEN_FOR_MS + 1, async () => watching.adopt(watchIncidents(past), (watch) => watch.close())],
+    [3 * CHECK_MS, () => past.engine.checkpoint()],
+  ];
   for (const [agoMs, happen] of events.toSorted(([a], [b]) => b - a)) {
     await past.advanceTo(end - agoMs);
     await happen();
   }
   await past.advanceTo(end);
+}
+
+/** Stores the incidents, as the server of that week would have. Otherwise the next server does not know for how long a step has hung. */
+function watchIncidents({ engine, history }: Past): IncidentWatch {
+  const common = { consoleUrl: "http://localhost/", onDefect: assert.ifError };
+  return new IncidentWatch(engine, {
+    ...common,
+    clock: { after: (_ms, wake) => engine.clock.after(CHECK_MS, wake) },
+    history,
+    problems: () => [],
+    unserved: () => ({ away: new Set(), report: undefined }),
+    alerts: new Alerts(engine, { ...common, receivers: [], clock: engine.clock }),
+  });
 }
 
 /** `count` events, evenly from one time to another. */
