@@ -540,7 +540,7 @@ export {
 export { pauseLine } from "./admin/limit-rules.ts";
 export {
   acknowledgementText,
-  continuationText,
+  closureText,
   INCIDENT_KINDS,
   INCIDENT_SEVERITIES,
   incidentCountsText,

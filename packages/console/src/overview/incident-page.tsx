@@ -1,5 +1,5 @@
 /** The page that an alert links to. It remains available after the incident is resolved. */
-import { incidentTimes, type Incident } from "@holdfast/protocol";
+import { closureText, incidentTimes, type Incident } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
 import { Page, unanswered } from "../frame/page.tsx";
@@ -10,9 +10,9 @@ import { useIncidents } from "./use-incidents.ts";
 
 const STATES = { page: "Urgent", ticket: "Can wait", note: "Low priority" };
 
-function stateOf({ severity, healedAt, continuedIn }: Incident): string {
-  if (healedAt === undefined) return `${STATES[severity]},`;
-  return `${continuedIn === undefined ? "Resolved" : "Closed"}. It lasted`;
+function stateOf(incident: Incident): string {
+  if (incident.healedAt === undefined) return `${STATES[incident.severity]},`;
+  return `${closureText(incident) === undefined ? "Resolved" : "Closed"}. It lasted`;
 }
 
 export function IncidentPage({ id }: { readonly id: string }): JSX.Element {
@@ -41,6 +41,7 @@ export function IncidentPage({ id }: { readonly id: string }): JSX.Element {
             <a href={linkTo(["incidents", incident.continuedIn])}>another incident</a>.{" "}
           </>
         )}
+        {incident?.wasCancelled && incident.continuedIn === undefined && `${closureText(incident)}. `}
         <a href={linkTo([])}>All incidents</a>
       </p>
       {bulk.shown}

@@ -85,6 +85,8 @@ export type Incident = {
   readonly healedAt?: string;
   /** The id of the incident that had taken over some of the affected calls when this one ended. Only with `healedAt`. */
   readonly continuedIn?: string;
+  /** The incident ended because its failing calls were cancelled or killed. Only with `healedAt`. */
+  readonly wasCancelled?: true;
   /** Removed when the incident gets worse. */
   readonly acknowledged?: IncidentAcknowledgement;
   /** The damage is permanent, so the incident stays open until an acknowledgement closes it. */
@@ -144,9 +146,10 @@ export function incidentTimes({ since, healedAt }: Pick<Incident, "since" | "hea
   return healedAt === undefined ? `since ${from}` : `from ${from} to ${sentenceTime(Date.parse(healedAt))}`;
 }
 
-/** Undefined unless another incident has taken over calls of this one. */
-export function continuationText({ continuedIn }: Incident): string | undefined {
-  return continuedIn && `Some of its calls are still affected. See incident ${continuedIn}`;
+/** Why an incident that has ended is "Closed" instead of "Resolved". Undefined if it is resolved. */
+export function closureText({ continuedIn, wasCancelled }: Incident): string | undefined {
+  if (continuedIn !== undefined) return `Some of its calls are still affected. See incident ${continuedIn}`;
+  return wasCancelled && "Its calls were cancelled or killed. The cause may not be fixed";
 }
 
 export function needsAttention({ severity, acknowledged }: Incident): boolean {

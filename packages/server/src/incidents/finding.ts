@@ -32,7 +32,10 @@ export type DetectorState = {
   readonly isFinal?: true;
 };
 
-export type Finding = Omit<Incident, "id" | "since" | "healedAt" | "continuedIn" | "acknowledged"> & {
+export type Finding = Omit<
+  Incident,
+  "id" | "since" | "healedAt" | "continuedIn" | "wasCancelled" | "acknowledged"
+> & {
   /** The same in every check that finds the same incident. */
   readonly identity: string;
   readonly since: number;

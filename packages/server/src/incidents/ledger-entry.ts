@@ -31,6 +31,7 @@ export type Entry = {
   /** The first `callIds` of the most recent finding. */
   callIds?: readonly string[];
   continuedIn?: string | undefined;
+  wasCancelled?: true | undefined;
   /** The severity that has lasted long enough to be announced. */
   counted?: IncidentSeverity | undefined;
   storedAt?: number;
@@ -95,6 +96,7 @@ export const ENTRY_DOCUMENT: StoredDocument<Entry> = new StoredDocument({
     worst: finding,
     callIds: optional(array(string)),
     continuedIn: text,
+    wasCancelled: flag,
     counted: optional(severity),
     storedAt: optional(number),
     healedAt: optional(number),

@@ -6,13 +6,21 @@
  * the same incident and nothing is announced. The severity of an open incident only rises.
  *
  * An incident whose calls now belong to another incident also ends, but is not called resolved: it refers to the other incident.
+ * Neither is one whose failing calls were cancelled or killed.
  *
  * A finding with `requiresAcknowledgement` is stored and announced immediately, and an acknowledgement closes it. Until then its
  * detector repeats it in every check.
  */
 
-import { hashText, type DocumentChange, type Tables } from "@holdfast/engine";
-import { DAY, HoldfastError, MINUTE, type AcknowledgeRequest, type Incident } from "@holdfast/protocol";
+import { endedByRequest, hashText, type DocumentChange, type Tables } from "@holdfast/engine";
+import {
+  DAY,
+  HoldfastError,
+  MINUTE,
+  type AcknowledgeRequest,
+  type Incident,
+  type IncidentKind,
+} from "@holdfast/protocol";
 
 import { iso } from "../base/shown-time.ts";
 import { documentsUnder } from "../engine/documents.ts";
@@ -28,6 +36,8 @@ const STORED_FOR_MS = 5 * MINUTE;
 const LASTING_MAX = { note: 100, ticket: 200, page: 400 };
 /** Calls that are remembered to find the incident that takes them over. */
 const CALL_IDS_MAX = 20;
+/** Cancelling the calls of these incidents does not fix their cause. */
+const CAUSE_OUTSIDE_CALLS: ReadonlySet<IncidentKind> = new Set(["failing", "poisoned", "unserved"]);
 const OVER_MAX = 100;
 const OVER_KEPT_MS = 30 * DAY;
 /** An acknowledged incident has become worse when its calls have grown by this factor, and at least by this number. */
@@ -57,9 +67,11 @@ export class Ledger {
   /** Closed incidents, most recently resolved first. */
   #over: Entry[] = [];
   readonly #grown = new WeakSet<Entry>();
+  readonly #tables: Tables;
   readonly #startedAt: number;
 
   constructor(tables: Tables, now: number) {
+    this.#tables = tables;
     this.#startedAt = now;
     for (const { key, text } of documentsUnder(tables, ENTRY_PREFIX, 2 * (LASTING_MAX.page + OVER_MAX))) {
       const entry = ENTRY_DOCUMENT.tryRead(key, text);
@@ -233,6 +245,7 @@ export class Ledger {
     if (entry.healedAt !== undefined) entry.risenAt = now;
     entry.healedAt = undefined;
     entry.continuedIn = undefined;
+    entry.wasCancelled = undefined;
     const { counted, severity, risenAt, worst } = entry;
     const hasWorsened = isWorseThanAcknowledged(entry, this.#found.get(worst.identity) ?? worst);
     if (hasWorsened) Object.assign(entry, { acknowledgement: undefined, isAcknowledgementSent: false });
@@ -247,10 +260,29 @@ export class Ledger {
   #resolve(entry: Entry, now: number): News["event"] | undefined {
     entry.healedAt ??= now;
     entry.continuedIn = entry.callIds?.map((id) => this.#incidentOfCall.get(id)).find(Boolean);
+    if (this.#wereCallsCancelled(entry)) entry.wasCancelled = true;
     // A server that has just started does not know yet which deployments are unreachable.
     if (now - Math.max(entry.healedAt, this.#startedAt) < QUIET_MS) return undefined;
     this.#close(entry);
     return "healed";
+  }
+
+  /** `callIds` also has the blocked callers, whose outcome does not matter. */
+  #wereCallsCancelled({ worst: { kind, service, handler }, callIds = [] }: Entry): boolean {
+    if (!CAUSE_OUTSIDE_CALLS.has(kind)) return false;
+    let isCancelled = false;
+    for (const id of callIds) {
+      const row = this.#tables.invocations.get(id);
+      if (
+        row === undefined ||
+        row.target.service !== service ||
+        row.target.handler !== (handler ?? row.target.handler)
+      )
+        continue;
+      if (!endedByRequest(row)) return false;
+      isCancelled = true;
+    }
+    return isCancelled;
   }
 
   #close(entry: Entry): void {
@@ -290,7 +322,16 @@ export class Ledger {
     return old.map(entryRemoval);
   }
 
-  #incidentOf({ id, since, severity, worst, healedAt, continuedIn, acknowledgement }: Entry): Incident {
+  #incidentOf({
+    id,
+    since,
+    severity,
+    worst,
+    healedAt,
+    continuedIn,
+    wasCancelled,
+    acknowledgement,
+  }: Entry): Incident {
     const finding: Finding = healedAt === undefined ? (this.#found.get(worst.identity) ?? worst) : worst;
     const {
       identity: _identity,
@@ -307,7 +348,13 @@ export class Ledger {
     }
     if (healedAt === undefined) return incident;
     const { outlook: _outlook, ...past } = incident;
-    return { ...past, healedAt: iso(healedAt), ...(continuedIn && { continuedIn }), actions: [] };
+    return {
+      ...past,
+      healedAt: iso(healedAt),
+      ...(continuedIn && { continuedIn }),
+      ...(wasCancelled && { wasCancelled }),
+      actions: [],
+    };
   }
 }
 

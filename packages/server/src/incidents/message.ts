@@ -1,6 +1,6 @@
 /** Turns the events of incidents into alerts. */
 
-import { acknowledgementText, continuationText, incidentTimes, type Incident } from "@holdfast/protocol";
+import { acknowledgementText, closureText, incidentTimes, type Incident } from "@holdfast/protocol";
 
 import type { Alert } from "../alerts/alert.ts";
 import { pageOf } from "./finding.ts";
@@ -34,8 +34,8 @@ function linesOf(event: News["event"], incident: Incident): string[] {
       `${isClosed ? "Closed" : "Acknowledged"}: ${inUtc(title)}`,
       inUtc(acknowledgementText(acknowledged)),
     ];
-  const continuation = continuationText(incident);
-  if (event === "healed" && continuation !== undefined) return [`Closed: ${inUtc(title)}`, continuation];
+  const closure = closureText(incident);
+  if (event === "healed" && closure !== undefined) return [`Closed: ${inUtc(title)}`, closure];
   if (event === "healed") return [`Resolved: ${inUtc(title)}`, `It lasted ${inUtc(incidentTimes(incident))}`];
   // PagerDuty opens a new alert for an unacknowledged incident, so that event also needs the details.
   const urgency = severity === "page" ? "Urgent" : "Can wait";

@@ -1,7 +1,7 @@
 /** Prints one incident. */
 import {
   acknowledgementText,
-  continuationText,
+  closureText,
   incidentTimes,
   needsAttention,
   shownLine,
@@ -22,7 +22,7 @@ export function sentence(text: string, out: Output): string {
 export function showIncident(incident: Incident, out: Output, isComplete = false): void {
   const { id, severity, title, impact, tags, cause, outlook, actions, acknowledged, healedAt } = incident;
   const { invocations = [], schedules = [], calls } = incident;
-  const ended = incident.continuedIn === undefined ? "Resolved: " : "Closed: ";
+  const ended = closureText(incident) === undefined ? "Resolved: " : "Closed: ";
   const state = healedAt !== undefined ? ended : severity === "page" ? "Urgent: " : "";
   const seen = incident.requiresAcknowledgement === true ? ` --calls ${calls}` : "";
   const isOpen = healedAt === undefined && needsAttention(incident);
@@ -30,7 +30,7 @@ export function showIncident(incident: Incident, out: Output, isComplete = false
   const lines = [
     ["Incident", `${id}, ${withClockTimes(incidentTimes(incident), out.now)}`],
     ["Status", acknowledged && withClockTimes(acknowledgementText(acknowledged), out.now)],
-    ["Outcome", continuationText(incident)],
+    ["Outcome", closureText(incident)],
     ["Impact", impact],
     ...tags.map(({ name, distinct, values }) => {
       const more = distinct > values.length ? `, and ${distinct - values.length} more` : "";

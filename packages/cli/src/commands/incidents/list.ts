@@ -1,4 +1,4 @@
-import { continuationText, incidentTimes, needsAttention, shownLine } from "@holdfast/protocol";
+import { closureText, incidentTimes, needsAttention, shownLine } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
@@ -40,7 +40,7 @@ export const list: Command = defineCommand({
         const { id, title, impact, requiresAcknowledgement, acknowledged } = incident;
         const closed = requiresAcknowledgement && acknowledged && "closed by an acknowledgement";
         out.print(
-          `  ${sentence([incidentTimes(incident), title, impact, closed, id, continuationText(incident)].filter(Boolean).join(" · "), out)}`,
+          `  ${sentence([incidentTimes(incident), title, impact, closed, id, closureText(incident)].filter(Boolean).join(" · "), out)}`,
         );
       }
     });
