@@ -148,9 +148,9 @@ export function confirmedFrom({ releases, services: [named] }: RollBack): string
 }
 
 /** Warnings to show before the confirmation. */
-export function rollBackCautions({ breaks, warnings, pauses }: RollBack): readonly string[] {
+export function rollBackCautions({ dryRun, breaks, warnings, pauses }: RollBack): readonly string[] {
   return [
-    ...breaks.map((text) => `${capitalized(text)}.`),
+    ...breaks.map((text) => (dryRun ? `${capitalized(text)}.` : `You accepted a breaking change: ${text}.`)),
     ...warnings,
     ...pauses.map((rule) => `${pauseLine(rule)}. Moved invocations wait until the pause ends.`),
   ];

@@ -89,7 +89,8 @@ function planOf(w: World, to?: string, deploymentsUnreachable: readonly string[]
   const history = historyOf(w);
   const { target } = chooseTarget(w.tables, history, to);
   const row = w.tables.deployments.get(target.info.deployment) ?? assert.fail();
-  const engine = { tables: w.tables, health: () => ({ deploymentsUnreachable }) } as never;
+  const store = { countInvocations: () => [] };
+  const engine = { tables: w.tables, store, health: () => ({ deploymentsUnreachable }) } as never;
   const legs = legsOf(engine, history, target, row);
   return {
     sources: legs[0].sources.map(({ stored }) => stored.number),

@@ -80,7 +80,7 @@ export function undoOf(legs: readonly Leg[]): RollBack["undo"] {
 
 /** `found`: what the target's address serves now. */
 export function warningsOf(
-  engine: Pick<EngineAccess, "tables" | "health">,
+  engine: Pick<EngineAccess, "tables" | "store" | "health">,
   legs: readonly [Leg, ...Leg[]],
   found: EndpointManifest,
 ): readonly string[] {
@@ -116,6 +116,37 @@ export function warningsOf(
         ]
       : []),
     ...staying,
+    ...legs.flatMap((leg) => stoppedWork(engine, leg.history.service, found)),
+  ];
+}
+
+/** The calls that have not started and the declared schedules that the target cannot run. */
+function stoppedWork(
+  { tables, store }: ReleaseSource,
+  service: string,
+  found: EndpointManifest,
+): readonly string[] {
+  const handlers = found.services.find(({ name }) => name === service)?.handlers ?? [];
+  const served = (handler: string) => handlers.find(({ name }) => name === handler);
+  const calls = store
+    .countInvocations()
+    .filter((group) => group.service === service && group.deployment === "" && group.status !== "completed")
+    .filter(({ handler, count }) => count > 0 && served(handler) === undefined);
+  const schedules = [...tables.schedules.declared()].filter(
+    ({ declared, ended }) =>
+      declared?.service === service &&
+      ended === undefined &&
+      (served(declared.handler)?.schedules ?? []).length === 0,
+  );
+  return [
+    ...Array.from(
+      Map.groupBy(calls, ({ handler }) => handler),
+      ([handler, groups]) => {
+        const count = groups.reduce((sum, group) => sum + group.count, 0);
+        return `${counted(count, "delayed or queued call")} to ${service}/${handler} cannot start until a release has that handler again.`;
+      },
+    ),
+    ...schedules.map(({ name }) => `The schedule ${name} stops, because the target does not declare it.`),
   ];
 }
 
