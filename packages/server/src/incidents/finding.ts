@@ -72,19 +72,29 @@ export function worstFirst(
 /** Returns one finding for each identity. A merged finding is at least as severe, and is sent at least as early, as each of its parts. */
 export function mergeFindings(findings: readonly Finding[]): Finding[] {
   const groups = Map.groupBy(findings, ({ identity }) => identity).values();
-  return Array.from(groups, (parts) => parts.toSorted(worstFirst).reduce(merge));
+  const isFinal = ({ state }: Finding): number => Number(state?.isFinal === true);
+  // Open calls show what is wrong now, however many calls have failed before.
+  const order = (a: Finding, b: Finding): number =>
+    rank(a.severity) - rank(b.severity) || isFinal(a) - isFinal(b) || worstFirst(a, b);
+  return Array.from(groups, (parts) => parts.toSorted(order).reduce(merge));
 }
 
-/** The worse finding provides the title, the cause and the outlook. */
+/** The worse finding provides the title. The parts may have unrelated causes, so both are shown. */
 function merge(worse: Finding, other: Finding): Finding {
   const { graceMs = 0, state: _state, ...kept } = worse;
   const impact = [worse.impact, other.impact].filter(Boolean).join("; ");
+  const join = (field: "cause" | "outlook", separator: string) => {
+    const texts = [...new Set([worse[field], other[field]])].filter(Boolean);
+    return texts.length === 0 ? {} : { [field]: texts.join(separator) };
+  };
   const labels = new Set(worse.actions.map(({ label }) => label));
   return {
     ...kept,
     since: Math.min(worse.since, other.since),
     calls: worse.calls + other.calls,
     ...(impact === "" ? {} : { impact }),
+    ...join("cause", "; also: "),
+    ...join("outlook", ". "),
     graceMs: Math.min(graceMs, other.graceMs ?? 0),
     callIds: [...(worse.callIds ?? []), ...(other.callIds ?? [])],
     actions: [...worse.actions, ...other.actions.filter(({ label }) => !labels.has(label))],

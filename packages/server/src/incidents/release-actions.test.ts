@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 
+import type { RollBack, Servable } from "@holdfast/protocol";
 import { handler, object, serve, service, TerminalError } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
 
 import { serveAdmin } from "./testing/rig-admin.ts";
 import { WatchRig } from "./testing/watch-rig.ts";
@@ -29,8 +31,8 @@ async function start(t: TestContext) {
   };
   await send(25);
   await send(8, "key");
-  const serveAt = async (name: string): Promise<void> => {
-    const served = await serve({ services: [plain, keyed], port: 0, log: () => {}, drainTimeout: 0 });
+  const serveAt = async (name: string, services: Servable[] = [plain, keyed]): Promise<void> => {
+    const served = await serve({ services, port: 0, log: () => {}, drainTimeout: 0 });
     t.after(() => served.close());
     await rig.past.moveTo(name, served.url);
   };
@@ -39,12 +41,14 @@ async function start(t: TestContext) {
     await rig.after(1);
     await rig.release(name, Object.values(code(error, step)));
   };
-  const rollBack = async (): Promise<void> => {
+  const rollBack = async (request = {}): Promise<RollBack> => {
     const { url, token } = await serveAdmin(t, rig);
     const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
-    const body = JSON.stringify({ reason: "test" });
+    const body = JSON.stringify({ reason: "test", ...request });
     const response = await fetch(`${url}/services/plain/roll-back`, { method: "POST", headers, body });
-    assert.equal(response.status, 200, await response.text());
+    const answer = await response.json();
+    assert.equal(response.status, 200, JSON.stringify(answer));
+    return answer;
   };
   const incident = async () => {
     const [found] = (await rig.after(2)).open;
@@ -111,4 +115,60 @@ test("after a rollback, permanent failures point to --restart-failed instead of 
   assert.deepEqual(kinds, ["open", "open"]);
   assert.match(title, /, and was rolled back to release-1$/);
   assert.match(outlook, /repeat the rollback with --restart-failed/);
+});
+
+test("failures that begin after a rollback name it, and suggest a dry run of its undo", async (t) => {
+  const { rig, send, release, rollBack, serveAt, incident } = await start(t);
+  let isMigrated = false;
+  const go = handler({ retry }, () => (isMigrated ? Promise.reject(stalls) : Promise.resolve()));
+  await release("old");
+  await serveAt("old", [service("plain", { go }), code().keyed]);
+  await send(25);
+  await until(() => rig.past.engine.meters.count("completed") === 58, "the calls succeed");
+  await release("new");
+  await send(25);
+  await serveAt("new");
+  isMigrated = true;
+  const { to, from } = (await rollBack()).releases;
+  await send(6);
+  await until(() => rig.past.engine.meters.count("backing-off") === 6, "the calls fail");
+  const { title, actions } = await incident();
+  assert.match(title, new RegExp(`failing since \\S+, after the rollback to ${to.name}$`));
+  assert.equal(actions[0].command, `holdfast services rollback plain --to ${from.name} --dry-run`);
+});
+
+test("a rollback that removes a handler warns of its delayed calls and its schedule", async (t) => {
+  const { rig, rollBack } = await start(t);
+  const go = async () => {};
+  const plain = service("plain", { go, remind: go, sweep: handler({ schedule: { cron: "@daily" } }, go) });
+  await rig.release("second", [plain, code().keyed]);
+  await rig.past.client.send(plain.remind, undefined, { delay: "1d" });
+  await rig.after(0);
+  const { warnings } = await rollBack({ dryRun: true });
+  assert.deepEqual(warnings, [
+    "1 delayed or queued call to plain/remind cannot start until a release has that handler again.",
+    "The schedule plain/sweep stops, because the target does not declare it.",
+  ]);
+});
+
+test("a new error after a rollback is shown before the permanent failures of the release that was left", async (t) => {
+  const { rig, send, release, rollBack, serveAt, incident } = await start(t);
+  let isMigrated = false;
+  const go = handler({ retry }, () => (isMigrated ? Promise.reject(stalls) : Promise.resolve()));
+  await release("old");
+  await serveAt("old", [service("plain", { go }), code().keyed]);
+  await send(25);
+  await until(() => rig.past.engine.meters.count("completed") === 58, "the calls succeed");
+  await rig.after(5);
+  await release("broken", rejects);
+  await send(20);
+  await incident();
+  isMigrated = true;
+  await rollBack();
+  await send(6);
+  await until(() => rig.past.engine.meters.count("backing-off") === 6, "the calls fail");
+  const { title, cause, outlook } = await incident();
+  assert.match(title, /, and also after the rollback to release-\d$/);
+  assert.match(cause, /^no zone; also: .*invalid manifest$/);
+  assert.match(outlook, /^Retries run out .*The failed calls are not retried/);
 });

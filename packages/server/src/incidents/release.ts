@@ -29,7 +29,10 @@ const PROBE_WAIT_MS = 2_000;
 export type Beginning = {
   /** "since release v2 of …", or "since …". */
   readonly words: string;
-  /** Absent unless new calls still go to broken code, and an earlier release that is not known to be broken responds. */
+  /**
+   * A rollback, if new calls still go to broken code, and an earlier release that is not known to be broken responds. A dry run of an
+   * undo, if the failures began with a rollback.
+   */
   readonly rollBack?: IncidentAction;
 };
 
@@ -55,6 +58,8 @@ export async function beginningOf(
   if (failingOn === undefined) return plain;
   const first = firstBroken(history, failingOn, { handler, deployments, since });
   if (first === undefined || since - first.stored.registeredAt > BLAMED_MS) {
+    const afterRollback = failingOn === current ? beginningAtRollback(history, handler, since) : undefined;
+    if (afterRollback !== undefined) return afterRollback;
     const afterMs = since - failingOn.stored.registeredAt;
     if (failingOn === releases[0] || afterMs < MINUTE || afterMs > SOON_MS) return plain;
     const after = formatDuration(afterMs - (afterMs % MINUTE));
@@ -68,6 +73,28 @@ export async function beginningOf(
   const needsRollback = current === failingOn || isFailing(current, handler) || isUntested;
   const target = needsRollback ? await targetOf(engine, history, first, handler) : undefined;
   return { words, ...(target && { rollBack: rollBackAction(history, target, `${handler} is failing`) }) };
+}
+
+/** Undefined unless the handler has failed since the latest change, which was a rollback, and began to fail before it or soon after it. */
+function beginningAtRollback(
+  history: ServiceReleases,
+  handler: string,
+  since: number,
+): Beginning | undefined {
+  const { service, current, previous, changes, isRolledBack } = history;
+  const at = changes.at(-1)?.at ?? 0;
+  const lastFailureAt = healthOn(current, handler)?.outcomes.lastFailureAt ?? 0;
+  if (!isRolledBack || lastFailureAt < at || since - at > SOON_MS) return undefined;
+  const words = `since ${sentenceTime(since)}, ${since < at ? "and also " : ""}after the rollback to ${current.info.name}`;
+  const isServing = previous?.info.status === "standby" && previous.info.url !== undefined;
+  if (since < at || !isServing || healthOn(previous, handler)?.verdict !== "healthy") return { words };
+  // Only a dry run, because the undo also returns the other handlers to the release that was rolled back.
+  return { words, rollBack: dryRunAction("Show what undoing the rollback would do", service, previous) };
+}
+
+function dryRunAction(label: string, service: string, target: JudgedRelease): IncidentAction {
+  const words = ["services", "rollback", service, "--to", target.reference, "--dry-run"];
+  return openAction(label, pageOf(["services", service]), ...words);
 }
 
 /** False if the release that receives new calls is failing. A moved call could fail permanently there. */
@@ -99,12 +126,11 @@ export function pastRollbackOf(engine: Engine, { service, handler }: Handler): P
     health.outcomes.lastFailureAt > (changes.at(-1)?.at ?? 0);
   if (isBroken(health) || isOutageSince) return undefined;
   const left = legOf(history, current).sources;
-  const words = ["services", "rollback", service, "--to", current.reference, "--dry-run"];
   return {
     to: current.info.name,
     deployments: new Set(left.map(({ info }) => info.deployment)),
     hasMovedCalls: changes.at(-1)?.cause === "rollback",
-    review: (label) => openAction(label, pageOf(["services", service]), ...words),
+    review: (label) => dryRunAction(label, service, current),
   };
 }
 
