@@ -3,7 +3,7 @@
  * invocation or an occurrence again: only a person can know whether repeating its side effects is safe.
  */
 
-import { pausesOf, type Tables } from "@holdfast/engine";
+import { pausesOf, type Invocation, type Tables } from "@holdfast/engine";
 import type { IncidentAction } from "@holdfast/protocol";
 
 import { command, nameOf, pageOf, type Handler } from "./finding.ts";
@@ -63,6 +63,11 @@ export function cancelAction(label: string, id: string): IncidentAction {
 
 export function isPaused(tables: Tables, { service, handler }: Handler): boolean {
   return pausesOf(tables, { service, handler, key: "", kind: "plain" }).length > 0;
+}
+
+/** A pause is not suggested for a handler with such calls, because new ones would expire in its queue. */
+export function hasExpiry({ extras }: Readonly<Invocation>): boolean {
+  return extras?.queueing?.expireAfterMs !== undefined;
 }
 
 export function pauseAction({ service, handler }: Handler): IncidentAction {

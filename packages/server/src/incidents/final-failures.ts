@@ -14,7 +14,7 @@ import { iso } from "../base/shown-time.ts";
 import { totalOf } from "../history/handler-health.ts";
 import { releasesOf, type JudgedRelease } from "../history/releases.ts";
 import { hasExpired } from "../metrics/handler-meters.ts";
-import { isPaused, openAction, pauseAction, RULES_ACTION } from "./actions.ts";
+import { hasExpiry, isPaused, openAction, pauseAction, RULES_ACTION } from "./actions.ts";
 import {
   failingIdentity,
   mostCommon,
@@ -226,6 +226,7 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
       tags: extras?.tags,
       createdAt,
       isExpired: hasExpired(row),
+      hasExpiry: hasExpiry(row),
     });
   }
   const usual = mostCommon(read, ({ group }) => group);
@@ -242,11 +243,13 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
   const normally = surge.usualShare === undefined ? "" : `, normally ${percent(surge.usualShare)}`;
   const severity = surge.share >= 0.5 ? "page" : "ticket";
   const isExpiring = newest?.isExpired === true;
+  const paused = isExpiring && isPaused(tables, of) ? "The handler is paused. " : "";
   const failures = pageOf(["failures"], { service: of.service });
   // Expiry keeps counting during a pause, and a pause would also stop the calls of a ticket that still succeed.
+  const mayPause = severity === "page" && !read.some((one) => one.hasExpiry);
   const remedies = isExpiring
     ? [RULES_ACTION]
-    : [...(rollBack === undefined ? [] : [rollBack]), ...(severity === "page" ? [pauseAction(of)] : [])];
+    : [...(rollBack === undefined ? [] : [rollBack]), ...(mayPause ? [pauseAction(of)] : [])];
   const after = afterRollback(survey, of, deployments);
   const finding: Finding = {
     identity: failingIdentity(of),
@@ -260,7 +263,7 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
     impact: `${counted(surge.failed, "call")}${whose(tags, read.length < surge.failed)} failed permanently (recent failure rate ${percent(surge.share)}${normally})`,
     ...(newest === undefined
       ? {}
-      : { cause: short(newest.where === "" ? newest.message : `${newest.where}: ${newest.message}`) }),
+      : { cause: short(`${paused}${newest.where === "" ? "" : `${newest.where}: `}${newest.message}`) }),
     outlook: `The failed calls are not retried. Their callers have received the error${after?.advice ?? ""}`,
     calls: surge.failed,
     tags,

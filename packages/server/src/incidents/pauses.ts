@@ -56,7 +56,10 @@ function findingOf(survey: Survey, rule: LimitRule, held: readonly Waiting[]): F
       ? {}
       : { impact: `${isCounted ? "" : "At least "}${counted(calls, "call is", "calls are")} waiting` }),
     ...(description === "" ? {} : { cause: short(description) }),
-    outlook: `${refuse === true ? "Callers receive 503" : "Calls are queued"} until you end the pause`,
+    outlook:
+      refuse === true
+        ? "Callers receive 503 until you end the pause"
+        : "Calls are queued until you end the pause, or until they expire if they have an expiry",
     calls,
     callIds: held.map(({ id }) => id),
     tags: tagsOf(held, { status: "ready,queued" }),

@@ -38,6 +38,8 @@ const FEW = 3;
 const MANY = 10;
 /** The newest calls of a handler, which show whether it fails for all callers. */
 const NEWEST = 20;
+/** Calls that are queued behind a failing one, or delayed, say nothing about the handler. */
+const ATTEMPTED = ["ready", "running", "suspended", "backing-off", "paused", "completed"];
 /** A poisoned call that is still being retried needs attention after this time. */
 const RETRIED_MS = 6 * HOUR;
 /** An action names at most this many calls by id. */
@@ -95,7 +97,13 @@ async function severityOf(
   const continues =
     known !== undefined && failing.filter(({ since }) => since >= known - LASTING_MS).length >= FEW;
   if (lasting.length < FEW) return continues ? "ticket" : "note";
-  const query = { ...handler, createdBefore: now - LASTING_MS, order: "newest", limit: NEWEST } as const;
+  const query = {
+    ...handler,
+    status: ATTEMPTED,
+    createdBefore: now - LASTING_MS,
+    order: "newest",
+    limit: NEWEST,
+  } as const;
   const ids = new Set(failing.map(({ id }) => id));
   const fails = (await engine.store.searchInvocations(query)).flatMap(({ id, columns }) =>
     ids.has(id) || columns.reason === "retry" ? [true] : columns.result === "success" ? [false] : [],
@@ -140,7 +148,12 @@ async function manyFail(
   const isRolledBack = usual.every(({ failedOn }) => past?.deployments.has(failedOn) === true);
   const stranded = strandedOf(survey, handler, calls);
   // A pause stops every caller, so it is suggested only if the handler fails for all of them.
-  const mayPause = severity === "page" && !isHandlerPaused && !areLeftBehind && !isRolledBack;
+  const mayPause =
+    severity === "page" &&
+    !isHandlerPaused &&
+    !areLeftBehind &&
+    !isRolledBack &&
+    !calls.some((one) => one.hasExpiry);
   const mayMove =
     areLeftBehind && stranded === undefined && isSafeToMove(engine, handler.service, handler.handler);
   const outlook = isHandlerPaused ? outlookDuringPause(calls) : outlookOf(calls, survey.now);
@@ -172,7 +185,11 @@ async function fewFail(
   unread: number,
 ): Promise<Finding> {
   const { who, behind, queued, ...hit } = await survey.hit(calls, listOf(handler), unread);
-  const since = Math.min(...calls.map((one) => one.since));
+  // "Retry now" resets a call's record of failures, so the last check may know an earlier time.
+  const known = knownFailing(survey, handler).find(
+    ({ kind, callIds }) => kind !== "failing" && calls.some(({ id }) => id === callIds?.[0]),
+  );
+  const since = Math.min(known?.since ?? Infinity, ...calls.map((one) => one.since));
   const count = calls.length + unread;
   const first = calls.find((one) => one.mayCrash) ?? calls.find(isAbandoned) ?? calls[0];
   const mayCrash = first?.mayCrash === true;

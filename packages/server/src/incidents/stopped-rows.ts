@@ -12,6 +12,7 @@ import {
 import { isUndoName, MINUTE } from "@holdfast/protocol";
 import { failingSince } from "@holdfast/storage";
 
+import { hasExpiry } from "./actions.ts";
 import { failingIdentity, nameOf, short, type Finding, type Handler } from "./finding.ts";
 import { isOf, type Row, type Seen, type Survey } from "./survey.ts";
 
@@ -34,6 +35,7 @@ export type Stopped = Seen & {
   /** `code`: that of the error, or "paused" if an operator paused the call. */
   readonly pause: { readonly at: number; readonly code: string } | undefined;
   readonly isUndoing: boolean;
+  readonly hasExpiry: boolean;
   /** Its attempts keep losing their connection, as they do if the call ends the handlers' process. */
   readonly mayCrash: boolean;
   readonly end: RetriesEnd | undefined;
@@ -115,6 +117,7 @@ function stoppedOf(
     deployment: row.deployment ?? "",
     failedOn: (STOPPED.includes(row.status) ? row.deployment : row.recordedOn || row.deployment) ?? "",
     pause: pause && { at: pause.at, code: pause.code },
+    hasExpiry: hasExpiry(row),
     isUndoing: openSteps(row).some(isUndoName),
     mayCrash:
       newestFailure(row)?.code === "connection-lost" &&

@@ -11,9 +11,11 @@ import {
 } from "@holdfast/protocol";
 
 import { isSilent } from "../admin/deployments/deployment-reach.ts";
+import { hasStoppedAtCode } from "../admin/versions/unserved.ts";
 import { moveAction, openAction } from "./actions.ts";
 import { nameOf, pageOf, short, type Finding } from "./finding.ts";
 import { isSafeToMove, rollBackOfUnreachable } from "./release.ts";
+import { STOPPED } from "./stopped-rows.ts";
 import type { Row, Seen, Survey } from "./survey.ts";
 
 /** A planned restart of handlers takes less than this. */
@@ -34,6 +36,9 @@ export type Unserved = { readonly away: ReadonlySet<string>; readonly report: Ch
 type Read = { readonly seen: readonly Seen[]; readonly due: number; readonly firstStart: number };
 
 const LIST = openAction("List the unserved calls", pageOf(["services"]), "deployments", "unserved");
+/** These calls fail in their attempts, instead of waiting for one. */
+const REPLACED_OUTLOOK =
+  "The calls cannot continue until their code is served. A call that uses up its retries is paused or killed, depending on its retry policy";
 
 export class UnservedCalls {
   /** By deployment. */
@@ -70,13 +75,14 @@ export class UnservedCalls {
         since: survey.now,
         title: `No deployment serves the code that calls to ${nameOf(group)} need`,
         impact: who + behind,
-        cause: short([reason, detail, edit].filter(Boolean).join(". ")),
-        outlook: outlookOf(firstStart),
+        cause: short([reason, detail?.replace(/\.$/, ""), edit].filter(Boolean).join(". ")),
+        outlook: group.cause === "replaced" ? REPLACED_OUTLOOK : outlookOf(firstStart),
         ...hit,
         // The check has already replayed these calls against the newest code. Its report has the command that applies to them.
         actions: [LIST],
       });
     }
+    await explainUnlisted(survey, findings);
     return findings;
   }
 
@@ -102,6 +108,15 @@ export class UnservedCalls {
     await Promise.race([Promise.all(questions), late]);
     stop();
     return [...this.#asked].flatMap(([id, asked]) => (asked.isSilent ? [id] : []));
+  }
+}
+
+/** The report lags behind. Calls that have stopped for the same reason since then must not become a second incident. */
+async function explainUnlisted(survey: Survey, findings: readonly Finding[]): Promise<void> {
+  for (const { service, handler } of findings) {
+    if (service === undefined || handler === undefined) continue;
+    for await (const row of survey.rows({ service, handler, status: STOPPED }, ROWS, "newest"))
+      if (hasStoppedAtCode(row)) survey.explained.add(row.id);
   }
 }
 

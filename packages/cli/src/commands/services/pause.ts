@@ -8,7 +8,8 @@ import { pausedArg, pausedOption, readPaused } from "../../shared/limit-rule.ts"
 export const pause: Command = defineCommand({
   description:
     "Sets a rule with the limit 0. No attempt begins: not of new calls, nor of those that are queued, retry or wake up. Handlers that " +
-    "run end their present steps, and then wait too. Nothing is lost, and services resume brings back the rule that was there.",
+    "run end their present steps, and then wait too. A queued call with an expiry can expire meanwhile. " +
+    "services resume restores the previous rule.",
   args: [pausedArg],
   options: {
     ...pausedOption,
@@ -33,6 +34,7 @@ export const pause: Command = defineCommand({
     const named = rule.handler === undefined ? `--scope=${shellWord(rule.pattern)}` : shellWord(rule.handler);
     out.result(rule, () => {
       out.print(pauseLine(rule));
+      if (rule.expireAfter !== undefined) out.note(`Queued calls still expire after ${rule.expireAfter}.`);
       out.note(`To end the pause: holdfast services resume ${named}`);
     });
   },

@@ -1,0 +1,87 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { handler, object, service, TerminalError } from "@holdfast/sdk";
+
+import { findUnserved } from "../admin/versions/unserved.ts";
+import { findStoppedCalls } from "./stopped-calls.ts";
+import { Survey } from "./survey.ts";
+import { WatchRig } from "./testing/watch-rig.ts";
+import { UnservedCalls } from "./unserved-calls.ts";
+
+const retry = { attempts: 100, initial: "1h", max: "1h" } as const;
+const repeat = <Sent>(count: number, send: (n: number) => Promise<Sent>) =>
+  Promise.all(Array.from({ length: count }, (_, n) => send(n)));
+
+test("an object that fails for every key pages, although its newest calls are queued", async (t) => {
+  const cart = object("cart", { add: handler({ retry }, () => Promise.reject(new Error("no price"))) });
+  const rig = await WatchRig.start(t, [cart]);
+  await repeat(3, (n) => rig.past.client.send(cart.add, `key${n}`));
+  await rig.after(0);
+  await repeat(30, (n) => rig.past.client.send(cart.add, `key${n % 3}`));
+  assert.deepEqual(await rig.kindsAfter(2), ["failing page"]);
+});
+
+test("the incidents of a pause and of the calls that expire during it agree", async (t) => {
+  const otp = service("otp", { send: async () => {} });
+  const rig = await WatchRig.start(t, [otp]);
+  await rig.setRule("handler:otp/*", { concurrency: 0 });
+  await repeat(6, () => rig.past.client.send(otp.send, undefined, { expireAfter: "1m" }));
+  const [expiring, pause] = (await rig.after(2)).open;
+  assert.match(expiring.cause, /^The handler is paused\. /);
+  assert.match(pause.outlook, /or until they expire/);
+});
+
+test("calls that fail after the last search for unserved calls are not a second incident", async (t) => {
+  const gone = new Error('this endpoint serves no handler "geo/find" any more');
+  const geo = service("geo", { find: handler({ retry }, () => Promise.reject(gone)) });
+  const rig = await WatchRig.start(t, [geo]);
+  const { engine, client } = rig.past;
+  const away = new Set<string>();
+  await client.send(geo.find);
+  await rig.after(0);
+  const report = await findUnserved(engine, { places: [], unfit: new Map(), away, listsAway: false });
+  await repeat(3, () => client.send(geo.find));
+  await rig.after(2);
+  const survey = new Survey(engine, new Map());
+  const [{ outlook }] = await new UnservedCalls().find(survey, { away, report });
+  assert.match(outlook, /uses up its retries/);
+  assert.deepEqual(await findStoppedCalls(survey, away), []);
+});
+
+for (const [ending, error] of [
+  ["are retried", new Error("502")],
+  ["fail permanently", new TerminalError("502")],
+] as const) {
+  test(`a pause is not suggested if calls with an expiry ${ending}`, async (t) => {
+    const otp = service("otp", { send: handler({ retry }, () => Promise.reject(error)) });
+    const rig = await WatchRig.start(t, [otp]);
+    await rig.setRule("handler:otp/send", { queueing: { expireAfterMs: 300_000 } });
+    await repeat(6, () => rig.past.client.send(otp.send));
+    const [{ severity, actions }] = (await rig.after(2)).open;
+    assert.equal(severity, "page");
+    assert.ok(actions.every(({ kind }) => kind !== "pause"));
+  });
+}
+
+test("an incident whose failing calls are killed is closed, and is not called resolved", async (t) => {
+  const points = service("points", { add: handler({ retry }, () => Promise.reject(new Error("502"))) });
+  const rig = await WatchRig.start(t, [points]);
+  const sent = await repeat(3, () => rig.past.client.send(points.add));
+  await rig.after(2);
+  await rig.after(2);
+  for (const { invocationId: id } of sent) await rig.past.engine.propose({ kind: "kill", id });
+  await rig.after(0);
+  assert.equal((await rig.after(6)).healed[0].wasCancelled, true);
+  assert.deepEqual(await rig.sent(2), ["began failing page", "healed failing page"]);
+  assert.match(rig.taken[1].text, /^Closed: .*\nIts calls were cancelled or killed/);
+});
+
+test("a retry does not reset the time since which a call has been failing", async (t) => {
+  const points = service("points", { add: handler({ retry }, () => Promise.reject(new Error("502"))) });
+  const rig = await WatchRig.start(t, [points]);
+  const { invocationId: id } = await rig.past.client.send(points.add);
+  const [{ title }] = (await rig.after(10)).open;
+  await rig.past.engine.propose({ kind: "resume", id });
+  assert.equal((await rig.after(1)).open[0].title, title);
+});
