@@ -69,16 +69,18 @@ export function conclude(
 const VALUES_UNCONFIRMED: Objection = {
   kind: "cannot-tell",
   cause: "no-baseline",
-  reason: "the current code is unreachable, so the values that completed steps have used cannot be compared",
-  edit: "Start the current code again. If no loop was reordered and no id has changed: holdfast invocations move ID",
+  reason:
+    "the current code is unreachable or was removed, so the values that completed steps have used cannot be compared",
+  edit: "Start the current code again. Or, if no loop was reordered and no id has changed: holdfast invocations move ID",
 };
 
 /** `before` is undefined if the current code is not available. */
 function detourObjection({ kind, at }: Detour, before: Outlook | undefined): Objection | undefined {
+  if (kind !== "repeat" && before?.unlocatedWork === at) return undefined;
   const isExpected = {
     // A new block that handles an error of the current code is an improvement.
     catch: before?.detour?.kind === "catch" || before?.end === "error",
-    finally: before?.detour !== undefined || before?.end === "error" || before?.end === "return",
+    finally: before?.detour?.kind === "finally" || before?.end === "error" || before?.end === "return",
     repeat: before?.end !== "wait",
   }[kind];
   if (isExpected) return undefined;

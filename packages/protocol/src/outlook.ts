@@ -25,6 +25,8 @@ export type Outlook = {
   readonly untaken: ReadonlyArray<readonly [wait: string, count: number]>;
   readonly failure?: OutlookFailure;
   readonly detour?: Detour;
+  /** The next step or call, in the form of `Detour.at`, if the SDK cannot find it in a source file. It may be in any block. */
+  readonly unlocatedWork?: string;
   /** What completed steps take from the handler's variables. Absent if they take nothing. */
   readonly stepValues?: readonly StepValues[] | "unreadable";
   /** `stepValues` lacks some completed steps, because a limit was reached or a value could not be read. */

@@ -4,7 +4,6 @@ import {
   MessageType,
   type AwaitingSet,
   type Command,
-  type Detour,
   type EngineMessage,
   type Outlook,
   type OutlookFailure,
@@ -12,6 +11,7 @@ import {
 
 import { signedMs } from "../definition/durations.ts";
 import { withoutComments } from "../definition/since-names.ts";
+import { NO_SOURCE } from "../replay/call-labels.ts";
 import type { Operation } from "../replay/operations.ts";
 import { errorBlockOf } from "./catch-blocks.ts";
 import { shown } from "./objections.ts";
@@ -127,7 +127,6 @@ export class LookAheadRun {
     );
     const waits = [...this.#waits];
     const untaken = this.#untaken();
-    const detour = thrown === undefined ? this.#detour() : undefined;
     const known = awaitedBefore === undefined ? [] : waitsIn(awaitedBefore);
     // The engine does not know what a started invocation waits for unless the invocation is suspended.
     const mayWaitUnseen = attempt > 1 && awaitedBefore === undefined && !this.#hasOpenStep;
@@ -144,23 +143,26 @@ export class LookAheadRun {
       waits,
       ahead: [...new Set([...this.#session.open.flatMap((operation) => this.#waitOf(operation)), ...named])],
       untaken,
-      ...(detour && { detour }),
+      ...(thrown === undefined && this.#nextWork()),
       ...(thrown && { failure: { ...thrown, timers: this.timers, followsTimeout: this.#hasTimedOut } }),
     };
   }
 
-  #detour(): Detour | undefined {
+  #nextWork(): Pick<Outlook, "detour" | "unlocatedWork"> {
     const { firstNewWork, environment, start, isCancelAhead, isCancelBehind } = this.#session;
     // A cancelled invocation is meant to clean up.
     if (firstNewWork === undefined || start.lookAhead === undefined || isCancelAhead || isCancelBehind)
-      return undefined;
-    const { command, trace } = firstNewWork;
+      return {};
+    const { command, trace, method } = firstNewWork;
     const isRepeat =
       command.type === MessageType.Run &&
       this.timers === 0 &&
       this.#journal.some((entry) => entry.type === MessageType.Run && entry.name === command.name);
     const kind = errorBlockOf(trace, environment.labels) ?? (isRepeat ? "repeat" : undefined);
-    return kind && { kind, at: shown(command) };
+    const at = shown(command);
+    // The file may be missing, or may have been edited since this process loaded it.
+    const isLocated = environment.labels.of(trace, method) !== NO_SOURCE;
+    return { ...(kind && { detour: { kind, at } }), ...(!isLocated && { unlocatedWork: at }) };
   }
 
   #untaken(): Outlook["untaken"] {

@@ -16,7 +16,8 @@ export class ObservedSession extends Session {
   /** The recorded sleeps without a name, each with the command that the code has issued for it. */
   readonly replayedSleeps: Array<{ readonly recorded: SleepCommand; readonly issued: SleepCommand }> = [];
   /** The first step or call that is not in the journal, without reads of the clock. */
-  firstNewWork: { readonly command: Command; readonly trace: Trace } | undefined = undefined;
+  firstNewWork: { readonly command: Command; readonly trace: Trace; readonly method: string } | undefined =
+    undefined;
   #operations: Operation[] = [];
 
   /** The unsettled operations, without steps. */
@@ -53,7 +54,7 @@ export class ObservedSession extends Session {
       command.type === MessageType.Call || (command.type === MessageType.Run && !this.isReadingClock);
     // Undo steps have no entry: the SDK issues them.
     if (isWork && entry !== undefined && this.peekRecorded() === undefined)
-      this.firstNewWork ??= { command, trace: traceOf(entry) };
+      this.firstNewWork ??= { command, trace: traceOf(entry), method: entry.name };
     const recorded = super.issue(command, entry);
     if (
       command.type === MessageType.Sleep &&

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
+import { compileFunction } from "node:vm";
 
 import { checkNotes, conclude, GOES_ON } from "@holdfast/protocol";
 import { handler, object, serve, service, TerminalError, workflow } from "@holdfast/sdk";
@@ -50,6 +51,7 @@ const compensating = (body) => async (ctx, input) => {
   }
 };
 const refund = (ctx) => ctx.run("refund", work);
+const refundWithoutFile = compileFunction(`return ${refund}`, ["work"])(work);
 const unlocking = (body) => async (ctx, input) => {
   try {
     await ctx.sleep("3d");
@@ -274,6 +276,18 @@ const CASES: Record<string, Case> = {
     old: unlocking(step),
     next: unlocking(readsZip),
     expected: "unknown throws",
+    alone: "unknown no-baseline",
+  },
+  "a new TypeError in a catch block, before a step in a finally block": {
+    old: compensating(late),
+    next: unlocking(readsZip),
+    expected: "unknown throws",
+    alone: "unknown no-baseline",
+  },
+  "a catch block whose source file the current code cannot read": {
+    old: compileFunction(`return ${compensating}`, ["refund"])(refundWithoutFile)(late),
+    next: compensating(late),
+    expected: "compatible",
     alone: "unknown no-baseline",
   },
   "a new finally block after the last wait": {
