@@ -27,6 +27,8 @@ export type Verdict = (Objection | { readonly kind: "goes-on" }) & {
    * that code is only unreachable. An operator's move or rollback takes the invocation in either case.
    */
   readonly valuesNotCompared?: true;
+  /** The current code was needed for a comparison and did not respond, so a later check can give another verdict. */
+  readonly isProvisional?: true;
   /** The verdict is unknown only because a completed step has used another value. Repeat the trial, and pass both to `conclude`. */
   readonly valuesDiffer?: true;
   /** The verdict is unknown only because an older SDK, which has replayed the journal without a mismatch, cannot look ahead. */

@@ -147,6 +147,7 @@ class Check {
     else if (needsBaseline(verdict)) baseline = await this.#baselines.of(trial, input);
     const isSchedule = trial.subject.schedule !== undefined;
     const concluded = conclude(verdict, baseline, isSchedule);
+    if (baseline === "unreachable") return { ...concluded, isProvisional: true };
     return concluded.valuesDiffer === true
       ? conclude(verdict, baseline, isSchedule, await judge())
       : concluded;

@@ -54,6 +54,9 @@ export type VersionWatchOptions = {
   readonly onProblem?: (problem: Problem) => void;
 };
 
+/** `journalLength`: of the journal that was judged. `isProvisional`: the invocation's current code did not respond. */
+type Staying = { readonly journalLength: number; readonly isProvisional: boolean };
+
 export class VersionWatch {
   readonly #engine: Engine;
   readonly #options: VersionWatchOptions;
@@ -71,8 +74,10 @@ export class VersionWatch {
   readonly #replaced = new Set<string>();
   #places: readonly Place[] = [];
   readonly #unfit = new Map<string, Unfit>();
-  /** For invocations that the newest code does not take: the length of the journal that it judged. */
-  #staying = new Map<string, number>();
+  /** Invocations that the newest code does not take. */
+  #staying = new Map<string, Staying>();
+  /** Old deployments that have responded since the last moves. The provisional verdicts of their invocations are out of date. */
+  #responding: ReadonlySet<string> = new Set();
   /** Deployments that no attempt has asked for, and that do not answer. */
   #silent: ReadonlySet<string> = new Set();
   #found: CheckReport | undefined = undefined;
@@ -210,6 +215,7 @@ export class VersionWatch {
     );
     const answers = await Promise.all(needed.map((row) => isSilent(this.#engine, row)));
     this.#silent = new Set(needed.filter((_, index) => answers[index]).map(({ id }) => id));
+    this.#responding = new Set(needed.filter((_, index) => !answers[index]).map(({ id }) => id));
   }
 
   /** Lets replaced code judge the invocations that are bound to it, and resumes those that had stopped and fit now. */
@@ -261,13 +267,16 @@ export class VersionWatch {
   /** Moves invocations of older deployments to the newest one, for the handlers that have `versioning: "newest"` there. */
   async #takeOver(): Promise<void> {
     const { tables } = this.#engine;
-    const before = this.#staying;
-    const staying = new Map<string, number>();
+    const [before, responding] = [this.#staying, this.#responding];
+    this.#responding = new Set();
+    const staying = new Map<string, Staying>();
     for (const [service, { deployment: to, manifest }] of Array.from(tables.services)) {
       const handlers = takingOver(manifest);
       if (handlers.length === 0) continue;
-      const isLeftOut = ({ id, target, journalLength }: Readonly<Invocation>): boolean => {
-        if (before.get(id) === journalLength) staying.set(id, journalLength);
+      const isLeftOut = ({ id, target, journalLength, deployment = "" }: Readonly<Invocation>): boolean => {
+        const known = before.get(id);
+        if (known?.journalLength === journalLength && !(known.isProvisional && responding.has(deployment)))
+          staying.set(id, known);
         return staying.has(id) || !handlers.includes(target.handler);
       };
       for (const deployment of this.#olderOnes(service, to)) {
@@ -279,7 +288,7 @@ export class VersionWatch {
             if (verdict.kind === "goes-on" || verdict.cause === "unreachable") return;
             // A suspension shows what the invocation waits for, and does not change the journal.
             if (verdict.cause !== "no-baseline" || tables.invocations.get(id)?.status !== "running")
-              staying.set(id, journalLength);
+              staying.set(id, { journalLength, isProvisional: verdict.isProvisional === true });
           },
         });
       }
