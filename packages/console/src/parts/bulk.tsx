@@ -167,6 +167,7 @@ function Question({
           }}
         />
       )}
+      {offer.request.action === "move" && <MoveRemarks plan={plan} />}
       {plan?.steps !== undefined && <StepCounts steps={plan.steps} />}
       {plan?.finished === true && <Rest progress={plan} />}
       <form
@@ -191,6 +192,18 @@ function Question({
         </div>
       </form>
     </>
+  );
+}
+
+/** Where the invocations would move, and how many of them were not fully checked. */
+function MoveRemarks({ plan }: { readonly plan: BulkProgress | undefined }): JSX.Element | null {
+  if (plan?.reasons === undefined) return null;
+  return (
+    <ul class="lines">
+      {plan.reasons.map(({ reason, count }) => (
+        <li key={reason}>{`${shownCount(count)} would be ${reason}`}</li>
+      ))}
+    </ul>
   );
 }
 

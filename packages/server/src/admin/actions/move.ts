@@ -49,11 +49,11 @@ export function prepareMove(
   const moved = { record, reason: `bound to ${deployment}${stays}` };
   if (deployment === row.deployment) return moved;
   const verdict = verdictFor(engine, row, deployment, request.verdicts);
-  if (verdict?.kind === "goes-on") return moved;
   if (verdict?.kind === "stops")
     throw new HoldfastError("move-would-stop", { ...about, reason: verdict.reason });
   if (verdict?.valuesNotCompared === true)
-    return { record, reason: `bound to ${deployment} without a comparison of step values${stays}` };
+    return { record, reason: `bound to ${deployment} without a full comparison of step values${stays}` };
+  if (verdict?.kind === "goes-on") return moved;
   if (request.unchecked === true) return { record, reason: `bound to ${deployment} without a check${stays}` };
   throw new HoldfastError("move-unchecked", { ...about, reason: verdict?.reason ?? "it went on meanwhile" });
 }
