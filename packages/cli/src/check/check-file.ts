@@ -19,6 +19,8 @@ const OPEN_MAX = 500;
 const OPEN_LENGTH_MAX: number = 64 * 1024 * 1024;
 
 export class FileCheck {
+  /** True if an invocation had no finding except that its step values were not compared. Its verdict may be unknown. */
+  hasUncomparedValues = false;
   readonly #file: string;
   readonly #environment: Environment;
   readonly #tally = new CheckTally();
@@ -140,6 +142,7 @@ export class FileCheck {
 
   #count(line: JournalLine, verdict: Verdict): void {
     const { id, key, tags } = line;
+    this.hasUncomparedValues ||= verdict.valuesNotCompared === true;
     this.#tally.add(
       line,
       { id, ...(key === undefined ? {} : { key }), ...(tags === undefined ? {} : { tags }) },

@@ -53,19 +53,22 @@ export const check: Command = defineCommand({
     if (options.against !== undefined && options["admin-url"] !== undefined)
       throw usageError("--against and --admin-url both name the journals", { hint: "Give one of them." });
     const journals = journalsOf(options.against ?? options["admin-url"], options, environment);
-    const report = await new FileCheck(file, environment).run(journals, (count) => {
+    const fileCheck = new FileCheck(file, environment);
+    const report = await fileCheck.run(journals, (count) => {
       if (count % PROGRESS_EVERY === 0) out.progress(`${count} journals`);
     });
     out.endProgress();
     out.result(report, () => printCheck(out, report));
-    if (hasJudgedNothing(report)) out.note("The check fails, because it could judge none of them.");
-    return passes(report, options.strict) ? ExitCode.ok : ExitCode.failed;
+    // An outage of the current code must not block the deploy of its fix.
+    const isVoid = hasJudgedNothing(report) && !fileCheck.hasUncomparedValues;
+    if (isVoid) out.note("The check fails, because it could judge none of them.");
+    return !isVoid && passes(report, options.strict) ? ExitCode.ok : ExitCode.failed;
   },
 });
 
 function passes(report: CheckReport, isStrict: boolean): boolean {
   const parts = [report, report.schedules];
-  if (hasJudgedNothing(report) || parts.some(({ incompatible }) => incompatible > 0)) return false;
+  if (parts.some(({ incompatible }) => incompatible > 0)) return false;
   return !isStrict || !parts.some(hasUnjudged);
 }
 

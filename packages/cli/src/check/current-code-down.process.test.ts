@@ -1,0 +1,54 @@
+/** The values of completed steps cannot be compared while the current code of an invocation is down. */
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { test } from "node:test";
+import { pathToFileURL } from "node:url";
+
+import { service } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { CommandRig, served } from "../testing/command-rig.ts";
+
+const rig = await CommandRig.open([service("other", { go: async () => {} })]);
+const { run, text, json } = rig.commands;
+
+const file = rig.directory.file("services.mjs");
+writeFileSync(
+  file,
+  `import { service } from ${JSON.stringify(import.meta.resolve("@holdfast/sdk"))};
+  export const shop = service("shop", { inactivityTimeout: 0, versioning: "newest" }, {
+    buy: async (ctx, sku) => {
+      await ctx.run("reserve", () => sku);
+      await ctx.sleep("30d");
+    },
+  });`,
+);
+const { shop } = await import(pathToFileURL(file).href);
+
+test("the check passes, an operator can move an invocation, and automatic moves wait for the current code", async () => {
+  const { invocations, deployments } = rig.client.admin;
+  await using older = await served([shop]);
+  await using newer = await served([shop]);
+  const { deployment: old } = await json("deployments", "register", older.url);
+  const sent = await Promise.all(["pear", "fig"].map((sku) => rig.client.send(shop.buy, sku)));
+  const [byOperator, automatic] = sent.map(({ invocationId }) => invocationId);
+  await until(async () => (await invocations.list({ status: ["suspended"] })).items.length === 2);
+  await older.close();
+
+  assert.match(await text("check", file), /0 compatible, 0 incompatible, 2 unknown/);
+  assert.equal((await run("check", file, "--strict")).code, 1);
+
+  const { deployment } = await json("deployments", "register", newer.url, "--no-check");
+  // A request for this list waits for a round of automatic moves.
+  await deployments.unserved();
+  assert.equal((await invocations.get(automatic)).deployment, old.id);
+  const remark = /without a full comparison of step values/;
+  assert.match((await run("invocations", "move", "--deployment", old.id, "--dry-run")).stderr, remark);
+  assert.match(await text("invocations", "move", byOperator), remark);
+
+  await using _restarted = await served([shop], Number(new URL(old.url).port));
+  await until(async () => {
+    await deployments.unserved();
+    return (await invocations.get(automatic)).deployment === deployment.id;
+  });
+});
