@@ -9,7 +9,9 @@ import { z } from "zod";
 import { CommandRig, served } from "./testing/command-rig.ts";
 
 const done: string[] = [];
-const step = (ctx, name, version) => ctx.run(name, () => void done.push(`${ctx.key} ${version} ${name}`));
+/** The version is part of the step's text: a variable with another value would make the verdict unknown. */
+const oldStep = (ctx, name) => ctx.run(name, () => void done.push(`${ctx.key} old ${name}`));
+const newStep = (ctx, name) => ctx.run(name, () => void done.push(`${ctx.key} new ${name}`));
 const common = {
   tags: (input) => ({ customer: input.customer }),
   inactivityTimeout: 0,
@@ -20,9 +22,9 @@ const After = z.object({ customer: z.string(), seats: z.number() });
 
 const first = workflow("order", { ...common, input: Before }, async (ctx) => {
   await ctx.signal("accepted", { timeout: "30d" });
-  await step(ctx, "pay", "old");
+  await oldStep(ctx, "pay");
   await ctx.signal("packed", { timeout: "30d" });
-  await step(ctx, "ship", "old");
+  await oldStep(ctx, "ship");
   await ctx.signal("arrived", { timeout: "30d" });
   return "old";
 });
@@ -30,10 +32,10 @@ const first = workflow("order", { ...common, input: Before }, async (ctx) => {
 /** Inserts "tax" under a guard, renames "ship" without one, and no longer takes seats as text. */
 const second = workflow("order", { ...common, input: After, versioning: "newest" }, async (ctx) => {
   await ctx.signal("accepted", { timeout: "30d" });
-  await step(ctx, "pay", "new");
-  if (ctx.since("charge-tax")) await step(ctx, "tax", "new");
+  await newStep(ctx, "pay");
+  if (ctx.since("charge-tax")) await newStep(ctx, "tax");
   await ctx.signal("packed", { timeout: "30d" });
-  await step(ctx, "dispatch", "new");
+  await newStep(ctx, "dispatch");
   await ctx.signal("arrived", { timeout: "30d" });
   return "new";
 });
