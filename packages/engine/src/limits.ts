@@ -84,7 +84,8 @@ const FIFTH_EDITION = 5;
  * - `create` with `paused` pauses an existing schedule; a schedule that returns from `every` to `cron` gets its zone back.
  *
  * Releases:
- * - each service has a release history, with the outcomes of invocations on each release.
+ * - each service has a release history, with the outcomes of invocations on each release;
+ * - after a workflow has become an object, the removal of a run leaves the lock, the inbox and the state of a key that is in use.
  */
 const SIXTH_EDITION = 6;
 

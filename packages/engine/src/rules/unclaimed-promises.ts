@@ -3,7 +3,7 @@
  * the workflow starts in that time, they are kept as long as the workflow itself. Invariant: a workflow without a run that has
  * such promises has a timer for the first one that expires.
  */
-import { isFifthEdition, isThirdEdition } from "../limits.ts";
+import { isFifthEdition, isSixthEdition, isThirdEdition } from "../limits.ts";
 import type { Invocation, ObjectRow, PromiseRow } from "../rows.ts";
 import { objectKeyOf, splitObjectKey, type ObjectName, type Tables } from "../tables/tables.ts";
 import type { Fold } from "./fold.ts";
@@ -62,6 +62,13 @@ export function forgetWorkflow(fold: Fold, run: Readonly<Invocation>): void {
   const key = objectKeyOf(run.target);
   const known = fold.tables.objects.get(key);
   if (known?.runId !== run.id) return;
+  // The service has become an object. Its calls hold the lock, wait in the inbox and use the state.
+  if (known.holder !== undefined && isSixthEdition(fold.tables.settings)) {
+    const locked = fold.tables.objects.edit(key);
+    locked.runId = undefined;
+    locked.promises.clear();
+    return;
+  }
   fold.tables.objects.delete(key);
   if (hasBegun(fold.tables, run) || !isThirdEdition(fold.tables.settings)) return;
   const settled = [...known.promises].filter(([, promise]) => isSettled(promise));

@@ -283,8 +283,13 @@ export function forgetInvocation(state: ModelState, invocation: ModelInvocation)
   if (target.kind !== "run") return;
   const before = source.kind === "restart" ? state.invocations.get(source.id) : undefined;
   if (before !== undefined) forgetInvocation(state, before);
-  const { runId, promises } = state.object(target);
+  const { runId, promises, holder } = state.object(target);
   if (runId !== id) return;
+  if (holder !== undefined) {
+    state.object(target).runId = undefined;
+    promises.clear();
+    return;
+  }
   state.objects.delete(objectName(target));
   if (hasBegun(invocation)) return;
   const object = state.object(target);

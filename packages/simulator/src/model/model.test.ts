@@ -6,7 +6,7 @@ import { MessageType, messageTypeName } from "@holdfast/protocol";
 import fc from "fast-check";
 
 import { playHistory } from "../../../engine/src/testing/any-history.ts";
-import { RESTATE, service, workflow } from "../../../engine/src/testing/handlers.ts";
+import { object, RESTATE, service, workflow } from "../../../engine/src/testing/handlers.ts";
 import { World, type WorldWatcher } from "../../../engine/src/testing/world.ts";
 import { THEMES } from "../themes.ts";
 import { modelWatcher } from "./histories.ts";
@@ -131,4 +131,16 @@ test("they agree that a pause holds scopes with a rule of their own, and a limit
   assert.deepEqual(statuses(held), ["ready", "ready", "ready"]);
   set("*", { concurrency: 2 });
   assert.deepEqual(statuses(held), ["running", "running", "running"]);
+});
+
+test("the removal of a run keeps the lock and the inbox after the workflow has become an object", () => {
+  const w = new World({ services: [workflow("flow", [])], watcher: modelWatcher() });
+  const run = w.invoke("flow/k/run");
+  w.attempt(run).return("done");
+  w.register([object("flow", ["add"])], { id: "object", breaking: true });
+  const [holder, queued] = [w.invoke("flow/k/add"), w.invoke("flow/k/add")];
+  w.must({ kind: "purge", id: run, journalOnly: false });
+  assert.equal(w.tables.invocations.get(queued)?.status, "queued");
+  w.attempt(holder).return("done");
+  assert.equal(w.tables.invocations.get(queued)?.status, "running");
 });
