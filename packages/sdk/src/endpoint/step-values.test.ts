@@ -179,6 +179,17 @@ it("does not claim to have compared the arguments of a bound function", async ()
   assert.equal(await compare(bound, bound), "not compared");
 });
 
+it("does not claim to have compared the fields of this", async () => {
+  class Loan {
+    id = "loan";
+    open(ctx, order) {
+      return ctx.run("reserve", () => use(this.id, order.id));
+    }
+  }
+  const go = (ctx, order) => new Loan().open(ctx, order);
+  assert.equal(await compare(go, go), "not compared");
+});
+
 it("asks the current code only if a completed step uses a variable", async () => {
   assert.equal(needsBaseline(await trial(asGiven)), true);
   assert.equal(needsBaseline(await trial((ctx) => ctx.run("reserve", () => use(1)))), false);

@@ -85,7 +85,9 @@ export class StepValueCollector {
         this.#copiedVariables += READ_COST + around.variables;
         return around.localOf(reader.scopesOf(each));
       };
-      return new CapturedValues(reader, localScopesOf, fn).hashes;
+      const { hashes, usesThis } = new CapturedValues(reader, localScopesOf, fn);
+      this.#hasUnreadSteps ||= usesThis;
+      return hashes;
     } catch {
       // A subclass of Array, Map, Set or Date can run the user's code. The report counts the invocation as not compared.
       return undefined;
@@ -174,6 +176,8 @@ function textOf(fn: unknown): string {
 class CapturedValues {
   /** By path, such as "item.sku". */
   readonly hashes = new Map<string, number>();
+  /** The inspector does not show `this`, so its fields are missing from `hashes`. */
+  readonly usesThis: boolean = false;
   /** The step's function, and the local functions that it refers to. */
   readonly #functions = new Set<unknown>();
   readonly #reader: ScopeReader;
@@ -184,7 +188,9 @@ class CapturedValues {
     // The loop also visits the functions that `#follow` adds.
     for (const fn of this.#functions.add(step)) {
       const scopes = scopesOf(fn);
-      const found = referencesIn(textOf(fn)).flatMap(([variable = "", ...fields]) => {
+      const references = referencesIn(textOf(fn));
+      this.usesThis ||= references.some(([variable]) => variable === "this");
+      const found = references.flatMap(([variable = "", ...fields]) => {
         const scope = scopes.find(({ object }) => Object.hasOwn(object, variable));
         return scope === undefined ? [] : [this.#follow(variable, valueIn(scope, variable), fields)];
       });
