@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 
-import { Routing } from "./routing.ts";
+import { Routing, SAME_INSTANCE_DELAY_MS } from "./routing.ts";
 import { Traffic } from "./traffic.ts";
 import { PLACE_MS, PLACES } from "./turnstile.ts";
 import { UnderWay } from "./under-way.ts";
@@ -87,6 +87,17 @@ test("a request in line goes where the host name leads at its turn, or nowhere i
     arrived.slice(PLACES).map(({ number, deployment }) => [number, deployment]),
     [[PLACES + 1, "shop-3"]],
   );
+});
+
+test("a request that the only instance drops is retried after the instance has had time to close its sockets", async (t) => {
+  const { arrived, lead, come, pass, end } = rig(t);
+  await lead("shop-1");
+  await come(1);
+  await end(arrived.splice(0), { ...REFUSED, reason: "reset", isSent: true });
+  await lead("shop-1");
+  assert.equal(arrived.length, 0);
+  await pass(SAME_INSTANCE_DELAY_MS);
+  assert.equal(arrived.length, 1);
 });
 
 test("an instance is left out briefly, however many connections failed at once, and however often before it last answered", async (t) => {

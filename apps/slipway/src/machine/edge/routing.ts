@@ -14,6 +14,11 @@ import type { Passage, UnderWay } from "./under-way.ts";
 
 /** How often a request may reach an instance that then does not answer. One that ends instances must not end all of them. */
 const SENT_MAX = 2;
+/**
+ * The delay before a request is retried at the instance that has dropped it, ms. The kernel closes the sockets of a killed process one
+ * by one, so an immediate retry can reach its listener or another pooled connection, and be dropped too.
+ */
+export const SAME_INSTANCE_DELAY_MS = 250;
 /** How often those who wait look again without having been told, and ask again for what does not run, ms. */
 const LOOK_MS = 500;
 /** Methods that can safely be repeated. */
@@ -102,6 +107,7 @@ export class Routing {
     let arrived = performance.now();
     if (this.#hosts?.has(host) === true && !this.#isOurs(call)) this.#traffic.visited(host);
     let hasWaited = false;
+    let droppedBy: string | undefined = undefined;
     let leave: (() => void) | undefined = undefined; // Gives its place at the turnstile back.
     for (let sent = 0; ;) {
       const place = this.#placeOf(call);
@@ -120,6 +126,12 @@ export class Routing {
         await this.#nextChange(Math.min(left, LOOK_MS));
         if (call.isGone()) return undefined;
         hasWaited = true;
+        continue;
+      }
+      if (target.id === droppedBy) {
+        droppedBy = undefined;
+        await new Promise((resolve) => setTimeout(resolve, SAME_INSTANCE_DELAY_MS));
+        if (call.isGone()) return undefined;
         continue;
       }
       if (hasWaited) {
@@ -149,6 +161,7 @@ export class Routing {
       }
       sent += 1;
       silent.add(target.id);
+      droppedBy = target.id;
       arrived = performance.now(); // The time at an instance was no waiting.
       if (isRetryable && outcome.isBrokenOff) continue;
       if (outcome.reason === "silence" && !request.complete) return pages.uploadStalled();
