@@ -33,7 +33,7 @@ import { UsageError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import type { Operation, Reader } from "../replay/operations.ts";
 import type { Session } from "../replay/session.ts";
-import { readWithoutValue, scopeOf } from "../replay/stored-values.ts";
+import { inputOf, readWithoutValue, scopeOf } from "../replay/stored-values.ts";
 import type { StandardSchema } from "../standard-schema.ts";
 import {
   awakeableIdFrom,
@@ -45,7 +45,7 @@ import {
   stepOptionsFrom,
   textFrom,
 } from "./arguments.ts";
-import { addressOf, requireFlow, type CallAddress } from "./call-address.ts";
+import { addressOf, requireFlow } from "./call-address.ts";
 import { CheckedWaits } from "./checked-waits.ts";
 import { HandlerLog } from "./log.ts";
 import { DurableNamedPromise } from "./named-promise.ts";
@@ -200,7 +200,11 @@ export class HandlerContext implements Context {
     const session = enter(this, "ctx.call");
     const address = addressOf<CallOptions>(session, handler, args);
     const { service, handler: name, key, flow, options } = address;
-    const parameter = session.values.encode(address.input, `input of ${service}/${name}`, inputOf(address));
+    const parameter = session.values.encode(
+      address.input,
+      `input of ${service}/${name}`,
+      inputOf(address, address.flow),
+    );
     const headers = headersFrom(options?.headers);
     const idempotencyKey = idempotencyKeyFrom(options?.idempotencyKey, "idempotencyKey");
     const idId = session.nextCompletionId(this.call);
@@ -257,7 +261,11 @@ export class HandlerContext implements Context {
     const session = this.#session;
     const address = addressOf<SendOptions>(session, handler, args);
     const { service, handler: name, key, flow, options } = address;
-    const parameter = session.values.encode(address.input, `input of ${service}/${name}`, inputOf(address));
+    const parameter = session.values.encode(
+      address.input,
+      `input of ${service}/${name}`,
+      inputOf(address, address.flow),
+    );
     const start = this.#startAfter(options?.delay ?? undefined, "delay");
     const headers = headersFrom(options?.headers);
     const idempotencyKey = idempotencyKeyFrom(options?.id, "id");
@@ -458,10 +466,6 @@ function targetOf(invocation: InvocationRef, what: string): InvocationTarget {
     idempotencyKey: textFrom(idempotencyKey, `idempotencyKey of ${what}`),
     ...scope,
   };
-}
-
-function inputOf({ service, handler, key, flow }: CallAddress<unknown>): ValuePlace {
-  return { kind: "input", service, handler, key, ...scopeOf(flow) };
 }
 
 /** Place of the invocation's output, with the fields that the reader knows. */

@@ -41,14 +41,10 @@ export class ProgramTable {
   open(start: StartMessage, engine: EngineEnd, environment: Environment): SdkEnd {
     const program = this.#programs.get(start.service)?.get(start.handler);
     if (start.isTrial !== true) return new Session(start, engine, environment, program ?? absent(start));
-    const lacksHandler = (service: string, handler: string): boolean =>
-      this.#programs.get(service)?.has(handler) === false;
-    const inputSchemaOf: Trial["inputSchemaOf"] = (service, handler) =>
-      this.#programs.get(service)?.get(handler)?.input;
     return openTrial(start, engine, async (journal) =>
       program === undefined
         ? handlerGone(start)
-        : await verdictOf({ start, program, environment, lacksHandler, inputSchemaOf }, journal),
+        : await verdictOf({ start, program, environment, services: this.#programs }, journal),
     );
   }
 }

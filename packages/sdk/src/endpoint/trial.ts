@@ -28,7 +28,7 @@ import { LeftExecutions } from "../replay/executions.ts";
 import { errorOf, messageOf } from "../replay/failure.ts";
 import { type Mismatch } from "../replay/mismatch.ts";
 import type { Program } from "../replay/session.ts";
-import { scopeOf } from "../replay/stored-values.ts";
+import { inputOf } from "../replay/stored-values.ts";
 import { queueMicrotask } from "../replay/turns.ts";
 import { describeIssues, validate, type StandardSchema } from "../standard-schema.ts";
 import { systemScopeReader } from "./closure-scopes.ts";
@@ -89,10 +89,8 @@ export interface Trial {
     readonly input: StandardSchema | undefined;
   };
   readonly environment: Environment;
-  /** True if the code serves the service, but not this handler of it. */
-  readonly lacksHandler: (service: string, handler: string) => boolean;
-  /** Undefined for a handler that the code does not serve, or that has no schema. */
-  readonly inputSchemaOf: (service: string, handler: string) => StandardSchema | undefined;
+  /** The handlers of each service that the code serves. */
+  readonly services: ReadonlyMap<string, ReadonlyMap<string, Trial["program"]>>;
 }
 
 export async function verdictOf(trial: Trial, journal: readonly EngineMessage[]): Promise<Verdict> {
@@ -215,29 +213,22 @@ class Replay implements EngineEnd {
   }
 
   #checkCallee(command: Command): void {
-    const { start, lacksHandler } = this.#trial;
+    const { start, services } = this.#trial;
     if (
       start.lookAhead !== undefined &&
       "handler" in command &&
-      lacksHandler(command.service, command.handler)
+      services.get(command.service)?.has(command.handler) === false
     )
       this.#fail(missingCallee(command));
   }
 
   /** Only for new calls: the callee of a recorded one is an invocation with a verdict of its own. */
   #checkInput(command: CallCommand | OneWayCallCommand): void {
-    const { start, environment, inputSchemaOf } = this.#trial;
-    const { service, handler, key, parameter } = command;
-    const schema = inputSchemaOf(service, handler);
+    const { start, environment, services } = this.#trial;
+    const schema = services.get(command.service)?.get(command.handler)?.input;
     if (start.lookAhead === undefined || schema === undefined) return;
     try {
-      const input = environment.codec.decode(parameter, {
-        kind: "input",
-        service,
-        handler,
-        key,
-        ...scopeOf(command),
-      });
+      const input = environment.codec.decode(command.parameter, inputOf(command, command));
       const result = validate(schema, input);
       // An asynchronous schema asks the outside world, and the trial does not wait for it.
       if (result instanceof Promise) result.catch(() => {});

@@ -1,6 +1,7 @@
 /** Encodes and decodes the values of one session, each with its place. */
 import {
   ValueDecodeError,
+  type CallCommand,
   type FlowControl,
   type NotificationResult,
   type StartMessage,
@@ -96,6 +97,14 @@ export class StoredValues {
 /** The scope, in the form that places have. */
 export function scopeOf({ scope }: FlowControl): { readonly scope?: string } {
   return scope === undefined ? {} : { scope };
+}
+
+/** The place of a call's input. */
+export function inputOf(
+  { service, handler, key }: Pick<CallCommand, "service" | "handler" | "key">,
+  flow: FlowControl,
+): ValuePlace {
+  return { kind: "input", service, handler, key, ...scopeOf(flow) };
 }
 
 /** Reader for results that hold no user's value. */
