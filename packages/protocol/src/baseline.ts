@@ -3,7 +3,7 @@
  * also throws is not caused by the change.
  */
 import type { Detour, Outlook, OutlookFailure } from "./outlook.ts";
-import { stepValueObjection } from "./step-values.ts";
+import { compareStepValues } from "./step-values.ts";
 import { olderSdk, type Objection, type Verdict } from "./verdict.ts";
 
 /**
@@ -33,8 +33,7 @@ export function needsBaseline({ outlook }: Verdict): boolean {
  * The final verdict of a trial that was asked to look ahead. The SDK's verdict holds if there is no baseline.
  *
  * @param isSchedule No run of a schedule is waiting yet, so its waits are not compared.
- * @param repeated A second trial of the new code, after a conclusion with `valuesDiffer`. A value that differs between the two trials
- * comes from a clock or a random source, such as the id of a span, and says nothing about the change.
+ * @param repeated A second trial of the new code, after a conclusion with `valuesDiffer`. See `compareStepValues`.
  */
 export function conclude(
   verdict: Verdict,
@@ -49,30 +48,9 @@ export function conclude(
   const detour =
     now.detour && detourObjection(now.detour, typeof baseline === "object" ? baseline : undefined);
   if (detour !== undefined) return { ...kept, ...detour };
-  if (now.stepValues === undefined) return concluded;
-  const notCompared = { ...concluded, valuesNotCompared: true } as const;
-  if (baseline === "unreachable" && now.stepValues !== "unreadable")
-    return { ...kept, ...VALUES_UNCONFIRMED, valuesNotCompared: true };
-  if (typeof baseline !== "object" || baseline.isReplacement === true) return notCompared;
-  if (now.stepValues === "unreadable" || baseline.stepValues === "unreadable") return notCompared;
-  const again = repeated?.outlook?.stepValues;
-  const objection = stepValueObjection(
-    now.stepValues,
-    baseline.stepValues ?? [],
-    typeof again === "object" ? again : [],
-  );
-  if (objection === undefined)
-    return (now.hasUnreadSteps ?? baseline.hasUnreadSteps) ? notCompared : concluded;
-  return { ...kept, ...objection, valuesDiffer: true };
+  const values = compareStepValues(now, baseline, repeated?.outlook);
+  return "kind" in values ? { ...kept, ...values } : { ...concluded, ...values };
 }
-
-const VALUES_UNCONFIRMED: Objection = {
-  kind: "cannot-tell",
-  cause: "no-baseline",
-  reason:
-    "the current code is unreachable or was removed, so the values that completed steps have used cannot be compared",
-  edit: "Start the current code again. Or, if no loop was reordered and no id has changed: holdfast invocations move ID",
-};
 
 /** `before` is undefined if the current code is not available. */
 function detourObjection({ kind, at }: Detour, before: Outlook | undefined): Objection | undefined {

@@ -1,16 +1,46 @@
 /** Compares the values that completed steps take from the handler's variables, between the current code and the new code. */
-import type { StepValues } from "./outlook.ts";
-import type { Objection } from "./verdict.ts";
+import type { Outlook, StepValues } from "./outlook.ts";
+import type { Objection, Verdict } from "./verdict.ts";
 
 /** A minifier assigns such names anew in each build. */
 const MINIFIED_LENGTH_MAX = 2;
 
+const NO_BASELINE: Objection = {
+  kind: "cannot-tell",
+  cause: "no-baseline",
+  reason:
+    "the current code is unreachable or was removed, so the values that completed steps have used cannot be compared",
+  edit: "Start the current code again. Or, if no loop was reordered and no id has changed: holdfast invocations move ID",
+};
+
+type Notes = Pick<Verdict, "valuesNotCompared" | "valuesDiffer">;
+
 /**
- * The verdict is unknown, not incompatible: the difference is harmless if nothing after the step depends on the value.
+ * Returns what to add to a verdict that is compatible so far.
  *
- * @param again The values of a second trial of the new code. Those that differ from `now` are not compared.
+ * @param repeated A second trial of the new code. Only the values that it confirms are compared. One that differs comes from a clock or
+ * a random source, such as the id of a span. One that is missing is in an object that both trials have used, such as a client.
  */
-export function stepValueObjection(
+export function compareStepValues(
+  now: Outlook,
+  baseline: Outlook | "incompatible" | "unreachable" | undefined,
+  repeated: Outlook | undefined,
+): Notes | (Objection & Notes) {
+  const notCompared = { valuesNotCompared: true } as const;
+  if (now.stepValues === undefined) return {};
+  if (now.stepValues === "unreadable") return notCompared;
+  if (baseline === "unreachable") return { ...NO_BASELINE, ...notCompared };
+  if (typeof baseline !== "object" || baseline.isReplacement === true || baseline.stepValues === "unreadable")
+    return notCompared;
+  const again =
+    repeated === undefined || repeated.stepValues === "unreadable" ? now.stepValues : repeated.stepValues;
+  const objection = objectionTo(now.stepValues, baseline.stepValues ?? [], again ?? []);
+  if (objection !== undefined) return { ...objection, valuesDiffer: true };
+  return (now.hasUnreadSteps ?? baseline.hasUnreadSteps) ? notCompared : {};
+}
+
+/** The verdict is unknown, not incompatible: the difference is harmless if nothing after the step depends on the value. */
+function objectionTo(
   now: readonly StepValues[],
   before: readonly StepValues[],
   again: readonly StepValues[],
@@ -18,9 +48,9 @@ export function stepValueObjection(
   for (const step of now) {
     const hashesIn = (steps: readonly StepValues[]): Map<string, number> =>
       new Map(steps.find(({ name, index }) => name === step.name && index === step.index)?.hashes);
-    const [hashes, old] = [new Map(step.hashes), hashesIn(before)];
-    for (const [path, hash] of hashesIn(again)) {
-      if (hashes.get(path) === hash) continue;
+    const [hashes, old, repeated] = [new Map(step.hashes), hashesIn(before), hashesIn(again)];
+    for (const [path, hash] of step.hashes) {
+      if (repeated.get(path) === hash) continue;
       hashes.delete(path);
       old.delete(path);
     }

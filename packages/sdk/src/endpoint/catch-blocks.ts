@@ -3,8 +3,8 @@
  * catches, but it can see where the handler continues.
  */
 import type { CallLabels, Trace } from "../replay/call-labels.ts";
+import { LITERAL_OR_COMMENT } from "./source-text.ts";
 
-const LITERAL_OR_COMMENT = /"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|`(?:[^`\\]|\\.)*`|\/\*[^]*?\*\/|\/\/.*/g;
 const OPENING = /\b(?:(catch)\s*(?:\([^()]*\)\s*)?\{|(finally)\s*\{)$|\.(catch)\s*\($/;
 /** Enough for `catch (error: unknown) {`. */
 const OPENING_LENGTH_MAX = 80;

@@ -1,7 +1,8 @@
 /**
- * Reads the variables that a function has captured. JavaScript has no reflection for that, so this uses an in-process session of
- * `node:inspector`, which opens no port and does not pause the process. One read costs 0.3 ms or more, so only trials use it.
+ * Reads the variables that a function has captured, its `this`, and private fields. JavaScript has no reflection for these, so this
+ * uses an in-process session of `node:inspector`, which opens no port. One read costs 0.3 ms or more, so only trials use it.
  */
+import { systemInspector, type Inspector, type Property, type RemoteObject } from "./inspector.ts";
 
 /** A copy of the variables of one block or function call. `description` is V8's name for it, such as "Closure (charge)" or "Module". */
 export interface Scope {
@@ -9,32 +10,28 @@ export interface Scope {
   readonly object: Readonly<Record<string, unknown>>;
 }
 
-export interface ScopeReader {
-  /** Innermost first. Empty for a bound or native function. */
-  scopesOf(fn: unknown): readonly Scope[];
-  isProxy(value: unknown): boolean;
+/** The result of `target.bind(receiver, ...values)`. */
+export interface Binding {
+  readonly target: unknown;
+  readonly receiver: unknown;
+  readonly values: unknown;
 }
 
-interface RemoteObject {
-  readonly objectId?: string;
+interface Location {
+  readonly scriptId: string;
+  readonly lineNumber: number;
+  readonly columnNumber: number;
 }
 
-interface Response {
-  readonly result?: RemoteObject;
-  readonly internalProperties?: ReadonlyArray<{ readonly name: string; readonly value?: RemoteObject }>;
+interface CallFrame {
+  readonly this: RemoteObject;
+  readonly scopeChain: ReadonlyArray<{
+    readonly type: string;
+    readonly startLocation?: Location;
+    readonly endLocation?: Location;
+  }>;
 }
 
-interface InspectorSession {
-  connect(): void;
-  post(method: string, parameters: object, callback: (error: unknown, response: Response) => void): void;
-}
-
-interface Builtins {
-  getBuiltinModule(name: "node:inspector"): { readonly Session: new () => InspectorSession };
-  getBuiltinModule(name: "node:util"): { readonly types: Pick<ScopeReader, "isProxy"> };
-}
-
-const GROUP = "holdfast-scopes";
 let shared: { readonly reader: ScopeReader | undefined } | undefined;
 
 /** Undefined on other runtimes than Node, and where the inspector is disabled. */
@@ -43,10 +40,8 @@ export function systemScopeReader(): ScopeReader | undefined {
 }
 
 function connect(): ScopeReader | undefined {
-  // Deno would stop the process to ask for a permission.
-  if ("Deno" in globalThis) return undefined;
   try {
-    const reader = inspectorReader((globalThis as unknown as { process: Builtins }).process);
+    const reader = new ScopeReader(systemInspector());
     // Some runtimes have the module, but do not expose scopes.
     return reader.scopesOf(connect).length > 0 ? reader : undefined;
   } catch {
@@ -55,37 +50,79 @@ function connect(): ScopeReader | undefined {
   }
 }
 
-function inspectorReader(process: Builtins): ScopeReader {
-  const session = new (process.getBuiltinModule("node:inspector").Session)();
-  session.connect();
-  // A session in the same thread responds before `post` returns.
-  const post = (method: string, parameters: object): Response => {
-    let response: Response = {};
-    session.post(`Runtime.${method}`, parameters, (_error, result) => (response = result ?? {}));
-    return response;
-  };
-  // Values pass between this code and the inspector through `box`. It is a global only until the inspector has a reference to it.
-  const box: { value?: unknown } = {};
-  Reflect.set(globalThis, Symbol.for(GROUP), box);
-  const { objectId } = post("evaluate", { expression: `globalThis[Symbol.for("${GROUP}")]` }).result ?? {};
-  Reflect.deleteProperty(globalThis, Symbol.for(GROUP));
-  const exchange = (value: RemoteObject = {}): RemoteObject | undefined =>
-    post("callFunctionOn", {
-      objectId,
-      functionDeclaration: "function (value) { const old = this.value; this.value = value; return old; }",
-      arguments: [{ objectId: value.objectId }],
-      objectGroup: GROUP,
-    }).result;
-  return {
-    isProxy: process.getBuiltinModule("node:util").types.isProxy,
-    scopesOf(fn): readonly Scope[] {
-      box.value = fn;
-      const { internalProperties } = post("getProperties", { ...exchange(), ownProperties: true });
-      exchange(internalProperties?.find(({ name }) => name === "[[Scopes]]")?.value);
-      post("releaseObjectGroup", { objectGroup: GROUP });
-      const scopes = box.value;
-      box.value = undefined;
-      return Array.isArray(scopes) ? Array.from(scopes as Scope[]) : [];
-    },
-  };
+export class ScopeReader {
+  readonly isProxy: (value: unknown) => boolean;
+  readonly #inspector: Inspector;
+
+  constructor(inspector: Inspector) {
+    this.#inspector = inspector;
+    this.isProxy = inspector.isProxy;
+  }
+
+  /** Innermost first. Empty for a bound or native function. */
+  scopesOf(fn: unknown): readonly Scope[] {
+    const scopes = this.#inspector.inspect(fn, ({ internalProperties }) =>
+      this.#valueOf(internalProperties, "[[Scopes]]"),
+    );
+    return Array.isArray(scopes) ? Array.from(scopes as Scope[]) : [];
+  }
+
+  /** Undefined unless the function was made with `bind`. */
+  bindingOf(fn: unknown): Binding | undefined {
+    return this.#inspector.inspect(fn, ({ internalProperties }) => {
+      const [target, receiver, values] = ["[[TargetFunction]]", "[[BoundThis]]", "[[BoundArgs]]"].map(
+        (name) => this.#valueOf(internalProperties, name),
+      );
+      return target === undefined ? undefined : { target, receiver, values };
+    });
+  }
+
+  /** By name, such as "#id". */
+  privateFieldsOf(instance: object): ReadonlyMap<string, unknown> {
+    return this.#inspector.inspect(instance, ({ privateProperties = [] }) => {
+      return new Map(privateProperties.map(({ name, value }) => [name, this.#inspector.valueOf(value)]));
+    });
+  }
+
+  /**
+   * The `this` of an arrow function. V8 omits it from the function's scopes, and shows it only in the frames of a paused stack. So the
+   * method that has created the function must be on the stack, or a method of an object that has the function in a field.
+   */
+  lexicalThisOf(fn: unknown): object | undefined {
+    const inspector = this.#inspector;
+    return inspector.inspect(fn, ({ internalProperties = [] }) => {
+      const location = internalProperties.find(({ name }) => name === "[[FunctionLocation]]")?.value?.value;
+      return inspector.whilePaused((frames: readonly CallFrame[]) => {
+        const creator = frames.find((frame) => encloses(frame, location as Location | undefined));
+        for (const frame of creator === undefined ? frames : [creator]) {
+          const receiver = inspector.valueOf(frame.this);
+          if (typeof receiver !== "object" || receiver === null || this.isProxy(receiver)) continue;
+          const fields = Object.values(Object.getOwnPropertyDescriptors(receiver));
+          if (frame === creator || fields.some(({ value }) => value === fn)) return receiver;
+        }
+        return undefined;
+      });
+    });
+  }
+
+  #valueOf(properties: readonly Property[] | undefined, name: string): unknown {
+    return this.#inspector.valueOf(properties?.find((property) => property.name === name)?.value);
+  }
+}
+
+function encloses({ scopeChain }: CallFrame, location: Location | undefined): boolean {
+  const { startLocation: start, endLocation: end } = scopeChain.find(({ type }) => type === "local") ?? {};
+  if (start === undefined || end === undefined || start.scriptId !== location?.scriptId) return false;
+  const compare = (a: Location, b: Location): number =>
+    a.lineNumber - b.lineNumber || a.columnNumber - b.columnNumber;
+  return compare(start, location) < 0 && compare(location, end) < 0;
+}
+
+export function valueIn({ object }: Scope, variable: string): unknown {
+  try {
+    return object[variable];
+  } catch {
+    // The variable is not initialized yet, such as the one that gets the step's result.
+    return undefined;
+  }
 }

@@ -57,7 +57,9 @@ function trial(go, { steps = ["reserve"], isLastOpen, codec }: Options = {}) {
 
 /** "compatible", or the path of the value that differs. */
 async function compare(old, next, options?: Options) {
-  const verdict = conclude(await trial(next, options), baselineOf(await trial(old, options)), false);
+  const [first, baseline] = [await trial(next, options), baselineOf(await trial(old, options))];
+  let verdict = conclude(first, baseline, false);
+  if (verdict.valuesDiffer) verdict = conclude(first, baseline, false, await trial(next, options));
   if (verdict.kind === "goes-on") return verdict.valuesNotCompared ? "not compared" : "compatible";
   assert.deepEqual([verdict.kind, verdict.cause], ["cannot-tell", "other-values"], verdict.reason);
   return verdict.detail;
@@ -174,20 +176,150 @@ it("runs no getter and no trap of a proxy, and ends on a cycle", async () => {
   assert.equal(await compare(go, go), "compatible");
 });
 
-it("does not claim to have compared the arguments of a bound function", async () => {
-  const bound = (ctx, order) => ctx.run("reserve", use.bind(undefined, order.id));
-  assert.equal(await compare(bound, bound), "not compared");
+it("compares the arguments of a bound function", async () => {
+  const bound = (id) => (ctx) => ctx.run("reserve", use.bind(undefined, `${id}`));
+  assert.equal(await compare(bound("a"), bound("a")), "compatible");
+  assert.equal(await compare(bound("a"), bound("b")), "arguments[0] differs");
 });
 
-it("does not claim to have compared the fields of this", async () => {
-  class Loan {
-    id = "loan";
-    open(ctx, order) {
-      return ctx.run("reserve", () => use(this.id, order.id));
+class Loan {
+  readonly #id;
+  readonly ctx;
+  readonly id;
+  readonly note;
+  constructor(ctx, id, note = "") {
+    [this.ctx, this.id, this.#id, this.note] = [ctx, id, id, note];
+  }
+  get reference() {
+    return `ref ${this.#id}`;
+  }
+  send() {
+    return use(this.id);
+  }
+  #send() {
+    return use(this.#id);
+  }
+  readonly sendLater = () => use(this.id);
+  readonly runner = { step: (fn) => this.ctx.run("reserve", fn) };
+
+  field() {
+    return this.ctx.run("reserve", () => use(this.id, this.ctx.attempt));
+  }
+  privateField() {
+    return this.ctx.run("reserve", () => use(this.#id));
+  }
+  getter() {
+    return this.ctx.run("reserve", () => use(this.reference));
+  }
+  method() {
+    return this.ctx.run("reserve", () => this.send());
+  }
+  privateMethod() {
+    return this.ctx.run("reserve", () => this.#send());
+  }
+  boundMethod() {
+    return this.ctx.run("reserve", this.send.bind(this));
+  }
+  arrowField() {
+    return this.ctx.run("reserve", this.sendLater);
+  }
+  async afterAwait() {
+    await Promise.resolve();
+    await Promise.all([1].map(() => this.ctx.run("reserve", () => use(this.id))));
+  }
+  throughOtherObject() {
+    return new Loan(this.ctx, "other").runner.step(() => use(this.id));
+  }
+  afterOtherAwait() {
+    return Promise.resolve(() => use(this.id)).then((fn) => this.ctx.run("reserve", fn));
+  }
+}
+
+for (const way of [
+  "field",
+  "privateField",
+  "getter",
+  "method",
+  "privateMethod",
+  "boundMethod",
+  "arrowField",
+  "afterAwait",
+  "throughOtherObject",
+])
+  it(`compares what a step takes from this: ${way}`, async () => {
+    const go = (id, note?) => (ctx) => new Loan(ctx, id, note)[way]();
+    assert.equal(await compare(go("a"), go("a")), "compatible");
+    assert.match(await compare(go("a"), go("b")), /^this\.#?id differs$/);
+    if (way !== "privateMethod") assert.equal(await compare(go("a", "x"), go("a", "y")), "compatible");
+  });
+
+it("does not claim to have compared a this that it cannot find", async () => {
+  const go = (ctx) => new Loan(ctx, "a").afterOtherAwait();
+  assert.equal(await compare(go, go), "not compared");
+});
+
+it("detects reordered awakeables in a field of this", async () => {
+  class Approval {
+    readonly links = {};
+    async ask(ctx, kinds) {
+      for (const kind of kinds) this.links[kind] = ctx.awakeable();
+      await ctx.run("reserve", () => use(this.links.approve.id, this.links.deny.id));
     }
   }
-  const go = (ctx, order) => new Loan().open(ctx, order);
-  assert.equal(await compare(go, go), "not compared");
+  const go = (kinds) => (ctx) => new Approval().ask(ctx, kinds);
+  // The journal of this test records no order of calls, which is a doubt of its own.
+  const outlookOf = async (...kinds) => ({ ...(await trial(go(kinds))).outlook, doubt: undefined });
+  const old = await outlookOf("approve", "deny");
+  const verdictOf = async (...kinds) =>
+    conclude({ kind: "goes-on", outlook: await outlookOf(...kinds) }, old, false);
+  assert.equal((await verdictOf("approve", "deny")).kind, "goes-on");
+  assert.equal((await verdictOf("deny", "approve")).detail, "this.links.approve.id differs");
+});
+
+it("compares the instances that a step passes on, or whose methods it calls", async () => {
+  const passing = (make, id) => async (ctx) => {
+    const value = make(id);
+    await ctx.run("reserve", () => use(value));
+  };
+  for (const make of [
+    (id) => new Loan(undefined, id),
+    (id) => new URL(`https://shop.test/${id}`),
+    (id) => new URLSearchParams({ id }),
+    (id) => Buffer.from(id),
+  ]) {
+    assert.match(await compare(passing(make, "a"), passing(make, "b")), /^value/, String(make));
+    assert.equal(await compare(passing(make, "a"), passing(make, "a")), "compatible");
+  }
+  const calling = (id) => async (ctx) => {
+    const command = new Loan(ctx, id);
+    await ctx.run("reserve", () => command.send());
+  };
+  assert.equal(await compare(calling("a"), calling("b")), "command.id differs");
+});
+
+it("ignores the configuration of an instance that serves all invocations", async () => {
+  class Shop {
+    readonly url;
+    constructor(url) {
+      this.url = url;
+    }
+    go(ctx, id) {
+      const { client } = { client: this };
+      return ctx.run("reserve", () => use(this.url, client, id));
+    }
+  }
+  const served = (url, id) => {
+    const shop = new Shop(url);
+    return (ctx) => shop.go(ctx, `${id}`);
+  };
+  assert.equal(await compare(served("blue", "a"), served("green", "a")), "compatible");
+  assert.equal(await compare(served("blue", "a"), served("green", "b")), "id differs");
+});
+
+it("does not stop at a debugger statement after it has read this", async () => {
+  const go = (ctx) => new Loan(ctx, "a").field();
+  assert.equal(await compare(go, go), "compatible");
+  assert.equal(compileFunction("debugger; return 1;")(), 1);
 });
 
 it("asks the current code only if a completed step uses a variable", async () => {

@@ -5,9 +5,9 @@
  */
 import { MessageType, type EngineMessage, type Outlook, type StepValues } from "@holdfast/protocol";
 
-import { withoutComments } from "../definition/since-names.ts";
-import { hash32 } from "../replay/hash.ts";
-import type { Scope, ScopeReader } from "./closure-scopes.ts";
+import { CapturedValues } from "./captured-values.ts";
+import { valueIn, type Scope, type ScopeReader } from "./closure-scopes.ts";
+import { referencesIn } from "./source-text.ts";
 
 /** These limits bound the time of a trial and the size of its verdict. */
 const STEPS_MAX = 50;
@@ -16,21 +16,14 @@ const COPIED_VARIABLES_MAX = 50_000;
 /** The fixed cost of a read, as a number of variables. */
 const READ_COST = 400;
 const WRAPPED_FUNCTIONS_MAX = 6;
-const VALUES_PER_STEP_MAX = 50;
-const VISITS_PER_STEP_MAX = 500;
-const FUNCTIONS_PER_STEP_MAX = 4;
-const PATH_LENGTH_MAX = 80;
-const TEXT_LENGTH_MAX = 10_000;
 
-const STRING_LITERAL = /"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|`(?:[^`\\]|\\.)*`/gs;
-const PLACEHOLDER = /\$\{[^}]*/g;
-/** A variable and the fields that follow it, such as `order.address?.zip`. */
-const REFERENCE = /(?<![\p{L}\d_$]|[^.]\.)[\p{L}_$][\p{L}\d_$]*(?:\??\.[\p{L}_$][\p{L}\d_$]*)*/gu;
-const utf8 = new TextEncoder();
+/** The first trial that has met an instance of a class. An instance that two trials meet belongs to the process, not to an invocation. */
+const firstTrials = new WeakMap<object, symbol>();
 
 export class StepValueCollector {
   readonly #reader: () => ScopeReader | undefined;
   readonly #handler: object;
+  readonly #id = Symbol();
   /** For each step name, whether its first, second, … step has a result in the journal. */
   readonly #completed = new Map<string, boolean[]>();
   readonly #calls = new Map<string, number>();
@@ -76,8 +69,7 @@ export class StepValueCollector {
   #hashesOf(fn: unknown): ReadonlyMap<string, number> | undefined {
     if ((this.#stepsRead += 1) > STEPS_MAX || this.#copiedVariables >= COPIED_VARIABLES_MAX) return undefined;
     const reader = this.#reader();
-    // A bound function does not show its arguments.
-    if (reader === undefined || textOf(fn).endsWith("[native code] }")) return undefined;
+    if (reader === undefined) return undefined;
     try {
       const around = surroundings.get(this.#handler) ?? new Surroundings(reader, this.#handler);
       surroundings.set(this.#handler, around);
@@ -85,11 +77,15 @@ export class StepValueCollector {
         this.#copiedVariables += READ_COST + around.variables;
         return around.localOf(reader.scopesOf(each));
       };
-      const { hashes, usesThis } = new CapturedValues(reader, localScopesOf, fn);
-      this.#hasUnreadSteps ||= usesThis;
+      const isShared = (instance: object): boolean => {
+        if (!firstTrials.has(instance)) firstTrials.set(instance, this.#id);
+        return firstTrials.get(instance) !== this.#id;
+      };
+      const { hashes, isPartial } = new CapturedValues({ reader, localScopesOf, isShared }, fn);
+      this.#hasUnreadSteps ||= isPartial;
       return hashes;
     } catch {
-      // A subclass of Array, Map, Set or Date can run the user's code. The report counts the invocation as not compared.
+      // An iterator or a `toJSON` of the user can throw. The report counts the invocation as not compared.
       return undefined;
     }
   }
@@ -117,7 +113,7 @@ class Surroundings {
       const inner = this.#withoutModule(scopes);
       for (const scope of inner)
         this.#shared.push({ signature: signatureOf(scope), functions: functionsIn(scope) });
-      for (const [variable = ""] of referencesIn(textOf(fn))) {
+      for (const [variable = ""] of referencesIn(fn)) {
         const scope = inner.find(({ object }) => Object.hasOwn(object, variable));
         const value = scope && valueIn(scope, variable);
         if (typeof value === "function" && functions.size < WRAPPED_FUNCTIONS_MAX) functions.add(value);
@@ -157,96 +153,4 @@ function functionsIn(scope: Scope): unknown[] {
   return Object.keys(scope.object)
     .map((variable) => valueIn(scope, variable))
     .filter((value) => typeof value === "function");
-}
-
-function valueIn({ object }: Scope, variable: string): unknown {
-  try {
-    return object[variable];
-  } catch {
-    // The variable is not initialized yet, such as the one that gets the step's result.
-    return undefined;
-  }
-}
-
-function textOf(fn: unknown): string {
-  return Function.prototype.toString.call(fn);
-}
-
-/** The primitive values behind the references in a function's text. Reading them runs no getter and no trap of a proxy. */
-class CapturedValues {
-  /** By path, such as "item.sku". */
-  readonly hashes = new Map<string, number>();
-  /** The inspector does not show `this`, so its fields are missing from `hashes`. */
-  readonly usesThis: boolean = false;
-  /** The step's function, and the local functions that it refers to. */
-  readonly #functions = new Set<unknown>();
-  readonly #reader: ScopeReader;
-  #visits = 0;
-
-  constructor(reader: ScopeReader, scopesOf: (fn: unknown) => readonly Scope[], step: unknown) {
-    this.#reader = reader;
-    // The loop also visits the functions that `#follow` adds.
-    for (const fn of this.#functions.add(step)) {
-      const scopes = scopesOf(fn);
-      const references = referencesIn(textOf(fn));
-      this.usesThis ||= references.some(([variable]) => variable === "this");
-      const found = references.flatMap(([variable = "", ...fields]) => {
-        const scope = scopes.find(({ object }) => Object.hasOwn(object, variable));
-        return scope === undefined ? [] : [this.#follow(variable, valueIn(scope, variable), fields)];
-      });
-      this.#addBreadthFirst(found);
-    }
-  }
-
-  #follow(path: string, value: unknown, [field, ...rest]: readonly string[]): Entry {
-    if (this.#reader.isProxy(value)) return [path, undefined];
-    if (typeof value === "function" && this.#functions.size < FUNCTIONS_PER_STEP_MAX)
-      this.#functions.add(value);
-    if (field === undefined || typeof value !== "object" || value === null) return [path, value];
-    const own = Object.getOwnPropertyDescriptor(value, field);
-    // A method, as in `items.map(…)`, may use all of the value.
-    if (own === undefined && field in value) return [path, value];
-    return this.#follow(`${path}.${field}`, own?.value, rest);
-  }
-
-  /** Breadth first, so that one large object does not use up the limits. */
-  #addBreadthFirst(queue: Entry[]): void {
-    for (const [path, value] of queue) {
-      if (this.hashes.size >= VALUES_PER_STEP_MAX || (this.#visits += 1) > VISITS_PER_STEP_MAX) return;
-      if (path.length > PATH_LENGTH_MAX || this.#reader.isProxy(value)) continue;
-      const text = primitiveText(value);
-      if (text === undefined) queue.push(...partsOf(path, value));
-      else if (!this.hashes.has(path)) this.hashes.set(path, hash32(utf8.encode(text)));
-    }
-  }
-}
-
-type Entry = readonly [path: string, value: unknown];
-
-function referencesIn(text: string): string[][] {
-  const code = withoutComments(text).replaceAll(STRING_LITERAL, (literal) =>
-    literal.startsWith("`") ? ` ${literal.match(PLACEHOLDER)?.join(" ") ?? ""} ` : " ",
-  );
-  return Array.from(new Set(code.match(REFERENCE)), (reference) => reference.split(/\??\./));
-}
-
-function primitiveText(value: unknown): string | undefined {
-  if (typeof value === "string") return `${value.length}"${value.slice(0, TEXT_LENGTH_MAX)}`;
-  if (value instanceof Date) return value.toJSON() ?? "invalid date";
-  const isPrimitive = value === null || ["number", "boolean", "bigint"].includes(typeof value);
-  return isPrimitive ? String(value) : undefined;
-}
-
-/** The first items or fields of plain data. Instances of other classes are clients, loggers and the like. */
-function partsOf(path: string, value: unknown): Entry[] {
-  if (typeof value !== "object" || value === null) return [];
-  const parts: Entry[] = [];
-  if (Array.isArray(value) || value instanceof Set || value instanceof Map) {
-    for (const item of value as Iterable<unknown>)
-      if (parts.push([`${path}[${parts.length}]`, item]) === VALUES_PER_STEP_MAX) break;
-  } else if ([Object.prototype, null].includes(Object.getPrototypeOf(value) as object | null)) {
-    for (const field of Object.keys(value).slice(0, VALUES_PER_STEP_MAX))
-      parts.push([`${path}.${field}`, Object.getOwnPropertyDescriptor(value, field)?.value]);
-  }
-  return parts;
 }

@@ -1,0 +1,178 @@
+/**
+ * Hashes the primitive values behind the references in the text of a step's function. It follows local functions, methods and getters
+ * through their text. The only code of the user that it runs is `toJSON` and the iterator of a collection.
+ */
+import { HandlerContext } from "../context/handler-context.ts";
+import { HandlerLog } from "../context/log.ts";
+import { DurableNamedPromise } from "../context/named-promise.ts";
+import { StateOfKey } from "../context/state.ts";
+import { hash32 } from "../replay/hash.ts";
+import { valueIn, type Scope, type ScopeReader } from "./closure-scopes.ts";
+import { referencesIn, textOf } from "./source-text.ts";
+
+/** These limits bound the time of a trial and the size of its verdict. */
+const VALUES_MAX = 50;
+const VISITS_MAX = 500;
+const FUNCTIONS_MAX = 4;
+const METHODS_MAX = 20;
+/** Each instance costs a read of its private fields. */
+const INSTANCES_MAX = 10;
+const PATH_LENGTH_MAX = 80;
+const TEXT_LENGTH_MAX = 10_000;
+
+/** Their fields are the state of a replay or of the runtime, not values of the handler. */
+const OPAQUE_CLASSES = [HandlerContext, HandlerLog, StateOfKey, DurableNamedPromise, Promise, Error];
+const utf8 = new TextEncoder();
+
+export interface Sources {
+  readonly reader: ScopeReader;
+  /** The scopes of a function that belong to the invocation. */
+  readonly localScopesOf: (fn: unknown) => readonly Scope[];
+  /** True for an instance that belongs to the process, such as a client. Its configuration differs from one process to the next. */
+  readonly isShared: (instance: object) => boolean;
+}
+
+type Entry = readonly [path: string, value: unknown];
+type Use = { readonly hasKnownThis: boolean };
+
+export class CapturedValues {
+  /** By path, such as "item.sku". */
+  readonly hashes: Map<string, number> = new Map();
+  /** A function uses `this`, and its `this` could not be found. */
+  isPartial: boolean = false;
+  readonly #sources: Sources;
+  /** The step's function, and the local functions that it refers to. */
+  readonly #functions = new Map<unknown, Use>();
+  /** The paths of the methods and getters whose text has been followed. */
+  readonly #methods = new Set<string>();
+  readonly #privateFields = new Map<object, ReadonlyMap<string, unknown>>();
+  #visits = 0;
+
+  constructor(sources: Sources, step: unknown) {
+    this.#sources = sources;
+    this.#addFunction(step, { hasKnownThis: false });
+    // The loop also visits the functions that `#follow` adds.
+    for (const [fn, use] of this.#functions) this.#addBreadthFirst(this.#entriesOf(fn, use));
+  }
+
+  #addFunction(fn: unknown, use: Use): void {
+    if (this.#functions.size < FUNCTIONS_MAX && !this.#functions.has(fn)) this.#functions.set(fn, use);
+  }
+
+  #entriesOf(fn: unknown, { hasKnownThis }: Use): Entry[] {
+    const { reader, localScopesOf } = this.#sources;
+    const binding = isNative(fn) ? reader.bindingOf(fn) : undefined;
+    const target = binding?.target ?? fn;
+    const scopes = localScopesOf(target);
+    const references = referencesIn(target);
+    const entries = references.flatMap(([variable = "", ...fields]) => {
+      const scope = scopes.find(({ object }) => Object.hasOwn(object, variable));
+      return scope === undefined ? [] : this.#follow(variable, valueIn(scope, variable), fields);
+    });
+    if (binding !== undefined) entries.push(["arguments", binding.values]);
+    if (hasKnownThis || !references.some(([variable]) => variable === "this")) return entries;
+    const receiver = binding?.receiver ?? reader.lexicalThisOf(target);
+    this.isPartial ||= receiver === undefined;
+    return [...entries, ...this.#followThis("this", receiver, target)];
+  }
+
+  /** The values that `fn` takes from its `this`. */
+  #followThis(path: string, receiver: unknown, fn: unknown): Entry[] {
+    if (!this.#isReadable(receiver)) return [];
+    return referencesIn(fn).flatMap(([variable, ...fields]) =>
+      variable === "this" ? this.#follow(path, receiver, fields) : [],
+    );
+  }
+
+  #follow(path: string, value: unknown, [field, ...rest]: readonly string[]): Entry[] {
+    if (this.#sources.reader.isProxy(value)) return [];
+    if (typeof value === "function") this.#addFunction(value, { hasKnownThis: false });
+    if (field === undefined || typeof value !== "object" || value === null) return [[path, value]];
+    const inner = `${path}.${field}`;
+    if (field.startsWith("#")) {
+      const fields = this.#privateFieldsOf(value);
+      // The inspector does not list private methods among the fields. Such a method may use all of the instance.
+      return fields.has(field) ? this.#follow(inner, fields.get(field), rest) : [[path, value]];
+    }
+    const own = Object.getOwnPropertyDescriptor(value, field);
+    const member = own ?? inheritedOf(value, field);
+    const code: unknown = member?.get ?? member?.value;
+    if (typeof code !== "function") return this.#follow(inner, own?.value, rest);
+    // A built-in method, as in `items.map(…)`, may use all of the value.
+    if (isNative(code) || hasJson(value)) return [[path, value]];
+    if (this.#methods.has(inner) || this.#methods.size >= METHODS_MAX) return [];
+    this.#methods.add(inner);
+    // A function in a field may have captured variables of the invocation. Its `this` is taken to be the object, as for a method.
+    if (own !== undefined) this.#addFunction(code, { hasKnownThis: true });
+    return this.#followThis(path, value, code);
+  }
+
+  /** Breadth first, so that one large object does not use up the limits. */
+  #addBreadthFirst(queue: Entry[]): void {
+    for (const [path, value] of queue) {
+      if (this.hashes.size >= VALUES_MAX || (this.#visits += 1) > VISITS_MAX) return;
+      if (path.length > PATH_LENGTH_MAX) continue;
+      const text = primitiveText(value);
+      if (text !== undefined && !this.hashes.has(path)) this.hashes.set(path, hash32(utf8.encode(text)));
+      if (this.#isReadable(value)) queue.push(...this.#partsOf(path, value));
+    }
+  }
+
+  /** The first items or fields. */
+  #partsOf(path: string, value: object): Entry[] {
+    const parts: Entry[] = [];
+    if (value instanceof Uint8Array) return [[path, value.subarray(0, TEXT_LENGTH_MAX).join()]];
+    if (isCollection(value)) {
+      for (const item of value) if (parts.push([`${path}[${parts.length}]`, item]) === VALUES_MAX) break;
+      return parts;
+    }
+    // The fields of a date, a URL or a decimal number include caches and the time zone of the process.
+    if (hasJson(value)) return [[path, value.toJSON() ?? null]];
+    for (const field of Object.keys(value).slice(0, VALUES_MAX))
+      parts.push([`${path}.${field}`, Object.getOwnPropertyDescriptor(value, field)?.value]);
+    if (!isPlain(value))
+      for (const [field, part] of this.#privateFieldsOf(value)) parts.push([`${path}.${field}`, part]);
+    return parts;
+  }
+
+  #isReadable(value: unknown): value is object {
+    if (typeof value !== "object" || value === null || this.#sources.reader.isProxy(value)) return false;
+    if (isPlain(value) || isCollection(value) || value instanceof Date) return true;
+    return !OPAQUE_CLASSES.some((opaque) => value instanceof opaque) && !this.#sources.isShared(value);
+  }
+
+  #privateFieldsOf(instance: object): ReadonlyMap<string, unknown> {
+    if (!this.#privateFields.has(instance) && this.#privateFields.size < INSTANCES_MAX)
+      this.#privateFields.set(instance, this.#sources.reader.privateFieldsOf(instance));
+    return this.#privateFields.get(instance) ?? new Map();
+  }
+}
+
+function primitiveText(value: unknown): string | undefined {
+  if (typeof value === "string") return `${value.length}"${value.slice(0, TEXT_LENGTH_MAX)}`;
+  const isPrimitive = value === null || ["number", "boolean", "bigint"].includes(typeof value);
+  return isPrimitive ? String(value) : undefined;
+}
+
+/** Also true for a bound function. */
+function isNative(fn: unknown): boolean {
+  return textOf(fn).endsWith("[native code] }");
+}
+
+function isPlain(value: object): boolean {
+  return [Object.prototype, null].includes(Object.getPrototypeOf(value) as object | null);
+}
+
+function isCollection(value: object): value is Iterable<unknown> {
+  return [Array, Set, Map, URLSearchParams].some((collection) => value instanceof collection);
+}
+
+function hasJson(value: object): value is { toJSON(): unknown } {
+  return !isPlain(value) && typeof inheritedOf(value, "toJSON")?.value === "function";
+}
+
+function inheritedOf(value: object, field: string): PropertyDescriptor | undefined {
+  const prototype = Object.getPrototypeOf(value) as object | null;
+  if (prototype === null) return undefined;
+  return Object.getOwnPropertyDescriptor(prototype, field) ?? inheritedOf(prototype, field);
+}

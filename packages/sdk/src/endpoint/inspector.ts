@@ -1,0 +1,147 @@
+/** An in-process session of `node:inspector`. A session in the same thread responds, and reports a pause, before `post` returns. */
+
+/** The inspector's reference to an object, or its copy of a primitive value. */
+export interface RemoteObject {
+  readonly objectId?: string;
+  readonly value?: unknown;
+  readonly unserializableValue?: string;
+}
+
+export interface Property {
+  readonly name: string;
+  readonly value?: RemoteObject;
+}
+
+interface Response {
+  readonly result?: RemoteObject;
+  readonly internalProperties?: readonly Property[];
+  readonly privateProperties?: readonly Property[];
+}
+
+type PauseListener = (event: { readonly params: { readonly callFrames: never } }) => void;
+
+interface Session {
+  connect(): void;
+  post(method: string, parameters: object, callback: (error: unknown, response: Response) => void): void;
+  once(event: "Debugger.paused", listener: PauseListener): void;
+  off(event: "Debugger.paused", listener: PauseListener): void;
+}
+
+interface Builtins {
+  getBuiltinModule(name: "node:inspector"): { readonly Session: new () => Session };
+  getBuiltinModule(name: "node:util"): { readonly types: Pick<Inspector, "isProxy"> };
+  getBuiltinModule(name: "node:timers"): {
+    setTimeout(callback: () => void, ms: number): { unref(): Timer };
+  };
+}
+
+interface Timer {
+  refresh(): void;
+}
+
+const GROUP = "holdfast-scopes";
+/**
+ * How long the debugger stays enabled after its last use, ms. Enabling it takes time in proportion to the loaded code, so the trials of
+ * one check share it. V8 does not use its compilation cache while it is enabled.
+ */
+const DEBUGGER_IDLE_MS = 5_000;
+
+/** Throws on other runtimes than Node, and where the inspector is disabled. */
+export function systemInspector(): Inspector {
+  // Deno would stop the process to ask for a permission.
+  if ("Deno" in globalThis) throw new Error("the inspector is not used on Deno");
+  return new Inspector((globalThis as unknown as { process: Builtins }).process);
+}
+
+export class Inspector {
+  readonly isProxy: (value: unknown) => boolean;
+  readonly #builtins: Builtins;
+  readonly #session: Session;
+  /** Values pass between this code and the inspector through the box. */
+  readonly #box: { value?: unknown } = {};
+  readonly #boxId: string | undefined;
+  /** Set while the debugger is enabled. */
+  #idleTimer: Timer | undefined = undefined;
+
+  constructor(builtins: Builtins) {
+    this.#builtins = builtins;
+    this.isProxy = builtins.getBuiltinModule("node:util").types.isProxy;
+    this.#session = new (builtins.getBuiltinModule("node:inspector").Session)();
+    this.#session.connect();
+    // The box is a global only until the inspector has a reference to it.
+    Reflect.set(globalThis, Symbol.for(GROUP), this.#box);
+    const expression = `globalThis[Symbol.for("${GROUP}")]`;
+    this.#boxId = this.#post("Runtime.evaluate", { expression }).result?.objectId;
+    Reflect.deleteProperty(globalThis, Symbol.for(GROUP));
+  }
+
+  /** The references in `properties` are valid only until `read` returns. */
+  inspect<Result>(object: unknown, read: (properties: Response) => Result): Result {
+    this.#box.value = object;
+    const { objectId } = this.#exchange({}) ?? {};
+    try {
+      const options = { objectId, ownProperties: true, nonIndexedPropertiesOnly: true };
+      return read(this.#post("Runtime.getProperties", options));
+    } finally {
+      this.#post("Runtime.releaseObjectGroup", { objectGroup: GROUP });
+      this.#box.value = undefined;
+    }
+  }
+
+  /** Call inside `inspect`, which releases the references that this creates. */
+  valueOf({ objectId, value, unserializableValue }: RemoteObject = {}): unknown {
+    if (objectId === undefined && unserializableValue === undefined) return value;
+    this.#exchange(objectId === undefined ? { unserializableValue } : { objectId });
+    return this.#box.value;
+  }
+
+  /**
+   * Pauses, calls `read` with the frames of the stack, and resumes, all within this call. Outside of this call the session accepts no
+   * pause, so a `debugger` statement of the user cannot stop the process.
+   */
+  whilePaused<Result>(read: (frames: never) => Result): Result | undefined {
+    let result: Result | undefined = undefined;
+    const listener: PauseListener = ({ params }) => {
+      try {
+        result = read(params.callFrames);
+      } finally {
+        this.#post("Debugger.resume", {});
+      }
+    };
+    this.#enableDebugger();
+    this.#session.once("Debugger.paused", listener);
+    this.#post("Debugger.setSkipAllPauses", { skip: false });
+    // A minifier would remove the statement from this file.
+    this.#post("Runtime.evaluate", { expression: "debugger" });
+    this.#post("Debugger.setSkipAllPauses", { skip: true });
+    this.#session.off("Debugger.paused", listener);
+    return result;
+  }
+
+  #enableDebugger(): void {
+    if (this.#idleTimer !== undefined) return this.#idleTimer.refresh();
+    this.#post("Debugger.enable", { maxScriptsCacheSize: 0 });
+    const disable = (): void => {
+      this.#idleTimer = undefined;
+      this.#post("Debugger.disable", {});
+    };
+    const timers = this.#builtins.getBuiltinModule("node:timers");
+    this.#idleTimer = timers.setTimeout(disable, DEBUGGER_IDLE_MS).unref();
+  }
+
+  /** Puts `value` into the box, and returns a reference to what was there. */
+  #exchange(value: object): RemoteObject | undefined {
+    return this.#post("Runtime.callFunctionOn", {
+      objectId: this.#boxId,
+      functionDeclaration: "function (value) { const old = this.value; this.value = value; return old; }",
+      arguments: [value],
+      objectGroup: GROUP,
+    }).result;
+  }
+
+  #post(method: string, parameters: object): Response {
+    let response: Response = {};
+    this.#session.post(method, parameters, (_error, result) => (response = result ?? {}));
+    return response;
+  }
+}
