@@ -60,7 +60,7 @@ function objectionTo(
       kind: "cannot-tell",
       cause: "other-values",
       at: `\`${step.name}\``,
-      reason: `the step has completed with another value of \`${variableOf(path)}\` than the new code computes, so later steps and undo functions may act on other items or ids`,
+      reason: `the step has completed with another value of \`${/^this\.#?[\w$]+/.exec(path)?.[0] ?? variableOf(path)}\` than the new code computes, so later steps and undo functions may act on other items or ids`,
       edit: 'Begin the handler with const isNew = ctx.since("…"), and compute the value as before unless isNew. If nothing after the step depends on the value: holdfast invocations move ID --unchecked',
       detail: `${path} differs`,
     };
