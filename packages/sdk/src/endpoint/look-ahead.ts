@@ -149,11 +149,12 @@ export class LookAheadRun {
   }
 
   #nextWork(): Pick<Outlook, "detour" | "unlocatedWork"> {
-    const { firstNewWork, environment, start, isCancelAhead, isCancelBehind } = this.#session;
+    const { firstNewSend, firstNewWork, environment, start, isCancelAhead, isCancelBehind } = this.#session;
+    const isSendInBlock = firstNewSend && errorBlockOf(firstNewSend.trace, environment.labels) === "catch";
+    const next = isSendInBlock === true ? firstNewSend : (firstNewWork ?? firstNewSend);
     // A cancelled invocation is meant to clean up.
-    if (firstNewWork === undefined || start.lookAhead === undefined || isCancelAhead || isCancelBehind)
-      return {};
-    const { command, trace, method } = firstNewWork;
+    if (next === undefined || start.lookAhead === undefined || isCancelAhead || isCancelBehind) return {};
+    const { command, trace, method } = next;
     const isRepeat =
       command.type === MessageType.Run &&
       this.timers === 0 &&

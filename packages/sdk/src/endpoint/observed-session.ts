@@ -5,6 +5,13 @@ import { traceOf, type Trace } from "../replay/call-labels.ts";
 import type { Awaited, DurablePromise, Operation, OperationKind, Reader } from "../replay/operations.ts";
 import { Session } from "../replay/session.ts";
 
+/** A command that is not in the journal, and where the handler has issued it. */
+export interface NewCommand {
+  readonly command: Command;
+  readonly trace: Trace;
+  readonly method: string;
+}
+
 export class ObservedSession extends Session {
   /** The error with which the handler, or the SDK on its behalf, has failed the attempt. */
   failure: { readonly error: unknown } | undefined = undefined;
@@ -16,8 +23,9 @@ export class ObservedSession extends Session {
   /** The recorded sleeps without a name, each with the command that the code has issued for it. */
   readonly replayedSleeps: Array<{ readonly recorded: SleepCommand; readonly issued: SleepCommand }> = [];
   /** The first step or call that is not in the journal, without reads of the clock. */
-  firstNewWork: { readonly command: Command; readonly trace: Trace; readonly method: string } | undefined =
-    undefined;
+  firstNewWork: NewCommand | undefined = undefined;
+  /** The first new send, if it precedes `firstNewWork`. */
+  firstNewSend: NewCommand | undefined = undefined;
   #operations: Operation[] = [];
 
   /** The unsettled operations, without steps. */
@@ -53,8 +61,11 @@ export class ObservedSession extends Session {
     const isWork =
       command.type === MessageType.Call || (command.type === MessageType.Run && !this.isReadingClock);
     // Undo steps have no entry: the SDK issues them.
-    if (isWork && entry !== undefined && this.peekRecorded() === undefined)
-      this.firstNewWork ??= { command, trace: traceOf(entry), method: entry.name };
+    if (entry !== undefined && this.peekRecorded() === undefined && this.firstNewWork === undefined) {
+      const located = (): NewCommand => ({ command, trace: traceOf(entry), method: entry.name });
+      if (isWork) this.firstNewWork = located();
+      else if (command.type === MessageType.OneWayCall) this.firstNewSend ??= located();
+    }
     const recorded = super.issue(command, entry);
     if (
       command.type === MessageType.Sleep &&

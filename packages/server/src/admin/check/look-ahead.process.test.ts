@@ -36,6 +36,15 @@ const paid = (then: (ctx) => unknown) => async (ctx) => {
   await ctx.run("pay", work, { undo: work });
   return then(ctx);
 };
+const mailer = service("mailer", { report: () => {} });
+const reporting = (then: (ctx) => unknown) => async (ctx) => {
+  try {
+    return await afterSleep(then)(ctx);
+  } catch {
+    ctx.send(mailer.report);
+    return "failed";
+  }
+};
 const traced = (id: string) => async (ctx) => {
   const span = { id: Math.random(), subject: id };
   await ctx.run("pay", () => span && work());
@@ -252,6 +261,12 @@ const CASES: Record<string, Case> = {
   "a new TypeError that a catch block compensates": {
     old: compensating(step),
     next: compensating(readsZip),
+    expected: "unknown throws",
+    alone: "unknown no-baseline",
+  },
+  "a new TypeError that a catch block reports with a send": {
+    old: reporting(step),
+    next: reporting(readsZip),
     expected: "unknown throws",
     alone: "unknown no-baseline",
   },
