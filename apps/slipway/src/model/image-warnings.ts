@@ -1,11 +1,17 @@
 import { reasonOf } from "@holdfast/protocol";
 
 import { appContainersOf, documentsFor, fieldsAt, type PatchDocument } from "./cluster-patch.ts";
+import { portGuessText } from "./image-ports.ts";
 import { hasAccountName, missingUserWarning, resolveUser } from "./image-user.ts";
 import type { Plan } from "./plan.ts";
 
 /** The fields of an image that have another effect in a cluster than under Docker. */
-export function clusterImageWarnings({ imageConfig = {}, settings, workers = [] }: Plan): readonly string[] {
+export function clusterImageWarnings({
+  imageConfig = {},
+  portGuess,
+  settings,
+  workers = [],
+}: Plan): readonly string[] {
   const { user = "", account, healthcheck, volumes } = imageConfig;
   const [name = "", group = ""] = user.split(":");
   // Only a plan of an earlier release has a user name without an account.
@@ -22,6 +28,7 @@ export function clusterImageWarnings({ imageConfig = {}, settings, workers = [] 
     warnings.push(
       `The group "${group}" of the image's USER may not apply in a cluster. Set securityContext.runAsGroup in the patch.`,
     );
+  if (portGuess !== undefined) warnings.push(`${portGuessText(portGuess)}.`);
   if (healthcheck !== undefined && settings.health === undefined)
     warnings.push(
       'Kubernetes does not run the image\'s HEALTHCHECK. Set "health" in slipway.json, or add a probe.',

@@ -1,6 +1,7 @@
 import { TerminalError } from "@holdfast/sdk";
 
 import { DEFAULT_SETTINGS, type AppSettings } from "./app-settings.ts";
+import type { PortGuess } from "./image-ports.ts";
 import type { Built, ImageConfig } from "./interfaces/builder.ts";
 import type { InstanceSpec, Region } from "./interfaces/region.ts";
 import { resolvePatch } from "./patch/resolve-patch.ts";
@@ -13,6 +14,8 @@ export interface Plan {
   /** See `Built`. */
   readonly image?: string;
   readonly imageConfig?: ImageConfig;
+  /** Set if Slipway had to choose among several ports. */
+  readonly portGuess?: PortGuess;
   readonly externalSettings?: Built["externalSettings"];
   readonly start: string;
   readonly folder?: string;
@@ -42,7 +45,12 @@ export function planOf(built: Built, all: readonly Pick<Region, "name" | "takes"
   }
   const cluster = all.find(({ name, takes }) => takes === "images" && wanted.includes(name));
   if (image === undefined && cluster !== undefined) throw needsImage(cluster.name);
-  const { settings, workers, warnings: patchWarnings } = resolvePatch(built, cluster !== undefined);
+  const {
+    settings,
+    workers,
+    portGuess,
+    warnings: patchWarnings,
+  } = resolvePatch(built, cluster !== undefined);
   return {
     artifact: artifact.digest,
     start,
@@ -50,6 +58,7 @@ export function planOf(built: Built, all: readonly Pick<Region, "name" | "takes"
     regions: wanted,
     ...(image === undefined ? {} : { image }),
     ...(imageConfig === undefined ? {} : { imageConfig }),
+    ...(portGuess && { portGuess }),
     ...(built.externalSettings && { externalSettings: built.externalSettings }),
     ...(folder === undefined ? {} : { folder }),
     ...(release === undefined ? {} : { release }),
@@ -79,10 +88,11 @@ export function clusterTermsOf(
 export function termsOf({
   settings,
   imageConfig,
-}: Plan): Pick<InstanceSpec, "graceMs" | "memoryBytes" | "cpus" | "port" | "imageConfig"> {
+  portGuess,
+}: Plan): Pick<InstanceSpec, "graceMs" | "memoryBytes" | "cpus" | "port" | "portGuess" | "imageConfig"> {
   const { graceMs, memoryBytes, cpus, port } = settings;
   return Object.fromEntries(
-    Object.entries({ graceMs, memoryBytes, cpus, port, imageConfig }).filter(
+    Object.entries({ graceMs, memoryBytes, cpus, port, portGuess, imageConfig }).filter(
       ([, value]) => value !== undefined,
     ),
   );

@@ -112,6 +112,12 @@ describe("containers", { skip: process.platform === "win32" }, () => {
     assert.match(await warningsAs(1000), /has no USER, so it runs as user 1000.*A USER has no effect/);
   });
 
+  it("warn if the port is a guess", async (t) => {
+    const { containers } = await open(t, HAS_IT);
+    const version = { deployment: "api-1", image: IMAGE, portGuess: { port: 80, others: [8081] } };
+    assert.match((await containers.warningsOf(version)).join(), /port 80 .*port 8081\. Set "port"/);
+  });
+
   it("need no login for an image that the engine has", async (t) => {
     const { containers } = await open(t, HAS_IT, () => Promise.reject(new Error("the helper has failed")));
     await containers.pull(IMAGE);

@@ -6,11 +6,11 @@ import { basename, dirname, join } from "node:path";
 import { TerminalError } from "@holdfast/sdk";
 
 import { commandWords, containerCommand } from "../../model/command-words.ts";
+import { exposedPorts, portGuessText } from "../../model/image-ports.ts";
 import { missingUserWarning, resolveUser, type ImageAccount } from "../../model/image-user.ts";
 import type { Images } from "../../model/interfaces/images.ts";
 import type { ImageVersion, InstanceSpec } from "../../model/interfaces/region.ts";
 import { SIGTERM } from "../../model/stop-signal.ts";
-import { exposedPort } from "../images/exposed-port.ts";
 import { jsonIn } from "../images/manifests.ts";
 import { OWNER_VARIABLE } from "../process/leftovers.ts";
 import { EnvironmentFiles } from "../region/environment-files.ts";
@@ -118,7 +118,9 @@ export class Containers {
       ...(await layout.warnings()),
       ...(await hiddenImageFilesWarnings(layout, contents)),
     ];
-    return [...warnings, healthcheckWarning(version, network) ?? [], ofVolumes ?? []].flat();
+    // On the host network, Slipway assigns a free port.
+    const ofPort = version.portGuess && network !== "host" ? [`${portGuessText(version.portGuess)}.`] : [];
+    return [...warnings, ofPort, healthcheckWarning(version, network) ?? [], ofVolumes ?? []].flat();
   }
 
   /** See `Region.unsavedFiles`. */
@@ -155,7 +157,9 @@ export class Containers {
     await using contents = this.#contentsOf(image, home);
     const gateway = network === "host" ? undefined : await this.#gateway();
     const port =
-      gateway === undefined ? wish.port : (spec.port ?? exposedPort(image.Config.ExposedPorts) ?? wish.port);
+      gateway === undefined
+        ? wish.port
+        : (spec.port ?? exposedPorts(image.Config.ExposedPorts)[0] ?? wish.port);
     const account = await this.#accountOf(image, contents);
     const declared = Object.keys(image.Config.Volumes ?? {});
     const variables = {

@@ -238,6 +238,12 @@ it("records the names of the variables that a link to another project could repl
   assert.deepEqual(imageConfig.urlVariables, ["AUTH_URL"]);
 });
 
+it("records all exposed TCP ports", async () => {
+  const ExposedPorts = { "8081/tcp": {}, "22/tcp": {}, "53/udp": {}, "80/tcp": {} };
+  const { imageConfig } = await inspect({ Cmd: ["serve"], ExposedPorts });
+  assert.deepEqual([imageConfig.port, imageConfig.otherPorts], [80, [22, 8081]]);
+});
+
 it("warns about each variable of the image that Slipway replaces, except PORT, HOST and DATA_DIR", async () => {
   const replaced = async (...Env: string[]) =>
     (await inspect({ Cmd: ["/app"], Env })).warnings?.join().match(/(?<=replaces the image's )\w+/g);

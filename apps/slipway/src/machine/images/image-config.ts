@@ -4,11 +4,11 @@ import { z } from "zod";
 
 import { namesEntrypoint } from "../../model/command-words.ts";
 import { entrypointUse, programPathsOf, type ProgramLookup } from "../../model/entrypoint.ts";
+import { exposedPorts } from "../../model/image-ports.ts";
 import { hasAccountName, resolveUser, unverifiedAccount, type ImageAccount } from "../../model/image-user.ts";
 import type { ImageConfig, ImageHealthcheck } from "../../model/interfaces/builder.ts";
 import { signalNumber } from "../../model/stop-signal.ts";
 import { OWNER_VARIABLE } from "../process/leftovers.ts";
-import { exposedPort } from "./exposed-port.ts";
 import type { ImageFiles } from "./image-files.ts";
 
 const RESERVED_VARIABLES = ["REGION", "DEPLOYMENT", OWNER_VARIABLE];
@@ -60,12 +60,13 @@ export async function imageConfigOf(
   warnings.push(...overriddenVariables(config));
   const user = config.User ?? "";
   const account = await accountOf(user, files);
-  const port = exposedPort(config.ExposedPorts);
+  const [port, ...otherPorts] = exposedPorts(config.ExposedPorts);
   const volumes = Object.keys(config.Volumes ?? {});
   const healthcheck = healthcheckOf(config);
   const urlVariables = (config.Env ?? []).flatMap((entry) => /^\w+_URL(?==)/.exec(entry) ?? []);
   const imageConfig = {
     ...(port !== undefined && { port }),
+    ...(otherPorts.length > 0 && { otherPorts }),
     ...(user !== "" && { user }),
     ...(account && { account }),
     ...(wrapper.length > 0 && { wrapper, lookup: lookupOf(config) }),

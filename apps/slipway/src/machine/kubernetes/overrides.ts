@@ -2,7 +2,7 @@
 
 import { appContainersOf, documentsFor, fieldsAt, itemsOf, type Fields } from "../../model/cluster-patch.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
-import { probePortsOf } from "../../model/patch/ports.ts";
+import { probePortsOf } from "../../model/patch/port-candidates.ts";
 import { referencesOf, type Reference } from "../../model/patch/references.ts";
 import type { Findings } from "../../model/patch/translate.ts";
 import { hasStatus } from "./cluster-api.ts";

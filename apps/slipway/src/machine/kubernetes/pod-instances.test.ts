@@ -38,9 +38,9 @@ function pod(uid, { app, sidecar, init, ready = "True", since } = {}) {
 }
 
 /** The pods "a" and "b" have been serving. */
-function open(port = 1) {
+function open(port = 1, more = {}) {
   const namespace = new FakeNamespace();
-  const program = { name: "web", role: "web", spec: { deployment: "shop-1", host: "shop", port } };
+  const program = { name: "web", role: "web", spec: { deployment: "shop-1", host: "shop", port, ...more } };
   const follow = () => instances.follow([program]);
   const instances = new PodInstances(
     namespace,
@@ -56,6 +56,12 @@ function open(port = 1) {
     waitOfInstances(namespace, program, instances.of(program), undefined, { pods: 1, minReadyMs });
   return { namespace, instances, report, wait, first: () => instances.of(program)[0] };
 }
+
+it("names the other candidates if a new pod does not respond on a guessed port", () => {
+  const { report, wait } = open(80, { portGuess: { port: 80, others: [8081, 9000] } });
+  report(pod("new"));
+  assert.match(wait().reason, /guessed that port 80 .*port 8081, 9000\. Set "port" in slipway\.json/);
+});
 
 describe("traffic to a pod", () => {
   it("stops while a sidecar is not ready", () => {

@@ -232,8 +232,10 @@ function failureOf(
   if (result.kind === "silent" && !isReachable && isReady)
     return `its node reaches it, but at ${host}, port ${port}, ${found}. Slipway needs a route to the pods' addresses, and no network policy in its way`;
   if (result.kind !== "absent") return found;
-  const policy = isReady ? ". If it does, a network policy may be rejecting Slipway's connections" : "";
-  return `${found}. It has to listen on 0.0.0.0 and PORT${policy}`;
+  const policy = isReady
+    ? ". If it already does, a network policy may be rejecting Slipway's connections"
+    : "";
+  return `${found}. The application must listen on 0.0.0.0 and on the port in PORT, which "port" in slipway.json sets${policy}`;
 }
 
 /** A refused connection counts: it is a response from the pod's network stack. */

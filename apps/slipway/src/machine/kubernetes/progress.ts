@@ -1,6 +1,7 @@
 /** How far a program is from running, from what is known of its objects. */
 
 import { PATCH_FILE } from "../../model/cluster-patch.ts";
+import { portGuessText } from "../../model/image-ports.ts";
 import { conditionOf, containerOf, type ClusterObject } from "./kinds.ts";
 import type { Namespace } from "./namespace.ts";
 import { portOf, type Program } from "./objects.ts";
@@ -129,10 +130,12 @@ function waitOfInstance(instance: PodInstance): Wait {
       : startup === undefined
         ? findingsOfHealth(instance)
         : [startup];
+  const { portGuess } = program.spec;
+  const isPortSuspect = program.role === "web" && !instance.hasServed && !instance.isAnswering;
   return {
     code: "region_unhealthy",
     ...ends,
-    reason: sentences(findings),
+    reason: sentences([...findings, portGuess && isPortSuspect ? portGuessText(portGuess) : undefined]),
     pod: pod.metadata.uid,
     ...(startup === undefined
       ? { stage: "health", extraMs: readinessDelayMs(pod) }

@@ -1,3 +1,4 @@
+import { portGuessText } from "../../model/image-ports.ts";
 import type { Clock } from "../../model/interfaces/clock.ts";
 import type { Address, InstanceSpec } from "../../model/interfaces/region.ts";
 import type { ContainerHealthcheck } from "../containers/container-healthcheck.ts";
@@ -86,6 +87,8 @@ async function untilHealthy(
   },
 ): Promise<void> {
   const { onHealthy, onReason } = listener;
+  const { portGuess } = program.spec;
+  const advice = portGuess?.port === program.ownPort ? `. ${portGuessText(portGuess)}` : "";
   let elsewhereSince: number | undefined = undefined;
   let others: readonly number[] = [];
   const begunAt = clock.now();
@@ -106,8 +109,8 @@ async function untilHealthy(
         [others, searchedAt] = [portsOf(program), clock.now()];
       elsewhereSince = others.length === 0 ? undefined : (elsewhereSince ?? clock.now());
       const isHopeless = elsewhereSince !== undefined && clock.now() - elsewhereSince >= times.otherPortMs;
-      onReason(absenceOf(program.ownPort, others), isHopeless);
-    } else onReason(result.reason, false);
+      onReason(absenceOf(program.ownPort, others) + advice, isHopeless);
+    } else onReason(result.reason + advice, false);
     const wait = (clock.now() - begunAt) * PROBE_INTERVAL_SHARE;
     await sleep(Math.min(Math.max(wait, PROBE_INTERVAL_MS), PROBE_INTERVAL_MS_MAX));
   }

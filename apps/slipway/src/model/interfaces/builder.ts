@@ -45,8 +45,10 @@ export interface Succession {
 
 /** What an image declares about how it runs. Plans of earlier versions of Slipway have only `port` and `user`. */
 export interface ImageConfig {
-  /** The one that it exposes. */
+  /** The preferred one of the ports that it exposes. */
   readonly port?: number;
+  /** The remaining exposed ports, in order of preference. */
+  readonly otherPorts?: readonly number[];
   readonly user?: string;
   /** For a cluster. Set unless the kubelet can verify and apply `user` itself. */
   readonly account?: ImageAccount;

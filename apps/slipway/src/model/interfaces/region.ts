@@ -1,6 +1,7 @@
 import type { Writable } from "node:stream";
 
 import type { PatchDocument } from "../cluster-patch.ts";
+import type { PortGuess } from "../image-ports.ts";
 import type { ImageConfig } from "./builder.ts";
 
 /** Instances of one program of a deployment for a region to run. It never changes: another version is another deployment. */
@@ -37,6 +38,8 @@ export interface InstanceSpec {
   readonly cpus?: number;
   /** Where the image listens in its container. Default: the port that it exposes, or any. */
   readonly port?: number;
+  /** See `Plan`. Used only in messages. */
+  readonly portGuess?: PortGuess;
   readonly imageConfig?: ImageConfig;
   /** What only a cluster needs to know. */
   readonly cluster?: ImageConfig & {
@@ -51,7 +54,7 @@ export interface InstanceSpec {
 /** What the folder of a deployment is made of. */
 export type VersionSpec = Pick<InstanceSpec, "deployment" | "artifact" | "image" | "files">;
 
-export type ImageVersion = VersionSpec & Pick<InstanceSpec, "imageConfig" | "health" | "port">;
+export type ImageVersion = VersionSpec & Pick<InstanceSpec, "imageConfig" | "health" | "port" | "portGuess">;
 
 /** The complete desired state of a region. A higher generation replaces a lower one. */
 export interface DesiredInstances {

@@ -7,73 +7,105 @@ import {
   documentsFor,
   fieldsAt,
   itemsOf,
-  PROBES,
   type Fields,
   type PatchDocument,
 } from "../cluster-patch.ts";
+import { guessAmong, type PortGuess } from "../image-ports.ts";
+import { AUXILIARY_NAME, isPort, PortCandidates, TRAFFIC_NAMES } from "./port-candidates.ts";
 import { selects } from "./processes.ts";
 import { protocolMismatch, protocolOf } from "./protocols.ts";
 import type { ReadDocument } from "./read-patch.ts";
 import { isCompleteDeployment, mapFields, type Findings } from "./translate.ts";
 
-const TRAFFIC_NAMES: readonly unknown[] = ["http", "web"];
-const OTHER_NAME = /metric|prom|admin|manage|debug|health|jmx/;
 const TO_CHANGE = 'To change that, set "port" in slipway.json.';
-const PORT_MAX = 65_535;
 
 export interface KnownPorts {
   /** "port" in slipway.json. */
   readonly setting: number | undefined;
-  readonly image: number | undefined;
+  /** The result of `exposedPorts`. */
+  readonly exposed: readonly number[];
 }
 
-/** `port` is set if the patch decides it. A partial document decides only if neither slipway.json nor the image has a port. */
+export interface PortChoice {
+  /** Set if the patch decides the port. */
+  readonly port: number | undefined;
+  readonly guess: PortGuess | undefined;
+  readonly warnings: readonly string[];
+}
+
+/** A partial patch decides only if neither slipway.json nor the image has a port, because earlier releases used the image's port. */
 export function choosePort(
   documents: readonly ReadDocument[],
   skipped: readonly Fields[],
-  { setting, image }: KnownPorts,
-): { readonly port: number | undefined; readonly warnings: readonly string[] } {
+  { setting, exposed }: KnownPorts,
+): PortChoice {
   const { web, server, servicePorts } = webOf(documents, skipped);
   const apps = appContainersOf(web);
-  const declared = tcpPortsOf(apps);
-  const numberOf = (port: unknown): unknown =>
-    declared.find(({ name, containerPort }) => name === port || containerPort === port)?.["containerPort"];
-  const named = declared.find(({ name }) => TRAFFIC_NAMES.includes(name))?.["containerPort"];
+  const ports = new PortCandidates(apps, servicePorts, exposed);
+  const { named, declared, likelyDeclared, likelyExposed } = ports;
+  const [image] = exposed;
   const variable = portVariableOf(apps);
-  const isOther = (port: unknown): boolean =>
-    declared.some(({ name, containerPort }) => containerPort === port && OTHER_NAME.test(String(name)));
   const targets = servicePorts.map(({ targetPort, port }) => targetPort ?? port);
   const proxy = proxyOf(web, targets.length === 0 && named === undefined ? TRAFFIC_NAMES : targets);
   const served = targets
-    .map((target) => numberOf(target) ?? (proxy === undefined ? target : undefined))
+    .map((target) => ports.numberOf(target) ?? (proxy === undefined ? target : undefined))
     .filter(isPort);
-  const main = proxy === undefined ? served.filter((each) => !isOther(each)) : [];
-  const candidates =
-    server === undefined
-      ? [image === undefined ? named : undefined]
-      : [
-          variable,
-          ...(main.some((each) => each === named) ? [] : main),
-          named,
-          ...served,
-          numberOf(image ?? 0),
-          ...declared.map(({ containerPort }) => containerPort).filter((each) => !isOther(each)),
-        ].filter(isPort);
+  const main = proxy === undefined ? [...new Set(ports.likely(served))] : [];
+  const preferred = [variable, ...(main.some((each) => each === named) ? [] : main), named];
+  const ofManifest = [...preferred, ...ports.likely(served), ...likelyDeclared, ...served].filter(isPort);
+  const unlikely = image === undefined ? declared.filter((each) => !ports.isAuxiliary(each)) : [];
+  const ofComplete = ofManifest.length > 0 ? ofManifest : [...likelyExposed, ...unlikely];
+  const ofPartial = image === undefined && named !== undefined ? [named] : [];
+  const candidates = server === undefined ? ofPartial : ofComplete;
   const isPlain = (each: unknown): boolean => protocolOf(each, web, servicePorts).tls === undefined;
   const stated = [isPort(variable) ? candidates[0] : candidates.find(isPlain), ...candidates].find(isPort);
   const probed =
-    server !== undefined && (setting ?? stated ?? image) === undefined
-      ? probePortsOf(apps).find(isPort)
-      : undefined;
-  const port = setting === undefined ? (stated ?? probed) : undefined;
+    server !== undefined && (setting ?? stated ?? image) === undefined ? ports.probed[0] : undefined;
+  const chosen = setting === undefined ? (stated ?? probed) : undefined;
+  // The patch does not decide a port that only the image names.
+  const port = chosen === image && ofManifest.length === 0 ? undefined : chosen;
   const used = setting ?? port ?? image;
+  const isCertain = setting !== undefined || used === variable || used === named;
+  const rivals = [main, likelyDeclared].find((list) => list.some((each) => each === used)) ?? [
+    ...likelyDeclared,
+    ...ports.likely(ports.probed),
+    ...likelyExposed,
+  ];
+  const guess = isCertain ? undefined : guessAmong(used, rivals.filter(isPlain));
+  const skippedTls = stated === candidates[0] ? undefined : candidates[0];
+  const selection = { port, used, probed, skippedTls, variable, main, proxy };
+  return { port, guess, warnings: portWarnings(selection, ports, { setting, exposed }) };
+}
+
+interface Selection {
+  /** See `PortChoice`. */
+  readonly port: number | undefined;
+  /** The port that gets the traffic, unless Slipway is free to choose one. */
+  readonly used: number | undefined;
+  /** Set if only a probe names the port. */
+  readonly probed: number | undefined;
+  /** The port that would have been selected if it did not require TLS. */
+  readonly skippedTls: number | undefined;
+  /** See `portVariableOf`. */
+  readonly variable: number;
+  /** The targets of Services that may serve HTTP. */
+  readonly main: readonly number[];
+  /** See `proxyOf`. */
+  readonly proxy: string | undefined;
+}
+
+function portWarnings(
+  { port, used, probed, skippedTls, variable, main, proxy }: Selection,
+  { named, declared }: PortCandidates,
+  { setting, exposed }: KnownPorts,
+): readonly string[] {
   const origin = setting === undefined ? "which the image exposes" : 'the "port" in slipway.json';
   const destination = used === undefined ? "the port that it passes in PORT" : `port ${used}, ${origin}`;
-  const others = [...new Set([...declared.map((each) => each["containerPort"]), variable].filter(isPort))];
+  const others = [...new Set([...declared, variable].filter(isPort))];
   const warnings: string[] = [];
-  if (port !== undefined && image !== undefined && port !== image)
+  if (port !== undefined && exposed.length > 0 && !exposed.includes(port))
     warnings.push(
-      `The patch declares port ${port}, but the image exposes port ${image}. Slipway sends traffic to port ${port} and passes it in PORT. If the application listens on port ${image}, change containerPort.`,
+      `The patch declares port ${port}, but the image exposes port ${exposed.join(", ")}. Slipway sends traffic to port ${port} and passes it in PORT. If the application listens on another port, change containerPort.`,
     );
   if (probed !== undefined)
     warnings.push(
@@ -88,38 +120,20 @@ export function choosePort(
     warnings.push(
       `A Service targets port ${main.join(", ")}, but the container also declares port ${main.includes(port) ? String(named) : port}. Slipway sends traffic to port ${port}. ${TO_CHANGE}`,
     );
-  if (port !== undefined && stated !== candidates[0])
+  if (port !== undefined && skippedTls !== undefined)
     warnings.push(
-      `Port ${String(candidates[0])} appears to require TLS, so Slipway sends traffic to port ${port}. ${TO_CHANGE}`,
+      `Port ${skippedTls} appears to require TLS, so Slipway sends traffic to port ${port}. ${TO_CHANGE}`,
     );
   if (proxy !== undefined && setting === undefined)
     warnings.push(
       `The sidecar ${JSON.stringify(proxy)} appears to be in front of the application, but Slipway sends traffic directly to the application. To keep the sidecar in front, set "port" in slipway.json to the sidecar's port, and set PORT in the env of the application's container.`,
     );
-  return { port, warnings };
-}
-
-function tcpPortsOf(apps: readonly Fields[]): readonly Fields[] {
-  return apps
-    .flatMap(({ ports }) => itemsOf(ports))
-    .filter(({ protocol, containerPort }) => (protocol ?? "TCP") === "TCP" && isPort(containerPort));
+  return warnings;
 }
 
 /** NaN unless `env` has a literal PORT. */
 function portVariableOf(apps: readonly Fields[]): number {
   return Number(apps.flatMap(({ env }) => itemsOf(env)).findLast(({ name }) => name === "PORT")?.["value"]);
-}
-
-/** The numbers and names of the ports that the probes of containers use. */
-export function probePortsOf(apps: readonly Fields[]): readonly unknown[] {
-  return apps
-    .flatMap((app) => PROBES.map((probe) => fieldsAt(app, probe)))
-    .flatMap((probe) => ["httpGet", "tcpSocket", "grpc"].map((kind) => fieldsAt(probe, kind)["port"]))
-    .filter((port) => port !== undefined);
-}
-
-function isPort(value: unknown): value is number {
-  return typeof value === "number" && Number.isInteger(value) && value > 0 && value <= PORT_MAX;
 }
 
 /** The documents of the web process, its complete manifest, and the TCP ports of the Services in the file that select it. */
@@ -137,7 +151,7 @@ function webOf(documents: readonly ReadDocument[], skipped: readonly Fields[]) {
     .filter((spec) => Object.keys(fieldsAt(spec, "selector")).length > 0)
     .filter((spec) => complete.some(({ document }) => selects(fieldsAt(spec, "selector"), document)))
     .flatMap(({ ports }) => itemsOf(ports))
-    .filter(({ name, protocol = "TCP" }) => protocol === "TCP" && !OTHER_NAME.test(String(name)));
+    .filter(({ name, protocol = "TCP" }) => protocol === "TCP" && !AUXILIARY_NAME.test(String(name)));
   return { web, server: complete[0], servicePorts };
 }
 

@@ -1,6 +1,7 @@
 /** Combines a patch with what the build has found. The result is stored in the plan, so a version never changes afterwards. */
 
 import { documentsFor, invalidPatch, PATCH_FILE, without, type PatchDocument } from "../cluster-patch.ts";
+import { guessAmong, type PortGuess } from "../image-ports.ts";
 import type { Built } from "../interfaces/builder.ts";
 import { resolveCommands } from "./commands.ts";
 import { choosePort, protocolFindings, resolvePortNames } from "./ports.ts";
@@ -11,6 +12,7 @@ import { documentWarnings, serviceLinkWarnings, skippedWarnings, workerWarnings 
 const WARNINGS_MAX = 50;
 
 export interface ResolvedPatch extends Pick<Built, "settings" | "workers"> {
+  readonly portGuess: PortGuess | undefined;
   /** Complete sentences. */
   readonly warnings: readonly string[];
 }
@@ -18,7 +20,10 @@ export interface ResolvedPatch extends Pick<Built, "settings" | "workers"> {
 /** @throws TerminalError "settings_invalid" that lists all problems. */
 export function resolvePatch(built: Built, hasCluster: boolean): ResolvedPatch {
   const { settings, workers = [] } = built;
-  if (settings.kubernetes === undefined) return { ...built, warnings: [] };
+  const { port: imagePort, otherPorts = [] } = built.imageConfig ?? {};
+  const exposed = imagePort === undefined ? [] : [imagePort, ...otherPorts];
+  const portGuess = settings.port === undefined ? guessAmong(imagePort, exposed) : undefined;
+  if (settings.kubernetes === undefined) return { ...built, portGuess, warnings: [] };
   const read = readDocuments(settings.kubernetes);
   const assigned = assignProcesses(
     read,
@@ -32,13 +37,11 @@ export function resolvePatch(built: Built, hasCluster: boolean): ResolvedPatch {
   );
   if (!hasCluster) {
     const unused = `${PATCH_FILE} has no effect, because no region of this deployment is in a cluster.`;
-    return { ...built, settings: { ...settings, kubernetes }, warnings: patch.length > 0 ? [unused] : [] };
+    const warnings = patch.length > 0 ? [unused] : [];
+    return { ...built, settings: { ...settings, kubernetes }, portGuess, warnings };
   }
-  const ports = choosePort(documents, read.skipped, {
-    setting: settings.port,
-    image: built.imageConfig?.port,
-  });
-  const port = settings.port ?? ports.port ?? built.imageConfig?.port;
+  const ports = choosePort(documents, read.skipped, { setting: settings.port, exposed });
+  const port = settings.port ?? ports.port ?? imagePort;
   const findings = [
     protocolFindings(documents, read.skipped, port, settings.protocol),
     workerImageFindings(documents, built.image),
@@ -73,6 +76,7 @@ export function resolvePatch(built: Built, hasCluster: boolean): ResolvedPatch {
   return {
     settings: { ...settings, kubernetes, instances, ...(ports.port !== undefined && { port: ports.port }) },
     ...(built.workers !== undefined && { workers: counted }),
+    portGuess: ports.guess,
     warnings: warnings.map((warning) => `${PATCH_FILE}: ${warning}`),
   };
 }

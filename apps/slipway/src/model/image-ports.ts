@@ -1,0 +1,38 @@
+/** Selects one of the ports that an image exposes, and describes a selection that is only a guess. */
+
+/** In order of preference. */
+export const USUAL_HTTP_PORTS: readonly number[] = [8080, 80, 3000, 8000];
+/** FTP, SSH, SMTP, DNS, MySQL, PostgreSQL and Redis. */
+export const NON_HTTP_PORTS: readonly number[] = [21, 22, 25, 53, 3306, 5432, 6379];
+const TLS_PORTS: readonly number[] = [443, 8443];
+
+export interface PortGuess {
+  /** The port that gets the traffic. */
+  readonly port: number;
+  /** Other ports that may serve HTTP. Never empty. */
+  readonly others: readonly number[];
+}
+
+/**
+ * The TCP ports in an image's `ExposedPorts`. The first one is passed in PORT, because an image that ignores PORT listens on a port that
+ * it exposes. A different order would change the port of existing applications.
+ */
+export function exposedPorts(ports: object | null | undefined): readonly number[] {
+  const exposed = Object.keys(ports ?? {})
+    .filter((port) => /^\d+(\/tcp)?$/.test(port))
+    .map((port) => Number.parseInt(port, 10))
+    .toSorted((one, other) => one - other);
+  return [...new Set([...USUAL_HTTP_PORTS.filter((port) => exposed.includes(port)), ...exposed])];
+}
+
+/** Undefined unless a candidate other than `port` may serve plain HTTP. */
+export function guessAmong(port: number | undefined, candidates: readonly number[]): PortGuess | undefined {
+  const excluded = new Set([port, ...NON_HTTP_PORTS, ...TLS_PORTS]);
+  const others = [...new Set(candidates)].filter((each) => !excluded.has(each));
+  return port === undefined || others.length === 0 ? undefined : { port, others };
+}
+
+/** Lacks its final period. */
+export function portGuessText({ port, others }: PortGuess): string {
+  return `Slipway guessed that port ${port} serves HTTP, but the image or the patch also names port ${others.join(", ")}. Set "port" in slipway.json to the application's HTTP port`;
+}

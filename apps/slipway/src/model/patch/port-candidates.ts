@@ -1,0 +1,91 @@
+/** Ranks the ports that a patch and an image name by how likely they are to serve the application's HTTP traffic. */
+
+import { fieldsAt, itemsOf, PROBES, type Fields } from "../cluster-patch.ts";
+import { NON_HTTP_PORTS, USUAL_HTTP_PORTS } from "../image-ports.ts";
+
+export const TRAFFIC_NAMES: readonly unknown[] = ["http", "web"];
+export const AUXILIARY_NAME = /metric|prom|admin|manage|debug|health|jmx/;
+const HTTP_NAME = /(^|-)(https?|web|www|ui|api|rest|frontend)($|-)/;
+const NON_HTTP_NAME =
+  /(^|-)(ssh|s?ftp|smtps?|imaps?|pop3|dns|ldaps?|mysql|postgres(ql)?|redis|amqp|mqtt|gossip|raft)($|-)/;
+const PORT_MAX = 65_535;
+
+/** The ports of the application's container. Each list is in order of preference, and may repeat a port. */
+export class PortCandidates {
+  readonly declared: readonly number[];
+  /** The ports that probes use. */
+  readonly probed: readonly number[];
+  /** The declared port with the name "http" or "web". */
+  readonly named: number | undefined;
+  readonly #entries: readonly Fields[];
+  readonly #servicePorts: readonly Fields[];
+  readonly #exposed: readonly number[];
+
+  /** `exposed` is the result of `exposedPorts`. */
+  constructor(apps: readonly Fields[], servicePorts: readonly Fields[], exposed: readonly number[]) {
+    this.#entries = apps
+      .flatMap(({ ports }) => itemsOf(ports))
+      .filter(({ protocol, containerPort }) => (protocol ?? "TCP") === "TCP" && isPort(containerPort));
+    this.#servicePorts = servicePorts;
+    this.#exposed = exposed;
+    this.declared = this.#entries.map(({ containerPort }) => containerPort).filter(isPort);
+    this.probed = probePortsOf(apps)
+      .map((port) => this.numberOf(port) ?? port)
+      .filter(isPort);
+    this.named = this.numberOf(this.#entries.find(({ name }) => TRAFFIC_NAMES.includes(name))?.["name"]);
+  }
+
+  /** Undefined unless the container declares a port with this name or number. */
+  numberOf(port: unknown): number | undefined {
+    if (port === undefined) return undefined;
+    const entry = this.#entries.find(({ name, containerPort }) => name === port || containerPort === port);
+    return entry?.["containerPort"] as number | undefined;
+  }
+
+  isAuxiliary(port: number): boolean {
+    return this.#isNamed(port, AUXILIARY_NAME);
+  }
+
+  /** Removes the ports whose name or number indicates another purpose, and puts those with an HTTP name first. */
+  likely(ports: readonly number[]): readonly number[] {
+    const rest = ports.filter((port) => !this.isAuxiliary(port));
+    return [
+      ...rest.filter((port) => this.#isNamed(port, HTTP_NAME)),
+      ...rest.filter((port) => !this.#isNamed(port, NON_HTTP_NAME) && !NON_HTTP_PORTS.includes(port)),
+    ];
+  }
+
+  /** A probe may use a management port, so it does not outrank the image's only port or a usual HTTP port. */
+  get likelyDeclared(): readonly number[] {
+    const exposed = this.#exposed;
+    const convincing = exposed.filter((port) => exposed.length === 1 || USUAL_HTTP_PORTS.includes(port));
+    const ranked = [...convincing, ...this.probed, ...exposed, ...this.declared];
+    return this.likely(ranked.filter((port) => this.declared.includes(port)));
+  }
+
+  /** An image also exposes the ports of its base image, so a probe's port comes first. */
+  get likelyExposed(): readonly number[] {
+    return this.likely([...this.probed.filter((port) => this.#exposed.includes(port)), ...this.#exposed]);
+  }
+
+  #isNamed(port: number, pattern: RegExp): boolean {
+    const isTarget = ({ targetPort, port: own }: Fields): boolean =>
+      (this.numberOf(targetPort ?? own) ?? targetPort ?? own) === port;
+    return [
+      ...this.#entries.filter(({ containerPort }) => containerPort === port),
+      ...this.#servicePorts.filter(isTarget),
+    ].some(({ name }) => pattern.test(String(name)));
+  }
+}
+
+/** The numbers and names of the ports that the probes of containers use. */
+export function probePortsOf(apps: readonly Fields[]): readonly unknown[] {
+  return apps
+    .flatMap((app) => PROBES.map((probe) => fieldsAt(app, probe)))
+    .flatMap((probe) => ["httpGet", "tcpSocket", "grpc"].map((kind) => fieldsAt(probe, kind)["port"]))
+    .filter((port) => port !== undefined);
+}
+
+export function isPort(value: unknown): value is number {
+  return typeof value === "number" && Number.isInteger(value) && value > 0 && value <= PORT_MAX;
+}
