@@ -121,8 +121,8 @@ export const FAILURES = {
     isRetryable: false,
   },
   no_node: {
-    meaning: "No node of the cluster has taken its pods.",
-    hint: 'Ask for less "memory" or "cpus", look at the selectors of slipway.kubernetes.yaml, or add a node.',
+    meaning: "The cluster could not schedule the pods on any node.",
+    hint: 'Add a node, or resolve the cause in the message: lower "memory" or "cpus" if resources are insufficient, or change the scheduling rules in slipway.kubernetes.yaml.',
     isRetryable: true,
   },
   cluster_refused: {

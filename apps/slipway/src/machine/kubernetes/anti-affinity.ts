@@ -1,14 +1,58 @@
 /** Anti-affinity rules that are meant for replicas, but also match the pods of other versions and of commands. */
 
 import { fieldsAt, itemsOf, without } from "../../model/cluster-patch.ts";
-import { LABELS, type ClusterObject, type Fields } from "./kinds.ts";
+import { annotationOf, conditionOf, labelOf, LABELS, type ClusterObject, type Fields } from "./kinds.ts";
 import { hasAny, selects } from "./label-selector.ts";
+import type { Namespace } from "./namespace.ts";
 
 const REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution";
 
 export const ANTI_AFFINITY_WARNING =
   "the required podAntiAffinity also applies between two versions. Slipway starts all new pods before it stops the old ones, so " +
-  `a rollout needs a free node or zone for each new pod. To avoid that, add "matchLabelKeys: [${LABELS.program}]" to the rule`;
+  `a rollout needs a free node or zone for each new pod. To avoid that, add "matchLabelKeys: [${LABELS.program}]" to the rule. ` +
+  "Both the live version and the next one need that key";
+const ADD_KEY = `To let versions share a node, the rule needs "matchLabelKeys: [${LABELS.program}]"`;
+
+/**
+ * Names the rule that keeps a pod away from the pods of another version, and the remedy. Undefined unless the scheduler reports such a
+ * conflict.
+ */
+export function antiAffinityAdvice(pod: ClusterObject, namespace: Namespace): string | undefined {
+  const { status, message = "" } = conditionOf(pod, "PodScheduled") ?? {};
+  if (status !== "False" || !message.includes("anti-affinity")) return undefined;
+  // Workers and the commands of `slipway run` start after the switch, when the previous version is about to stop.
+  if (!["web", "release"].includes(labelOf(pod, "role"))) return undefined;
+  const others = namespace
+    .all("Pod")
+    .filter(
+      (other) =>
+        namespace.isStaying(other) &&
+        other.spec?.["nodeName"] !== undefined &&
+        labelOf(other, "deployment") !== labelOf(pod, "deployment"),
+    );
+  const isOfEnvironment = (other: ClusterObject): boolean =>
+    annotationOf(other, "environment") === annotationOf(pod, "environment");
+  const blockers = others.filter((other) => repels(other, pod));
+  const blocker = blockers.find(isOfEnvironment) ?? blockers[0];
+  if (blocker === undefined) {
+    const avoided = others.find((other) => isOfEnvironment(other) && repels(pod, other));
+    return (
+      avoided &&
+      `Its required podAntiAffinity also matches the pods of ${labelOf(avoided, "deployment")}. ${ADD_KEY}. For a rollback, run "slipway stop" first`
+    );
+  }
+  const name = labelOf(blocker, "deployment");
+  const remedy = isOfEnvironment(blocker)
+    ? `Add a node, or deploy once with "keepsFiles": true in slipway.json, which stops ${name} first and causes a short outage`
+    : `Add a node, or change the rule in the environment of ${name}`;
+  return `The running version ${name} has a required podAntiAffinity that excludes this pod. A new version cannot change that rule. ${remedy}. ${ADD_KEY}`;
+}
+
+/** The API server has merged `matchLabelKeys` into the selectors of a stored pod. */
+function repels({ spec = {} }: ClusterObject, { metadata: { labels = {} } }: ClusterObject): boolean {
+  const rules = fieldsAt(fieldsAt(spec, "affinity"), "podAntiAffinity");
+  return itemsOf(rules[REQUIRED]).some((term) => selects(term["labelSelector"], labels));
+}
 
 export function repelsOtherVersions({ metadata: { labels = {} }, spec = {} }: ClusterObject): boolean {
   const rules = fieldsAt(fieldsAt(spec, "affinity"), "podAntiAffinity");

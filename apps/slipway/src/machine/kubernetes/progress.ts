@@ -2,6 +2,7 @@
 
 import { PATCH_FILE } from "../../model/cluster-patch.ts";
 import { portGuessText } from "../../model/image-ports.ts";
+import { antiAffinityAdvice } from "./anti-affinity.ts";
 import { conditionOf, containerOf, type ClusterObject } from "./kinds.ts";
 import type { Namespace } from "./namespace.ts";
 import { portOf, type Program } from "./objects.ts";
@@ -77,7 +78,9 @@ export function waitOfInstances(
   const hasEnough = instances.length - late.length >= pods;
   const stable = instances.filter(({ servingSince = Infinity }) => Date.now() - servingSince >= minReadyMs);
   if (hasEnough && (minReadyMs === 0 || stable.length >= pods) && refusal?.isFinal !== true) return undefined;
-  const waits = hasEnough ? [waitOfStability(minReadyMs)] : late.map(waitOfInstance);
+  const waits = hasEnough
+    ? [waitOfStability(minReadyMs)]
+    : late.map((instance) => waitOfInstance(namespace, instance));
   const missing = obstacleOfDeployment(namespace.get("Deployment", program.name)) ?? NO_POD;
   const wait = waitOfObjects(namespace, refusal) ??
     waits.find(({ isFinal }) => isFinal) ??
@@ -95,12 +98,17 @@ export function waitOfStability(minReadyMs: number): Wait {
 }
 
 /** Undefined once the application's container has been started. */
-function waitOfStart(pod: ClusterObject): Wait | undefined {
+function waitOfStart(namespace: Namespace, pod: ClusterObject): Wait | undefined {
   const obstacle = obstacleOf(pod);
   if (obstacle === undefined) return undefined;
-  if (obstacle.isInitializing !== true)
-    return { ...obstacle, stage: "rollout", reason: sentences([obstacle.reason, suspectProbesOf(pod)]) };
-  return { ...obstacle, stage: "init", pod: pod.metadata.uid, extraMs: startupAllowanceMs(pod) };
+  if (obstacle.isInitializing === true)
+    return { ...obstacle, stage: "init", pod: pod.metadata.uid, extraMs: startupAllowanceMs(pod) };
+  const advice = obstacle.code === "no_node" ? antiAffinityAdvice(pod, namespace) : undefined;
+  return {
+    ...obstacle,
+    stage: "rollout",
+    reason: sentences([obstacle.reason, advice, suspectProbesOf(pod)]),
+  };
 }
 
 /** The control plane withdraws only `Ready` when it loses contact with a node. A readiness gate has the same effect. */
@@ -109,9 +117,9 @@ function isOnSilentNode(pod: ClusterObject): boolean {
   return status === "False" && reason !== "ReadinessGatesNotReady" && areContainersReady(pod);
 }
 
-function waitOfInstance(instance: PodInstance): Wait {
+function waitOfInstance(namespace: Namespace, instance: PodInstance): Wait {
   const { pod, program } = instance;
-  const start = waitOfStart(pod);
+  const start = waitOfStart(namespace, pod);
   if (start !== undefined) return start;
   if (isOnSilentNode(pod))
     return {
@@ -191,7 +199,7 @@ export function waitOfCommand(
 ): Wait | undefined {
   const wait = waitOfObjects(namespace, refusal);
   if (wait !== undefined || pod === undefined) return wait ?? { ...NO_POD, stage: "rollout" };
-  if (!isOnSilentNode(pod)) return waitOfStart(pod);
+  if (!isOnSilentNode(pod)) return waitOfStart(namespace, pod);
   return { stage: "rollout", code: "release_failed", reason: "its node does not respond and may be lost" };
 }
 
