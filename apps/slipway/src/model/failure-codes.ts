@@ -161,8 +161,8 @@ export const FAILURES = {
     isRetryable: false,
   },
   smoke_failed: {
-    meaning: "The application's front page answers with an error, so no visitor was sent there.",
-    hint: 'Check its log. If the application has no page at /, set "health" in slipway.json to a path that works.',
+    meaning: "The application returned a server error for GET /, so Slipway did not switch traffic to it.",
+    hint: 'Check the deployment\'s log. If the application has no page at /, set "health" in slipway.json to a path that returns a status below 400.',
     isRetryable: false,
   },
   secret_decrypt_failed: {

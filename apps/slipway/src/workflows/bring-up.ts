@@ -336,14 +336,17 @@ function visit(
         };
         const status = await statusOf("/");
         if (status < STATUS_SERVER_ERROR) return status;
+        const healthStatus = health === undefined ? undefined : await statusOf(health);
         // As in the health check, a configured path must respond with a status below 400.
-        if (health !== undefined && (await statusOf(health)) < STATUS_CLIENT_ERROR) {
+        if (healthStatus !== undefined && healthStatus < STATUS_CLIENT_ERROR) {
           fallback = [
             `GET / returns ${status}. The deployment continues because its health path ${health} succeeds.`,
           ];
           return status;
         }
-        const message = `The front page of ${deployment} answers ${status}, so nobody was sent there.`;
+        const ofHealth =
+          healthStatus === undefined ? "" : ` and ${healthStatus} for its health path ${health}`;
+        const message = `${deployment} returned ${status} for GET /${ofHealth}, so Slipway did not switch traffic to it.`;
         if (attempt === VISIT_RETRY.attempts)
           throw new TerminalError(message, { code: "smoke_failed", status: 422 });
         throw new Error(message);

@@ -76,7 +76,7 @@ describe("a deployment", () => {
     assert.equal(detail.failure?.code, "upload_expired");
   });
 
-  it("leaves the live version alone when its front page answers with an error", async () => {
+  it("keeps the live version if the next one returns a server error for GET /", async () => {
     await using world = await World.open();
     const first = await world.deploy();
     const second = await world.begin();

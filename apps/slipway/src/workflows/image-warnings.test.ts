@@ -64,7 +64,9 @@ it("fails if / fails and the health path returns a client error through the edge
   const { builder, edge } = world.machine;
   builder.settings = { health: "/ready" };
   edge.visit = async (_host, _signal, deployment, path) => ({ status: path === "/" ? 500 : 404, deployment });
-  assert.equal((await world.views.deployment(await world.deploy())).failure?.code, "smoke_failed");
+  const { failure } = await world.views.deployment(await world.deploy());
+  assert.equal(failure?.code, "smoke_failed");
+  assert.match(failure.message, /returned 500 for GET \/ and 404 for its health path \/ready, so/);
 });
 
 it("warns when the link to another project replaces a variable of the image", async () => {
