@@ -52,12 +52,12 @@ export function resolveUser(text: string, files: AccountFiles): ImageAccount {
   return { uid: ownUid, gid, groups: supplementary, home: user?.[5] || "/", warnings };
 }
 
-/** `forcedUid` is the user of every container, if USER has no effect because Slipway does not run as root. */
+/** `forcedUid` is set if Slipway does not run as root. Every container then runs as that user, regardless of USER. */
 export function missingUserWarning(forcedUid?: number): string {
   const remedy =
     forcedUid === undefined
-      ? "add a USER that owns the folders that it writes to"
-      : "make the folders that it writes to writable for that user. A USER has no effect, because Slipway does not run as root";
+      ? "add a USER that owns the folders that the application writes to"
+      : "give that user write access to the folders that the application writes to. A USER has no effect, because Slipway does not run as root";
   return `The image has no USER, so it runs as user ${forcedUid ?? SUBSTITUTE_ID} instead of root. If it fails with "Permission denied", ${remedy}.`;
 }
 

@@ -343,7 +343,7 @@ export class Views {
   }
 
   #readinessOf(row: DeploymentRow, { regions, settings }: Plan, worker: string): WorkerReadiness | null {
-    // The region does not run the workers otherwise, so they would stay pending.
+    // Workers run only while their version is live and is not handing over. A stopped worker would stay pending.
     if (row.liveId !== row.id || row.status !== "ready" || row.isHandingOver === 1) return null;
     if (readinessFieldsOf(settings.kubernetes, worker).length === 0) return null;
     return this.#core.regions.find(({ name }) => name === regions[0])?.readinessOf?.(row.id, worker) ?? null;

@@ -297,7 +297,7 @@ export function endsOf({ pod, program }: PodInstance): Obstacle | undefined {
     (state?.running !== undefined && Date.now() - exit.at > FORGIVEN_MS)
   )
     return undefined;
-  const advice = lastRunOf(pod)?.exitCode === 0 ? ". It has to go on running" : "";
+  const advice = lastRunOf(pod)?.exitCode === 0 ? ". The process must keep running in the foreground" : "";
   return { code: "region_unhealthy", reason: `${exit.reason}${advice}`, isFinal: true };
 }
 

@@ -75,7 +75,10 @@ function running(open: Open, it: It): void {
     const reason = "its process ended with exit code 3";
     assert.deepEqual(region.list()[0]?.trouble, { kind: "start", reason });
     region.apply({ generation: 2, instances: [await appOf("shop-2", "say=bye")] });
-    await assert.rejects(region.whenHealthy("shop-2", signal), /exit code 0\. It has to go on running\.$/);
+    await assert.rejects(
+      region.whenHealthy("shop-2", signal),
+      /exit code 0\. The process must keep running in the foreground\.$/,
+    );
   });
 
   it("tells an accident from an instance that ends again and again", async (t) => {

@@ -30,8 +30,8 @@ const WELL_MS = 60_000;
 const ACCIDENTS_MAX = 2;
 const PORT_TAKEN = /EADDRINUSE|address already in use/i;
 const PORT_ADVICE = "It has to listen on the port that its environment variable PORT names";
-/** Its start command has begun a server in the background, for example. */
-const END_ADVICE = "It has to go on running";
+/** For exit code 0. A typical cause is a start command that runs the server in the background. */
+const END_ADVICE = "The process must keep running in the foreground";
 /** Time to end for a program that hangs, ms. */
 const HANGING_GRACE_MS = 2_000;
 
