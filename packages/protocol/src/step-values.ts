@@ -32,8 +32,11 @@ export function compareStepValues(
   if (baseline === "unreachable") return { ...NO_BASELINE, ...notCompared };
   if (typeof baseline !== "object" || baseline.isReplacement === true || baseline.stepValues === "unreadable")
     return notCompared;
+  const hasReadLess = repeated?.hasUnreadSteps === true && now.hasUnreadSteps !== true;
   const again =
-    repeated === undefined || repeated.stepValues === "unreadable" ? now.stepValues : repeated.stepValues;
+    repeated === undefined || repeated.stepValues === "unreadable" || hasReadLess
+      ? now.stepValues
+      : repeated.stepValues;
   const objection = objectionTo(now.stepValues, baseline.stepValues ?? [], again ?? []);
   if (objection !== undefined) return { ...objection, valuesDiffer: true };
   return (now.hasUnreadSteps ?? baseline.hasUnreadSteps) ? notCompared : {};

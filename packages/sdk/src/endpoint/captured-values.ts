@@ -38,12 +38,12 @@ type Use = { readonly hasKnownThis: boolean };
 export class CapturedValues {
   /** By path, such as "item.sku". */
   readonly hashes: Map<string, number> = new Map();
-  /** A function uses `this`, and its `this` could not be found. */
+  /** The `this` of a function could not be found, or instances may have displaced other values. */
   isPartial: boolean = false;
   readonly #sources: Sources;
   /** The step's function, and the local functions that it refers to. */
   readonly #functions = new Map<unknown, Use>();
-  /** The paths of the methods and getters whose text has been followed. */
+  /** The paths of the methods and getters whose text has been followed. `super.save` counts as the path "this.super.save". */
   readonly #methods = new Set<string>();
   readonly #privateFields = new Map<object, ReadonlyMap<string, unknown>>();
   #visits = 0;
@@ -70,7 +70,8 @@ export class CapturedValues {
       return scope === undefined ? [] : this.#follow(variable, valueIn(scope, variable), fields);
     });
     if (binding !== undefined) entries.push(["arguments", binding.values]);
-    if (hasKnownThis || !references.some(([variable]) => variable === "this")) return entries;
+    if (hasKnownThis || !references.some(([variable]) => variable === "this" || variable === "super"))
+      return entries;
     const receiver = binding?.receiver ?? reader.lexicalThisOf(target);
     this.isPartial ||= receiver === undefined;
     return [...entries, ...this.#followThis("this", receiver, target)];
@@ -79,9 +80,26 @@ export class CapturedValues {
   /** The values that `fn` takes from its `this`. */
   #followThis(path: string, receiver: unknown, fn: unknown): Entry[] {
     if (!this.#isReadable(receiver)) return [];
-    return referencesIn(fn).flatMap(([variable, ...fields]) =>
-      variable === "this" ? this.#follow(path, receiver, fields) : [],
-    );
+    return referencesIn(fn).flatMap(([variable, ...fields]) => {
+      if (variable === "super") return this.#followSuper(path, receiver, fields[0] ?? "");
+      return variable === "this" ? this.#follow(path, receiver, fields) : [];
+    });
+  }
+
+  /** The text does not tell which class `super` is, so this follows each inherited method with the name. */
+  #followSuper(path: string, receiver: object, name: string): Entry[] {
+    if (!this.#addMethod(`${path}.super.${name}`)) return [];
+    return prototypesOf(receiver).flatMap((prototype) => {
+      const code = codeOf(Object.getOwnPropertyDescriptor(prototype, name));
+      return typeof code === "function" ? this.#followThis(path, receiver, code) : [];
+    });
+  }
+
+  /** False if the method has been followed already, or if the limit is reached. */
+  #addMethod(path: string): boolean {
+    if (this.#methods.has(path) || this.#methods.size >= METHODS_MAX) return false;
+    this.#methods.add(path);
+    return true;
   }
 
   #follow(path: string, value: unknown, [field, ...rest]: readonly string[]): Entry[] {
@@ -89,28 +107,34 @@ export class CapturedValues {
     if (typeof value === "function") this.#addFunction(value, { hasKnownThis: false });
     if (field === undefined || typeof value !== "object" || value === null) return [[path, value]];
     const inner = `${path}.${field}`;
+    if (this.#hasProxy(value))
+      return this.#follow(inner, Object.getOwnPropertyDescriptor(value, field)?.value, rest);
     if (field.startsWith("#")) {
       const fields = this.#privateFieldsOf(value);
-      // The inspector does not list private methods among the fields. Such a method may use all of the instance.
+      // The text of a private method or getter is not available. It may use all of the instance.
       return fields.has(field) ? this.#follow(inner, fields.get(field), rest) : [[path, value]];
     }
     const own = Object.getOwnPropertyDescriptor(value, field);
-    const member = own ?? inheritedOf(value, field);
-    const code: unknown = member?.get ?? member?.value;
+    const code = codeOf(own ?? inheritedOf(value, field));
     if (typeof code !== "function") return this.#follow(inner, own?.value, rest);
     // A built-in method, as in `items.map(…)`, may use all of the value.
     if (isNative(code) || hasJson(value)) return [[path, value]];
-    if (this.#methods.has(inner) || this.#methods.size >= METHODS_MAX) return [];
-    this.#methods.add(inner);
+    if (!this.#addMethod(inner)) return [];
+    // The variables of an injected function are the configuration of the process.
+    const isInjected = path.startsWith("this.") && this.#sources.isShared(code);
     // A function in a field may have captured variables of the invocation. Its `this` is taken to be the object, as for a method.
-    if (own !== undefined) this.#addFunction(code, { hasKnownThis: true });
+    if (own !== undefined && !isInjected) this.#addFunction(code, { hasKnownThis: true });
     return this.#followThis(path, value, code);
   }
 
   /** Breadth first, so that one large object does not use up the limits. */
   #addBreadthFirst(queue: Entry[]): void {
     for (const [path, value] of queue) {
-      if (this.hashes.size >= VALUES_MAX || (this.#visits += 1) > VISITS_MAX) return;
+      if (this.hashes.size >= VALUES_MAX || (this.#visits += 1) > VISITS_MAX) {
+        // The first trial that meets a client cannot tell that it is shared, and spends the limits on it.
+        this.isPartial ||= this.#privateFields.size > 0;
+        return;
+      }
       if (path.length > PATH_LENGTH_MAX) continue;
       const text = primitiveText(value);
       if (text !== undefined && !this.hashes.has(path)) this.hashes.set(path, hash32(utf8.encode(text)));
@@ -121,7 +145,10 @@ export class CapturedValues {
   /** The first items or fields. */
   #partsOf(path: string, value: object): Entry[] {
     const parts: Entry[] = [];
-    if (value instanceof Uint8Array) return [[path, value.subarray(0, TEXT_LENGTH_MAX).join()]];
+    if (ArrayBuffer.isView(value)) {
+      const length = Math.min(value.byteLength, TEXT_LENGTH_MAX);
+      return [[path, new Uint8Array(value.buffer, value.byteOffset, length).join()]];
+    }
     if (isCollection(value)) {
       for (const item of value) if (parts.push([`${path}[${parts.length}]`, item]) === VALUES_MAX) break;
       return parts;
@@ -136,9 +163,17 @@ export class CapturedValues {
   }
 
   #isReadable(value: unknown): value is object {
-    if (typeof value !== "object" || value === null || this.#sources.reader.isProxy(value)) return false;
+    if (typeof value !== "object" || value === null || this.#hasProxy(value)) return false;
     if (isPlain(value) || isCollection(value) || value instanceof Date) return true;
     return !OPAQUE_CLASSES.some((opaque) => value instanceof opaque) && !this.#sources.isShared(value);
+  }
+
+  /** True if the value or one of its prototypes is a proxy. `instanceof` and the search for a method would run its traps. */
+  #hasProxy(value: object | null): boolean {
+    if (value === null) return false;
+    return (
+      this.#sources.reader.isProxy(value) || this.#hasProxy(Object.getPrototypeOf(value) as object | null)
+    );
   }
 
   #privateFieldsOf(instance: object): ReadonlyMap<string, unknown> {
@@ -171,8 +206,16 @@ function hasJson(value: object): value is { toJSON(): unknown } {
   return !isPlain(value) && typeof inheritedOf(value, "toJSON")?.value === "function";
 }
 
-function inheritedOf(value: object, field: string): PropertyDescriptor | undefined {
+function codeOf(member: PropertyDescriptor | undefined): unknown {
+  return member?.get ?? member?.value;
+}
+
+function prototypesOf(value: object): object[] {
   const prototype = Object.getPrototypeOf(value) as object | null;
-  if (prototype === null) return undefined;
-  return Object.getOwnPropertyDescriptor(prototype, field) ?? inheritedOf(prototype, field);
+  return prototype === null ? [] : [prototype, ...prototypesOf(prototype)];
+}
+
+function inheritedOf(value: object, field: string): PropertyDescriptor | undefined {
+  const owner = prototypesOf(value).find((prototype) => Object.hasOwn(prototype, field));
+  return owner && Object.getOwnPropertyDescriptor(owner, field);
 }

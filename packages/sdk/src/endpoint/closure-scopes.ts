@@ -77,10 +77,11 @@ export class ScopeReader {
     });
   }
 
-  /** By name, such as "#id". */
+  /** By name, such as "#id". Without private methods and getters. */
   privateFieldsOf(instance: object): ReadonlyMap<string, unknown> {
     return this.#inspector.inspect(instance, ({ privateProperties = [] }) => {
-      return new Map(privateProperties.map(({ name, value }) => [name, this.#inspector.valueOf(value)]));
+      const fields = privateProperties.filter(({ value }) => value !== undefined);
+      return new Map(fields.map(({ name, value }) => [name, this.#inspector.valueOf(value)]));
     });
   }
 

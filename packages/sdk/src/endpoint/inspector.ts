@@ -1,4 +1,5 @@
 /** An in-process session of `node:inspector`. A session in the same thread responds, and reports a pause, before `post` returns. */
+import { PauseWatchdog, type WorkerThreads } from "./pause-watchdog.ts";
 
 /** The inspector's reference to an object, or its copy of a primitive value. */
 export interface RemoteObject {
@@ -28,7 +29,11 @@ interface Session {
 }
 
 interface Builtins {
-  getBuiltinModule(name: "node:inspector"): { readonly Session: new () => Session };
+  getBuiltinModule(name: "node:inspector"): {
+    readonly Session: new () => Session;
+    url(): string | undefined;
+  };
+  getBuiltinModule(name: "node:worker_threads"): WorkerThreads;
   getBuiltinModule(name: "node:util"): { readonly types: Pick<Inspector, "isProxy"> };
   getBuiltinModule(name: "node:timers"): {
     setTimeout(callback: () => void, ms: number): { unref(): Timer };
@@ -61,7 +66,7 @@ export class Inspector {
   readonly #box: { value?: unknown } = {};
   readonly #boxId: string | undefined;
   /** Set while the debugger is enabled. */
-  #idleTimer: Timer | undefined = undefined;
+  #enabled: { readonly idleTimer: Timer; readonly watchdog: PauseWatchdog } | undefined = undefined;
 
   constructor(builtins: Builtins) {
     this.#builtins = builtins;
@@ -97,36 +102,49 @@ export class Inspector {
 
   /**
    * Pauses, calls `read` with the frames of the stack, and resumes, all within this call. Outside of this call the session accepts no
-   * pause, so a `debugger` statement of the user cannot stop the process.
+   * pause, so a `debugger` statement of the user cannot stop the process. Returns undefined if a pause is not safe.
    */
   whilePaused<Result>(read: (frames: never) => Result): Result | undefined {
+    // An attached debugger would show the pause and wait for its user. A watchdog can connect only to the main thread.
+    if (this.#builtins.getBuiltinModule("node:inspector").url() !== undefined) return undefined;
+    if (!this.#builtins.getBuiltinModule("node:worker_threads").isMainThread) return undefined;
+    const watchdog = this.#enableDebugger();
+    if (!watchdog.allowsPause) return undefined;
     let result: Result | undefined = undefined;
     const listener: PauseListener = ({ params }) => {
       try {
         result = read(params.callFrames);
       } finally {
+        watchdog.arm();
         this.#post("Debugger.resume", {});
       }
     };
-    this.#enableDebugger();
     this.#session.once("Debugger.paused", listener);
     this.#post("Debugger.setSkipAllPauses", { skip: false });
     // A minifier would remove the statement from this file.
     this.#post("Runtime.evaluate", { expression: "debugger" });
+    watchdog.disarm();
     this.#post("Debugger.setSkipAllPauses", { skip: true });
     this.#session.off("Debugger.paused", listener);
     return result;
   }
 
-  #enableDebugger(): void {
-    if (this.#idleTimer !== undefined) return this.#idleTimer.refresh();
+  #enableDebugger(): PauseWatchdog {
+    if (this.#enabled !== undefined) {
+      this.#enabled.idleTimer.refresh();
+      return this.#enabled.watchdog;
+    }
+    const watchdog = new PauseWatchdog(this.#builtins.getBuiltinModule("node:worker_threads"));
     this.#post("Debugger.enable", { maxScriptsCacheSize: 0 });
+    this.#post("Debugger.setSkipAllPauses", { skip: true });
     const disable = (): void => {
-      this.#idleTimer = undefined;
+      this.#enabled = undefined;
       this.#post("Debugger.disable", {});
+      watchdog.stop();
     };
     const timers = this.#builtins.getBuiltinModule("node:timers");
-    this.#idleTimer = timers.setTimeout(disable, DEBUGGER_IDLE_MS).unref();
+    this.#enabled = { idleTimer: timers.setTimeout(disable, DEBUGGER_IDLE_MS).unref(), watchdog };
+    return watchdog;
   }
 
   /** Puts `value` into the box, and returns a reference to what was there. */

@@ -176,6 +176,16 @@ it("runs no getter and no trap of a proxy, and ends on a cycle", async () => {
   assert.equal(await compare(go, go), "compatible");
 });
 
+it("runs no trap of a proxy in a prototype chain, and compares the own fields that the step names", async () => {
+  const traps = { get: use, getOwnPropertyDescriptor: use, getPrototypeOf: use };
+  const go = (id) => async (ctx) => {
+    const row = Object.create(new Proxy({}, traps), { id: { value: id } });
+    await ctx.run("reserve", () => use(row, row.save(), row.id));
+  };
+  assert.equal(await compare(go("a"), go("a")), "compatible");
+  assert.equal(await compare(go("a"), go("b")), "row.id differs");
+});
+
 it("compares the arguments of a bound function", async () => {
   const bound = (id) => (ctx) => ctx.run("reserve", use.bind(undefined, `${id}`));
   assert.equal(await compare(bound("a"), bound("a")), "compatible");
@@ -199,6 +209,9 @@ class Loan {
   #send() {
     return use(this.#id);
   }
+  get #reference() {
+    return `ref ${this.#id}`;
+  }
   readonly sendLater = () => use(this.id);
   readonly runner = { step: (fn) => this.ctx.run("reserve", fn) };
 
@@ -216,6 +229,9 @@ class Loan {
   }
   privateMethod() {
     return this.ctx.run("reserve", () => this.#send());
+  }
+  privateGetter() {
+    return this.ctx.run("reserve", () => use(this.#reference));
   }
   boundMethod() {
     return this.ctx.run("reserve", this.send.bind(this));
@@ -241,6 +257,7 @@ for (const way of [
   "getter",
   "method",
   "privateMethod",
+  "privateGetter",
   "boundMethod",
   "arrowField",
   "afterAwait",
@@ -250,12 +267,61 @@ for (const way of [
     const go = (id, note?) => (ctx) => new Loan(ctx, id, note)[way]();
     assert.equal(await compare(go("a"), go("a")), "compatible");
     assert.match(await compare(go("a"), go("b")), /^this\.#?id differs$/);
-    if (way !== "privateMethod") assert.equal(await compare(go("a", "x"), go("a", "y")), "compatible");
+    if (way !== "privateMethod" && way !== "privateGetter")
+      assert.equal(await compare(go("a", "x"), go("a", "y")), "compatible");
   });
+
+it("compares what an overridden method takes from this", async () => {
+  class Mortgage extends Loan {
+    override send() {
+      return super.send();
+    }
+    direct() {
+      return this.ctx.run("reserve", () => super.send());
+    }
+  }
+  for (const way of ["method", "direct"]) {
+    const go = (id, note?) => (ctx) => new Mortgage(ctx, id, note)[way]();
+    assert.equal(await compare(go("a", "x"), go("a", "y")), "compatible");
+    assert.equal(await compare(go("a"), go("b")), "this.id differs");
+  }
+});
+
+it("ignores the configuration of a dependency that a factory has made", async () => {
+  class Reminder extends Loan {
+    remind() {
+      return this.ctx.run("reserve", () => this.note.send(this.id));
+    }
+  }
+  const mailerFor = (url) => ({ send: (id) => use(url, id) });
+  const go = (mailer, id) => (ctx) => new Reminder(ctx, id, mailer).remind();
+  assert.equal(await compare(go(mailerFor("blue"), "a"), go(mailerFor("green"), "a")), "compatible");
+  assert.equal(await compare(go(mailerFor("blue"), "a"), go(mailerFor("green"), "b")), "this.id differs");
+});
+
+it("does not claim to have compared a value that a large client has displaced", async () => {
+  const go = (id) => {
+    const shared = new Loan(undefined, Array.from({ length: 50 }, Number));
+    return (ctx) => {
+      const [client, order] = [shared, { line: { item: { id: `${id}` } } }];
+      return ctx.run("reserve", () => use(client, order));
+    };
+  };
+  const [old, next] = [go("a"), go("b")];
+  assert.equal(await compare(old, next), "not compared");
+  assert.equal(await compare(old, next), "order.line.item.id differs");
+});
 
 it("does not claim to have compared a this that it cannot find", async () => {
   const go = (ctx) => new Loan(ctx, "a").afterOtherAwait();
   assert.equal(await compare(go, go), "not compared");
+});
+
+it("keeps a difference that the second trial could not read", async () => {
+  const go = (id) => (ctx) => new Loan(ctx, id).field();
+  const [next, old] = [await trial(go("a")), baselineOf(await trial(go("b")))];
+  const repeated = { ...next, outlook: { ...next.outlook, stepValues: [], hasUnreadSteps: true } };
+  assert.equal(conclude(next, old, false, repeated).detail, "this.id differs");
 });
 
 it("detects reordered awakeables in a field of this", async () => {
@@ -286,6 +352,7 @@ it("compares the instances that a step passes on, or whose methods it calls", as
     (id) => new URL(`https://shop.test/${id}`),
     (id) => new URLSearchParams({ id }),
     (id) => Buffer.from(id),
+    (id) => new DataView(new TextEncoder().encode(id).buffer),
   ]) {
     assert.match(await compare(passing(make, "a"), passing(make, "b")), /^value/, String(make));
     assert.equal(await compare(passing(make, "a"), passing(make, "a")), "compatible");
