@@ -34,5 +34,6 @@ export function guessAmong(port: number | undefined, candidates: readonly number
 
 /** Lacks its final period. */
 export function portGuessText({ port, others }: PortGuess): string {
-  return `Slipway guessed that port ${port} serves HTTP, but the image or the patch also names port ${others.join(", ")}. Set "port" in slipway.json to the application's HTTP port`;
+  const named = `${others.length === 1 ? "port" : "ports"} ${new Intl.ListFormat("en").format(others.map(String))}`;
+  return `Slipway guessed that port ${port} serves HTTP, but the image or the patch also names ${named}. Set "port" in slipway.json to the application's HTTP port`;
 }

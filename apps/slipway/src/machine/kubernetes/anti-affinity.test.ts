@@ -41,7 +41,7 @@ describe("a pod that an anti-affinity keeps off every node", () => {
     it(`names the live version's rule and how to stop that version first (${role})`, () => {
       assert.match(
         reasonOf(podOf("shop-1"), podOf("shop-2", { hasKey: true, role })),
-        /running version shop-1 has a required podAntiAffinity.*"keepsFiles": true.*matchLabelKeys/,
+        /running version shop-1 has a required podAntiAffinity.*"keepsFiles": true.*matchLabelKeys.*promotion, run "slipway stop/,
       );
     });
 
@@ -52,7 +52,7 @@ describe("a pod that an anti-affinity keeps off every node", () => {
 
   it("does not suggest keepsFiles for the rule of another environment", () => {
     const reason = reasonOf(podOf("shop-1", { environment: "preview" }), podOf("shop-2", { hasKey: true }));
-    assert.match(reason, /change the rule in the environment of shop-1/);
+    assert.match(reason, /to the rule in the environment of shop-1/);
   });
 
   it("gets no advice if another version is not the cause", () => {

@@ -11,7 +11,9 @@ export const ANTI_AFFINITY_WARNING =
   "the required podAntiAffinity also applies between two versions. Slipway starts all new pods before it stops the old ones, so " +
   `a rollout needs a free node or zone for each new pod. To avoid that, add "matchLabelKeys: [${LABELS.program}]" to the rule. ` +
   "Both the live version and the next one need that key";
-const ADD_KEY = `To let versions share a node, the rule needs "matchLabelKeys: [${LABELS.program}]"`;
+const KEY = `"matchLabelKeys: [${LABELS.program}]"`;
+const STOP_FIRST =
+  'For a rollback or a promotion, run "slipway stop PROJECT" first, which takes the application offline until that version is live';
 
 /**
  * Names the rule that keeps a pod away from the pods of another version, and the remedy. Undefined unless the scheduler reports such a
@@ -38,14 +40,14 @@ export function antiAffinityAdvice(pod: ClusterObject, namespace: Namespace): st
     const avoided = others.find((other) => isOfEnvironment(other) && repels(pod, other));
     return (
       avoided &&
-      `Its required podAntiAffinity also matches the pods of ${labelOf(avoided, "deployment")}. ${ADD_KEY}. For a rollback, run "slipway stop" first`
+      `Its required podAntiAffinity also matches the pods of ${labelOf(avoided, "deployment")}. To let versions share a node, add ${KEY} to the rule. ${STOP_FIRST}`
     );
   }
   const name = labelOf(blocker, "deployment");
   const remedy = isOfEnvironment(blocker)
-    ? `Add a node, or deploy once with "keepsFiles": true in slipway.json, which stops ${name} first and causes a short outage`
-    : `Add a node, or change the rule in the environment of ${name}`;
-  return `The running version ${name} has a required podAntiAffinity that excludes this pod. A new version cannot change that rule. ${remedy}. ${ADD_KEY}`;
+    ? `Add a node, or deploy once with both "keepsFiles": true in slipway.json and ${KEY} in the rule, and then remove "keepsFiles". That deployment stops ${name} first, which causes a short outage. ${STOP_FIRST}`
+    : `Add a node, or add ${KEY} to the rule in the environment of ${name}`;
+  return `The running version ${name} has a required podAntiAffinity that excludes this pod. A new version cannot change that rule. ${remedy}`;
 }
 
 /** The API server has merged `matchLabelKeys` into the selectors of a stored pod. */

@@ -60,7 +60,7 @@ function open(port = 1, more = {}) {
 it("names the other candidates if a new pod does not respond on a guessed port", () => {
   const { report, wait } = open(80, { portGuess: { port: 80, others: [8081, 9000] } });
   report(pod("new"));
-  assert.match(wait().reason, /guessed that port 80 .*port 8081, 9000\. Set "port" in slipway\.json/);
+  assert.match(wait().reason, /guessed that port 80 .*ports 8081 and 9000\. Set "port" in slipway\.json/);
 });
 
 describe("traffic to a pod", () => {
