@@ -141,6 +141,9 @@ function failureObjection(
     if (before.end === "wait")
       return thrown("cannot-tell", " after a timeout, where the current code keeps waiting");
   }
+  // The look-ahead of the current code has ended inside the block, which may rethrow the same error.
+  if (now.isTerminal && before?.detour !== undefined && before.detour.kind !== "repeat")
+    return thrown("cannot-tell", `, and the current code continues in a ${before.detour.kind} block`);
   const failsToo = old !== undefined && old.timers <= now.timers && (now.isTerminal || !old.isTerminal);
   return before === undefined || failsToo
     ? thrown("cannot-tell", ", and the current code fails with a different error")

@@ -282,6 +282,12 @@ const CASES: Record<string, Case> = {
     expected: "compatible",
     alone: "unknown no-baseline",
   },
+  "a removed catch block, which may have rethrown the error": {
+    old: compensating(late),
+    next: afterSleep(late),
+    expected: "unknown throws",
+    alone: "unknown no-baseline",
+  },
   "a new catch block that is not entered": {
     old: afterSleep(step),
     next: compensating(step),
