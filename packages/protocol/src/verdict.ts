@@ -134,9 +134,9 @@ function fieldsOf(json: string): Readonly<Record<string, unknown>> {
   }
 }
 
-/** True if no check can judge the invocation, however often it is repeated. `--unchecked` moves such invocations in a rollback. */
+/** True for an unknown verdict, which `--unchecked` overrides in a rollback. If the target did not respond, the check is repeated instead. */
 export function isUncheckable({ kind, cause }: Objection): boolean {
-  return kind === "cannot-tell" && ["sdk", "no-baseline", "other-values", "undo-removed"].includes(cause);
+  return kind === "cannot-tell" && cause !== "unreachable";
 }
 
 export function noAnswer(why: string): Objection {

@@ -70,8 +70,9 @@ export function RollBackDialog({ asked: { service, to }, onAsk, onChange, onEnd 
       </div>
       {plan !== undefined && (unchecked || uncheckable(plan) > 0) && (
         <label class="choice">
-          <input type="checkbox" checked={unchecked} onChange={() => setUnchecked(!unchecked)} /> Move those
-          too that cannot be checked: both versions make the same calls, with the same ids and items
+          <input type="checkbox" checked={unchecked} onChange={() => setUnchecked(!unchecked)} /> Also move
+          the invocations whose verdict is unknown. They can fail, repeat a step, or continue with other
+          values
         </label>
       )}
       <ReasonField isRequired />

@@ -20,7 +20,7 @@ export type RollBackRequest = {
   readonly from?: string;
   /** Allow handlers to disappear. */
   readonly breaking?: boolean;
-  /** Also move invocations that cannot be checked, because of their SDK or for lack of a baseline. */
+  /** Also move invocations whose verdict is unknown. */
   readonly unchecked?: boolean;
   readonly dryRun?: boolean;
 };
@@ -135,7 +135,7 @@ function invocationSentences({
     held > 0 &&
       `${counted(held, "was paused by an operator, and stays", "were paused by an operator, and stay")} paused.`,
     unchecked > 0 &&
-      `${counted(unchecked, "is", "are")} not fully checked: an incompatible invocation can stop with a journal mismatch, or continue with other values.`,
+      `${counted(unchecked, "is", "are")} not fully checked: an incompatible invocation can stop with a journal mismatch, fail, repeat a step, or continue with other values.`,
     notBegun > 0 && `${counted(notBegun, "queued call begins", "queued calls begin")} there.`,
     stay > 0 && `${counted(stay, "stays where it is", "stay where they are")}: keep that deployment running.`,
   ];
@@ -173,7 +173,7 @@ export function rollBackFailures({ failed }: RollBack): string | undefined {
   return `${counted(count, "invocation has", "invocations have")} failed permanently since the release${whoseText(tags)}.${why}`;
 }
 
-/** Number of invocations that stay only because no check can judge them. */
+/** Number of invocations that stay only because their verdict is unknown. */
 export function uncheckable({ staying }: RollBack): number {
   return staying.reduce((sum, group) => sum + (isUncheckable(group) ? group.count : 0), 0);
 }

@@ -32,7 +32,7 @@ export const rollBack: Command = defineCommand({
     },
     unchecked: {
       type: "boolean",
-      help: "also move invocations that cannot be checked, because of their SDK or because their current code is unreachable",
+      help: "also move invocations whose verdict is unknown; incompatible ones still stay",
     },
     "restart-failed": {
       type: "boolean",
@@ -110,7 +110,7 @@ function show(rollBack: RollBack, out: Output): void {
   printGroups(out, rollBack.staying);
   if (uncheckable(rollBack) > 0)
     out.print(
-      "\n--unchecked moves these too. That is safe only if both versions make the same calls of ctx, with the same ids and items.",
+      "\n--unchecked also moves the unknown invocations. Read the reasons first: such an invocation can fail, repeat a step, or continue with other values.",
     );
 }
 

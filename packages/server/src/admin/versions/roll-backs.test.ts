@@ -42,3 +42,15 @@ test("an invocation whose step values were not compared moves, and is reported a
   const { count, unchecked } = tally.result().going;
   assert.deepEqual([count, unchecked], [3, 2]);
 });
+
+test("an unchecked rollback takes every unknown verdict, unless the target did not respond", () => {
+  const w = new World({ monitored: false });
+  for (const id of ["old", "new"]) w.register([service("shop", ["buy"])], { id });
+  const row = w.tables.invocations.get(w.invoke("shop/buy")) ?? assert.fail();
+  const taken = (isUnchecked: boolean, kind: "stops" | "cannot-tell") =>
+    (["throws", "inserted", "other-wait", "sdk", "unreachable"] as const).filter((cause) =>
+      new Tally({ tables: w.tables } as never, "old", isUnchecked).takes(row, { kind, cause, reason: "" }),
+    );
+  assert.deepEqual(taken(true, "cannot-tell"), ["throws", "inserted", "other-wait", "sdk"]);
+  assert.deepEqual([taken(false, "cannot-tell"), taken(true, "stops")], [[], []]);
+});
