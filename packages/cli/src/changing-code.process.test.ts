@@ -123,8 +123,9 @@ test("runs whose version nobody serves are a problem, a metric and a list, until
   );
   assert.match(await text("deployments", "list"), /draining, unreachable +2 /);
   await text("deployments", "remove", deployment.id, "--force", "--yes");
-  // The way out that the list names, for one of them.
-  const [, wayOut] = /was removed[^]*then: holdfast (.*)/.exec(await text("deployments", "unserved"));
+  // The suggested command, for one of the invocations.
+  const [, wayOut] = /was removed[^]*run: holdfast (.*)/.exec(await text("deployments", "unserved"));
+  assert.equal(wayOut, `invocations move --deployment ${deployment.id} --resume`);
   await text(...wayOut.split(" "), "--service", "nap", "--handler", "doze", "--yes");
   assert.match(await text("deployments", "unserved"), /^1 invocation waits/);
   const health = await run("health");

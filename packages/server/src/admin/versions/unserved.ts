@@ -54,7 +54,7 @@ function missingAt(tables: Tables, place: Place): Objection | undefined {
       kind: "stops",
       cause: "deployment-removed",
       reason: `deployment ${place.deployment} was removed`,
-      edit: `Register fitting code, then: ${toLatest(place.deployment)}`,
+      edit: `Register compatible code. To move the invocations and resume paused ones, run: ${toLatest(place.deployment)} --resume`,
     };
   const service = row?.manifest.services.find(({ name }) => name === place.service);
   return service?.handlers.some(({ name }) => name === place.handler) === true
@@ -62,8 +62,9 @@ function missingAt(tables: Tables, place: Place): Objection | undefined {
     : handlerGone(place);
 }
 
+/** Unlike `resume --on`, a move replays each journal first, and leaves incompatible invocations where they are. */
 function toLatest(deployment: string): string {
-  return `holdfast invocations resume --deployment ${deployment} --status suspended,backing-off,paused --on latest`;
+  return `holdfast invocations move --deployment ${deployment}`;
 }
 
 /** The places of open invocations that lack their handler. It reads no stored row, and may name places that have been left. */
@@ -124,7 +125,7 @@ function objectionTo(
       kind: "stops",
       cause: "unreachable",
       reason: `deployment ${deployment} cannot be reached`,
-      edit: `Start its handlers again. Or, if the latest deployment is compatible: ${toLatest(deployment)}`,
+      edit: `Start its handlers again. Or move the compatible invocations to the latest deployment: ${toLatest(deployment)}`,
     };
   const judged = unfit.get(row.id);
   const isCurrent = judged?.deployment === deployment && judged.commandCount === row.commandCount;
