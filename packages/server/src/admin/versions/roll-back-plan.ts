@@ -1,7 +1,7 @@
 /** Works out what a rollback to a chosen release involves: the services, the deployments whose invocations move, and the warnings. */
 
 import type { DeploymentRow } from "@holdfast/engine";
-import { counted, type EndpointManifest, type RollBack } from "@holdfast/protocol";
+import { counted, declaredScheduleName, type EndpointManifest, type RollBack } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { totalOf } from "../../history/handler-health.ts";
@@ -133,10 +133,12 @@ function stoppedWork(
     .filter((group) => group.service === service && group.deployment === "" && group.status !== "completed")
     .filter(({ handler, count }) => count > 0 && served(handler) === undefined);
   const schedules = [...tables.schedules.declared()].filter(
-    ({ declared, ended }) =>
+    ({ name, declared, ended }) =>
       declared?.service === service &&
       ended === undefined &&
-      (served(declared.handler)?.schedules ?? []).length === 0,
+      !served(declared.handler)?.schedules?.some(
+        (each) => declaredScheduleName(service, declared.handler, each.name) === name,
+      ),
   );
   return [
     ...Array.from(
