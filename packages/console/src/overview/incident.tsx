@@ -6,7 +6,7 @@ import {
   type Incident,
   type IncidentAction,
 } from "@holdfast/protocol";
-import type { JSX } from "preact";
+import { Fragment, type JSX } from "preact";
 
 import { linkTo } from "../frame/place.ts";
 import { CANCEL, RESUME, TO_NEWEST, TRY_NOW } from "../parts/bulk-offers.ts";
@@ -111,11 +111,20 @@ export function IncidentFacts({ incident, bulk, onChange }: Props): JSX.Element 
       </dl>
       <ul>
         {actions.map((action) => (
-          <li key={action.label}>
-            <ActionButton action={action} bulk={bulk} />
-            <code dir="ltr">{action.command}</code>
-            <CopyButton text={action.command} />
-          </li>
+          <Fragment key={action.label}>
+            <li>
+              <ActionButton action={action} bulk={bulk} />
+              <code dir="ltr">{action.command}</code>
+              <CopyButton text={action.command} />
+            </li>
+            {action.caution !== undefined && (
+              <li>
+                <small>
+                  <Name>{`Caution: ${action.caution}`}</Name>
+                </small>
+              </li>
+            )}
+          </Fragment>
         ))}
       </ul>
       <Acknowledgement incident={incident} onChange={onChange} />

@@ -29,6 +29,8 @@ export type IncidentAction = {
   readonly label: string;
   /** The equivalent shell command. */
   readonly command: string;
+  /** What the action costs or risks, in complete sentences. */
+  readonly caution?: string;
 } & (
   | { readonly kind: "retry" | "resume" | "move" | "cancel"; readonly filter: InvocationFilter }
   | ({

@@ -1,10 +1,11 @@
 /**
  * The actions that incidents suggest. An action never selects invocations outside its incident, and never starts a completed
- * invocation or an occurrence again: only a person can know whether repeating its side effects is safe.
+ * invocation or an occurrence again: only a person can know whether repeating its side effects is safe. An action that can
+ * lose work or affect healthy calls says so in its `caution`.
  */
 
 import { pausesOf, type Invocation, type Tables } from "@holdfast/engine";
-import type { IncidentAction } from "@holdfast/protocol";
+import { counted, type IncidentAction } from "@holdfast/protocol";
 
 import { command, nameOf, pageOf, type Handler } from "./finding.ts";
 
@@ -53,12 +54,41 @@ export function bulkAction(kind: keyof typeof BULK, label: string, selection: Se
   return { kind, label, filter, command: command("invocations", verb, ...words) };
 }
 
-export function moveAction(selection: Selection): IncidentAction {
-  return bulkAction("move", "Move compatible calls to the newest code", selection);
+/** `advice` continues the outlook. */
+export type Moves = { readonly actions: readonly IncidentAction[]; readonly advice: string };
+
+/** A move of the calls that an earlier move has not rejected. If it rejected all of them, a dry run that shows why. */
+export function movesOf<Call extends { readonly id: string; readonly wasMoveRejected: boolean }>(
+  calls: readonly Call[],
+  select: (calls: readonly Call[]) => Selection,
+  caution: string | undefined,
+): Moves {
+  const movable = calls.filter(({ wasMoveRejected }) => !wasMoveRejected);
+  const rejected = calls.length - movable.length;
+  const advice =
+    rejected === 0
+      ? ""
+      : `. ${counted(rejected, "call")} did not pass the check for a move to the newest code. Such a call needs a compatible release, or must be cancelled`;
+  const move = bulkAction(
+    "move",
+    "Move compatible calls to the newest code",
+    select(movable.length > 0 ? movable : calls),
+  );
+  if (movable.length > 0) return { actions: [{ ...move, ...(caution && { caution }) }], advice };
+  const label = "Show why the calls cannot move";
+  const page = pageOf(["invocations", calls[0]?.id ?? ""]);
+  return { actions: [{ kind: "open", label, page, command: `${move.command} --dry-run` }], advice };
 }
 
 export function cancelAction(label: string, id: string): IncidentAction {
-  return { kind: "cancel", label, filter: { ids: [id] }, command: command("invocations", "cancel", id) };
+  return {
+    kind: "cancel",
+    label,
+    filter: { ids: [id] },
+    command: command("invocations", "cancel", id),
+    caution:
+      "The call fails permanently, and so do its callers unless they catch the error. Only steps that have an undo are reversed.",
+  };
 }
 
 export function isPaused(tables: Tables, { service, handler }: Handler): boolean {
@@ -70,8 +100,9 @@ export function hasExpiry({ extras }: Readonly<Invocation>): boolean {
   return extras?.queueing?.expireAfterMs !== undefined;
 }
 
-export function pauseAction({ service, handler }: Handler): IncidentAction {
+export function pauseAction(tables: Tables, { service, handler }: Handler): IncidentAction {
   const name = nameOf({ service, handler });
+  const holdsKey = tables.service(service)?.handlers.get(handler)?.kind === "exclusive";
   return {
     kind: "pause",
     service,
@@ -79,5 +110,6 @@ export function pauseAction({ service, handler }: Handler): IncidentAction {
     label: `Pause ${name}`,
     page: pageOf(["services", service]),
     command: command("services", "pause", name, "--because", "calls are failing"),
+    caution: `All calls to ${name} and their callers wait until you end the pause.${holdsKey ? " A waiting call also blocks the other handlers of its key." : ""}`,
   };
 }

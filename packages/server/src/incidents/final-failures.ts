@@ -25,7 +25,7 @@ import {
   type Finding,
   type Handler,
 } from "./finding.ts";
-import { beginningOf, pastRollbackOf } from "./release.ts";
+import { beginningOf, failedChangeOf, isFailingNow, pastRollbackOf } from "./release.ts";
 import { tagsOf, whose, type Survey } from "./survey.ts";
 import { RECENT_MS, seriesOf, type Usual } from "./usual.ts";
 
@@ -37,6 +37,8 @@ const PAST_MIN = 10;
 /** The smallest abnormal increase of the share, and the share that is abnormal without a history. */
 const SHARE_MIN = 0.2;
 const SHARE_WITHOUT_PAST = 0.9;
+/** Below this share, a pause would stop too many calls that succeed. */
+const PAUSE_SHARE_MIN = 0.9;
 /** Standard deviations by which a share must exceed the usual share. */
 const DEVIATIONS = 5;
 /** Handlers whose failures one check reads, and how many of each. */
@@ -103,7 +105,9 @@ function unresolved(survey: Survey, recent: readonly HistorySeries[], found: rea
     if (found.some((one) => one.identity === identity)) return [];
     const isServed = survey.engine.tables.service(service)?.handlers.has(handler) === true;
     const { ended, failed } = sumOf(endedOf(recent, { service, handler }));
-    return isServed && ended === failed ? [finding] : [];
+    // A rollback or a pause that was suggested hours ago may now stop a fixed release.
+    const actions = finding.actions.filter(({ kind }) => kind === "open");
+    return isServed && ended === failed ? [{ ...finding, actions }] : [];
   });
 }
 
@@ -209,8 +213,8 @@ function unusualShare(usual: number, ended: number): number {
   return Math.max(usual + SHARE_MIN, byChance);
 }
 
-/** Undefined if the calls were cancelled or killed, except for a few. */
-async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause | undefined> {
+/** The newest failures of the surge. Undefined if the calls were cancelled or killed, except for a few. */
+async function readFailures(survey: Survey, of: Handler, surge: Surge) {
   const { tables } = survey.engine;
   const read = [];
   let cancelled = 0;
@@ -229,9 +233,18 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
       hasExpiry: hasExpiry(row),
     });
   }
+  return cancelled > read.length && read.length < FAILED_MIN ? undefined : read;
+}
+
+async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause | undefined> {
+  const { tables } = survey.engine;
+  const read = await readFailures(survey, of, surge);
+  if (read === undefined) return undefined;
   const usual = mostCommon(read, ({ group }) => group);
-  const [newest] = usual;
-  if (cancelled > read.length && read.length < FAILED_MIN) return undefined;
+  // If calls keep failing after a release or a rollback, their error replaces the earlier one.
+  const change = failedChangeOf(survey.engine, of);
+  const later = read.filter(({ at }) => at >= (change?.at ?? Infinity));
+  const [newest] = later.length > 0 ? mostCommon(later, ({ group }) => group) : usual;
   const first = Math.min(survey.now, ...usual.map(({ at }) => at));
   const began = read.length > 0 && read.length < ROWS ? first : surge.at;
   const deployments = usual.map(({ deployment }) => deployment);
@@ -245,12 +258,15 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
   const isExpiring = newest?.isExpired === true;
   const paused = isExpiring && isPaused(tables, of) ? "The handler is paused. " : "";
   const failures = pageOf(["failures"], { service: of.service });
-  // Expiry keeps counting during a pause, and a pause would also stop the calls of a ticket that still succeed.
-  const mayPause = severity === "page" && !read.some((one) => one.hasExpiry);
+  const mayPause =
+    surge.share >= PAUSE_SHARE_MIN && isFailingNow(survey.engine, of) && !read.some((one) => one.hasExpiry);
   const remedies = isExpiring
     ? [RULES_ACTION]
-    : [...(rollBack === undefined ? [] : [rollBack]), ...(mayPause ? [pauseAction(of)] : [])];
+    : [...(rollBack === undefined ? [] : [rollBack]), ...(mayPause ? [pauseAction(tables, of)] : [])];
   const after = afterRollback(survey, of, deployments);
+  const cause =
+    newest && short(`${paused}${newest.where === "" ? "" : `${newest.where}: `}${newest.message}`);
+  const error = newest && { id: `final ${newest.group}`, text: `Calls now fail permanently: ${cause}` };
   const finding: Finding = {
     identity: failingIdentity(of),
     kind: "failing",
@@ -261,9 +277,8 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
       ? `Calls to ${nameOf(of)} have been expiring before they start since ${sentenceTime(began)}`
       : `${nameOf(of)} has been failing ${words}${after?.title ?? ""}`,
     impact: `${counted(surge.failed, "call")}${whose(tags, read.length < surge.failed)} failed permanently (recent failure rate ${percent(surge.share)}${normally})`,
-    ...(newest === undefined
-      ? {}
-      : { cause: short(`${paused}${newest.where === "" ? "" : `${newest.where}: `}${newest.message}`) }),
+    ...(cause && { cause }),
+    causes: [change ?? [], error ?? []].flat(),
     outlook: `The failed calls are not retried. Their callers have received the error${after?.advice ?? ""}`,
     calls: surge.failed,
     tags,

@@ -32,6 +32,15 @@ export type DetectorState = {
   readonly isFinal?: true;
 };
 
+/** A reason to alert again if it appears in an incident that was already announced. */
+export type AlertCause = {
+  readonly id: string;
+  /** A line of the alert. */
+  readonly text: string;
+  /** When it occurred, if that is known. It is not news if the incident was found later. */
+  readonly at?: number;
+};
+
 export type Finding = Omit<
   Incident,
   "id" | "since" | "healedAt" | "continuedIn" | "wasCancelled" | "acknowledged"
@@ -45,6 +54,7 @@ export type Finding = Omit<
   readonly isUnsent?: true;
   /** The affected invocations that were read, or schedules. They identify a problem that continues under another identity. */
   readonly callIds?: readonly string[];
+  readonly causes?: readonly AlertCause[];
   readonly state?: DetectorState;
 };
 
@@ -97,6 +107,7 @@ function merge(worse: Finding, other: Finding): Finding {
     ...join("outlook", ". "),
     graceMs: Math.min(graceMs, other.graceMs ?? 0),
     callIds: [...(worse.callIds ?? []), ...(other.callIds ?? [])],
+    causes: [...(worse.causes ?? []), ...(other.causes ?? [])],
     actions: [...worse.actions, ...other.actions.filter(({ label }) => !labels.has(label))],
   };
 }

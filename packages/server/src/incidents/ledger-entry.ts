@@ -17,7 +17,7 @@ export type Acknowledgement = {
   readonly calls: number;
 };
 
-type StoredFinding = Omit<Finding, "callIds">;
+type StoredFinding = Omit<Finding, "callIds" | "causes">;
 
 export type Entry = {
   readonly id: string;
@@ -41,6 +41,12 @@ export type Entry = {
   acknowledgement?: Acknowledgement | undefined;
   /** The last event about the acknowledgement was "acknowledged". */
   isAcknowledgementSent?: boolean;
+  /** The ids of the causes that the incident had in its alerts. */
+  announcedCauses?: readonly string[];
+  /** A cause that is not announced yet, and since when every check has found it. */
+  pendingCause?: { readonly id: string; readonly since: number } | undefined;
+  /** The alerts for new causes so far, and the earliest time of the next one. */
+  causeAlerts?: { readonly count: number; readonly nextAt: number };
   /** Number of events so far. */
   events?: number;
 };
@@ -105,6 +111,9 @@ export const ENTRY_DOCUMENT: StoredDocument<Entry> = new StoredDocument({
       object<Acknowledgement>({ at: number, by: text, note: text, severity, calls: number }),
     ),
     isAcknowledgementSent: optional(boolean),
+    announcedCauses: optional(array(string)),
+    pendingCause: optional(object<{ id: string; since: number }>({ id: string, since: number })),
+    causeAlerts: optional(object<{ count: number; nextAt: number }>({ count: number, nextAt: number })),
     events: optional(number),
   }),
 });

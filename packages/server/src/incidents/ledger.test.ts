@@ -133,3 +133,28 @@ test("an acknowledgement given before a higher severity is announced is repeated
   assert.deepEqual(check(ledger, 2.5, page), ["2 acknowledged"]);
   assert.deepEqual(check(ledger, 3, page), ["3 worsened", "4 acknowledged"]);
 });
+
+test("a new cause is sent once, after it has lasted a minute", () => {
+  const ledger = emptyLedger();
+  const having = (...ids: string[]) => finding({ causes: ids.map((id) => ({ id, text: id })) });
+  const checks = [["a"], ["a"], ["a", "b"], ["a"], ["b"], ["b"], ["a"], ["a"], ["b"], ["b"]];
+  assert.deepEqual(
+    checks.map((ids, n) => check(ledger, 10 * n, having(...ids)).join()),
+    ["", "1 began", "", "", "", "2 worsened", "", "", "", ""],
+  );
+  const earlierRelease = finding({ causes: [{ id: "change", text: "", at: 0 }] });
+  assert.deepEqual(
+    [100, 110].flatMap((minutes) => check(ledger, minutes, earlierRelease)),
+    [],
+  );
+});
+
+test("errors that keep changing cause ever fewer alerts", () => {
+  const ledger = emptyLedger();
+  const minutes = Array.from({ length: 24 * 60 }, (_, minute) => minute);
+  const causes = (minute: number) => [{ id: `error ${Math.floor(minute / 2)}`, text: "" }];
+  assert.deepEqual(
+    minutes.filter((minute) => check(ledger, minute, finding({ causes: causes(minute) })).length > 0),
+    [1, 3, 9, 19, 39, 79, 159, 319, 639, 1279],
+  );
+});

@@ -3,7 +3,7 @@
  *
  * A finding is shown immediately. After a minute it is announced and stored, so that it survives a restart or a change of leader. It is
  * shown as resolved as soon as a check no longer finds it, but is closed only after five more minutes: if it returns before then, it is
- * the same incident and nothing is announced. The severity of an open incident only rises.
+ * the same incident and nothing is announced. The severity of an open incident only rises. A new cause is announced as "worsened".
  *
  * An incident whose calls now belong to another incident also ends, but is not called resolved: it refers to the other incident.
  * Neither is one whose failing calls were cancelled or killed.
@@ -26,6 +26,7 @@ import { iso } from "../base/shown-time.ts";
 import { documentsUnder } from "../engine/documents.ts";
 import { mergeFindings, rank, worstFirst, type Finding, type Known } from "./finding.ts";
 import { ENTRY_DOCUMENT, ENTRY_PREFIX, entryChange, entryRemoval, type Entry } from "./ledger-entry.ts";
+import { markAnnounced, takeNewCauses } from "./new-causes.ts";
 
 const COUNTS_AFTER_MS = MINUTE;
 const NOTE_COUNTS_AFTER_MS = 5 * MINUTE;
@@ -49,7 +50,10 @@ export type News = {
   /** Numbers the events of one incident from 1. The same kind of event can occur more than once. */
   readonly sequence: number;
   readonly incident: Incident;
+  /** Describes the causes that made the incident worse. */
+  readonly newCauses?: readonly string[];
 };
+type Event = Pick<News, "event" | "newCauses">;
 /** The caller stores the changes in the same record as the alerts for the news. */
 export type Update = { readonly news: News[]; readonly changes: DocumentChange[] };
 /** Call `apply` when `change` is durable, with no update in between. */
@@ -143,10 +147,10 @@ export class Ledger {
       if (isAcknowledged && worst.requiresAcknowledgement === true) {
         entry.healedAt = acknowledgement.at;
         this.#close(entry);
-        this.#announce(update, "healed", entry);
+        this.#announce(update, { event: "healed" }, entry);
       } else if (isAcknowledged !== isAcknowledgementSent && counted !== "note") {
         entry.isAcknowledgementSent = isAcknowledged;
-        this.#announce(update, isAcknowledged ? "acknowledged" : "unacknowledged", entry);
+        this.#announce(update, { event: isAcknowledged ? "acknowledged" : "unacknowledged" }, entry);
       } else continue;
       this.#store(update, entry, now);
     }
@@ -220,7 +224,7 @@ export class Ledger {
     return entry;
   }
 
-  #see({ callIds = [], ...finding }: Finding, now: number): void {
+  #see({ callIds = [], causes: _causes, ...finding }: Finding, now: number): void {
     const { identity, since, graceMs = 0, requiresAcknowledgement } = finding;
     let entry = this.#lasting.get(identity);
     if (entry === undefined) {
@@ -240,31 +244,39 @@ export class Ledger {
     }
   }
 
-  #continue(entry: Entry, now: number): News["event"] | undefined {
+  #continue(entry: Entry, now: number): Event | undefined {
     // A severity is announced only when it has lasted without a break.
     if (entry.healedAt !== undefined) entry.risenAt = now;
     entry.healedAt = undefined;
     entry.continuedIn = undefined;
     entry.wasCancelled = undefined;
     const { counted, severity, risenAt, worst } = entry;
-    const hasWorsened = isWorseThanAcknowledged(entry, this.#found.get(worst.identity) ?? worst);
+    const finding: Finding = this.#found.get(worst.identity) ?? worst;
+    const { causes = [] } = finding;
+    const isAnnounced = counted === severity && severity !== "note";
+    const newCauses = [
+      ...new Set(isAnnounced ? takeNewCauses(entry, causes, now).map(({ text }) => text) : []),
+    ];
+    const hasWorsened = newCauses.length > 0 || isWorseThanAcknowledged(entry, finding);
     if (hasWorsened) Object.assign(entry, { acknowledgement: undefined, isAcknowledgementSent: false });
-    if (counted === severity) return hasWorsened ? "worsened" : undefined;
+    if (counted === severity) return hasWorsened ? { event: "worsened", newCauses } : undefined;
     if (now - risenAt < announcedAfterMs(entry)) return undefined;
     entry.counted = severity;
+    markAnnounced(entry, causes);
     // This event notifies responders again, so an acknowledgement that still applies has to follow it.
     entry.isAcknowledgementSent = false;
-    return counted === "ticket" ? "worsened" : "began";
+    return { event: counted === "ticket" ? "worsened" : "began" };
   }
 
-  #resolve(entry: Entry, now: number): News["event"] | undefined {
+  #resolve(entry: Entry, now: number): Event | undefined {
     entry.healedAt ??= now;
+    entry.pendingCause = undefined;
     entry.continuedIn = entry.callIds?.map((id) => this.#incidentOfCall.get(id)).find(Boolean);
     if (this.#wereCallsCancelled(entry)) entry.wasCancelled = true;
     // A server that has just started does not know yet which deployments are unreachable.
     if (now - Math.max(entry.healedAt, this.#startedAt) < QUIET_MS) return undefined;
     this.#close(entry);
-    return "healed";
+    return { event: "healed" };
   }
 
   /** `callIds` also has the blocked callers, whose outcome does not matter. */
@@ -291,10 +303,10 @@ export class Ledger {
     this.#over.unshift(entry);
   }
 
-  #announce({ news }: Update, event: News["event"], entry: Entry): void {
+  #announce({ news }: Update, event: Event, entry: Entry): void {
     if ((entry.counted ?? "note") === "note" || entry.worst.isUnsent === true) return;
     entry.events = (entry.events ?? 0) + 1;
-    news.push({ event, sequence: entry.events, incident: this.#incidentOf(entry) });
+    news.push({ ...event, sequence: entry.events, incident: this.#incidentOf(entry) });
   }
 
   #store({ changes }: Update, entry: Entry, now: number): void {
@@ -338,6 +350,7 @@ export class Ledger {
       graceMs: _grace,
       isUnsent: _isUnsent,
       callIds: _callIds,
+      causes: _causes,
       state: _state,
       ...shown
     } = finding;

@@ -6,16 +6,18 @@ import type { Alert } from "../alerts/alert.ts";
 import { pageOf } from "./finding.ts";
 import type { News } from "./ledger.ts";
 
+const NEW_CAUSES_SHOWN = 2;
+
 export function addressOf(consoleUrl: string, { id }: Incident): string {
   return `${consoleUrl.replace(/\/+$/, "")}/#${pageOf(["incidents", id])}`;
 }
 
-export function alertOf({ event, sequence, incident }: News, consoleUrl: string): Alert {
+export function alertOf({ event, sequence, incident, newCauses = [] }: News, consoleUrl: string): Alert {
   const { id, kind, severity, service, handler, key, receiver, since, healedAt, calls } = incident;
   const fields = { kind, severity, service, handler, key, receiver, calls, since, healedAt };
   const url = addressOf(consoleUrl, incident);
   const alertId = sequence === 1 ? `${id}-${event}` : `${id}-${event}-${sequence}`;
-  return { id: alertId, event, incident: id, ...fields, url, lines: linesOf(event, incident) };
+  return { id: alertId, event, incident: id, ...fields, url, lines: linesOf(event, incident, newCauses) };
 }
 
 /** The alerts that tell a new receiver the current state of an open incident. */
@@ -26,7 +28,7 @@ export function currentAlertsOf(incident: Incident, consoleUrl: string): [Alert,
     : [current("began"), current("acknowledged")];
 }
 
-function linesOf(event: News["event"], incident: Incident): string[] {
+function linesOf(event: News["event"], incident: Incident, newCauses: readonly string[]): string[] {
   const { severity, title, impact, cause, outlook, acknowledged } = incident;
   const isClosed = event === "healed" && incident.requiresAcknowledgement === true;
   if (acknowledged !== undefined && (isClosed || event === "acknowledged"))
@@ -40,7 +42,13 @@ function linesOf(event: News["event"], incident: Incident): string[] {
   // PagerDuty opens a new alert for an unacknowledged incident, so that event also needs the details.
   const urgency = severity === "page" ? "Urgent" : "Can wait";
   const headline = `${event === "unacknowledged" ? "No longer acknowledged" : urgency}: ${inUtc(title)}`;
-  return [headline, impact, cause, outlook && inUtc(outlook)].flatMap((line) => (line ? [line] : []));
+  return [
+    headline,
+    ...newCauses.slice(0, NEW_CAUSES_SHOWN),
+    impact,
+    cause,
+    outlook && inUtc(outlook),
+  ].flatMap((line) => (line ? [line] : []));
 }
 
 function inUtc(sentence: string): string {

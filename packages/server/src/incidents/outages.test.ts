@@ -85,3 +85,55 @@ test("a retry does not reset the time since which a call has been failing", asyn
   await rig.past.engine.propose({ kind: "resume", id });
   assert.equal((await rig.after(1)).open[0].title, title);
 });
+
+test("a pause is not suggested while other calls of the handler succeed", async (t) => {
+  const add = handler({ retry }, (_ctx, isBad: boolean) =>
+    isBad ? Promise.reject(new Error("502")) : Promise.resolve(),
+  );
+  const points = service("points", { add });
+  const rig = await WatchRig.start(t, [points]);
+  await repeat(12, () => rig.past.client.send(points.add, true));
+  const kinds = async () => (await rig.after(2)).open[0].actions.map(({ kind }) => kind);
+  assert.deepEqual(await kinds(), ["pause", "retry"]);
+  await repeat(5, () => rig.past.client.send(points.add, false));
+  await rig.after(0);
+  await rig.past.client.send(points.add, true);
+  assert.deepEqual(await kinds(), ["retry"]);
+});
+
+test("a retry is not suggested for a step that has its own limit of attempts", async (t) => {
+  const options = { retry: { attempts: 2, initial: "1h", max: "1h" } } as const;
+  const points = service("points", {
+    add: (ctx) => ctx.run("add", () => Promise.reject(new Error("502")), options),
+  });
+  const rig = await WatchRig.start(t, [points]);
+  await repeat(3, () => rig.past.client.send(points.add));
+  const [{ actions }] = (await rig.after(2)).open;
+  assert.deepEqual(
+    actions.map(({ kind }) => kind),
+    ["pause"],
+  );
+});
+
+test("a call that is paused by another error is sent, although its handler's incident was acknowledged", async (t) => {
+  const add = handler({ retry: { attempts: 1 } }, (_ctx, message: string) =>
+    Promise.reject(new Error(message)),
+  );
+  const points = service("points", { add });
+  const rig = await WatchRig.start(t, [points]);
+  await rig.past.client.send(points.add, "no card");
+  await rig.after(0);
+  await rig.acknowledge((await rig.after(2)).open[0].id);
+  await rig.sent(2);
+  await rig.past.client.send(points.add, "no account");
+  await rig.after(0);
+  assert.equal((await rig.after(2)).open[0].acknowledged, undefined);
+  await rig.sent(3);
+  assert.match(rig.taken[2].text, /^Can wait: .*\nNew error in 1 call: no account\n/);
+  await rig.release("first", [points]);
+  await rig.after(20);
+  assert.deepEqual(
+    await rig.sent(3),
+    ["began", "acknowledged", "worsened"].map((event) => `${event} poisoned ticket`),
+  );
+});

@@ -64,13 +64,17 @@ function findingOf(survey: Survey, rule: LimitRule, held: readonly Waiting[]): F
     callIds: held.map(({ id }) => id),
     tags: tagsOf(held, { status: "ready,queued" }),
     actions: [
-      openAction(
-        "End the pause",
-        pageOf(["limits"]),
-        "services",
-        "resume",
-        ...(isScope ? optionWords({ scope: name }) : [target]),
-      ),
+      {
+        ...openAction(
+          "End the pause",
+          pageOf(["limits"]),
+          "services",
+          "resume",
+          ...(isScope ? optionWords({ scope: name }) : [target]),
+        ),
+        caution:
+          "The waiting calls start. If the reason for the pause is not fixed, they can fail permanently.",
+      },
     ],
   };
 }

@@ -41,20 +41,22 @@ async function start(t: TestContext) {
     await rig.after(1);
     await rig.release(name, Object.values(code(error, step)));
   };
-  const rollBack = async (request = {}): Promise<RollBack> => {
+  const post = async (path: string, request: object) => {
     const { url, token } = await serveAdmin(t, rig);
     const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
-    const body = JSON.stringify({ reason: "test", ...request });
-    const response = await fetch(`${url}/services/plain/roll-back`, { method: "POST", headers, body });
-    const answer = await response.json();
-    assert.equal(response.status, 200, JSON.stringify(answer));
-    return answer;
+    const response = await fetch(url + path, { method: "POST", headers, body: JSON.stringify(request) });
+    return { status: response.status, body: await response.json() };
+  };
+  const rollBack = async (request = {}): Promise<RollBack> => {
+    const { status, body } = await post("/services/plain/roll-back", { reason: "test", ...request });
+    assert.equal(status, 200, JSON.stringify(body));
+    return body;
   };
   const incident = async () => {
     const [found] = (await rig.after(2)).open;
     return { ...found, kinds: found.actions.map(({ kind }) => kind) };
   };
-  return { rig, send, release, rollBack, serveAt, incident };
+  return { rig, send, release, post, rollBack, serveAt, incident };
 }
 
 test("calls are not moved to a hotfix that is failing", async (t) => {
@@ -171,4 +173,68 @@ test("a new error after a rollback is shown before the permanent failures of the
   assert.match(title, /, and also after the rollback to release-\d$/);
   assert.match(cause, /^no zone; also: .*invalid manifest$/);
   assert.match(outlook, /^Retries run out .*The failed calls are not retried/);
+  await rig.after(2);
+  assert.deepEqual(await rig.sent(2), ["began failing page", "worsened failing page"]);
+  assert.match(rig.taken[1].text, /^Urgent: .*\nCalls also fail after the rollback to release-\d\n/);
+});
+
+test("a move that has rejected the calls is not suggested again until there is a new release", async (t) => {
+  const { rig, send, release, post, incident } = await start(t);
+  await release("broken", stalls, "scan");
+  await send(3);
+  await release("incompatible");
+  const [{ kind, filter, caution }] = (await incident()).actions;
+  assert.equal(kind, "move");
+  assert.match(caution, /has not proven healthy/);
+  const move = async (id: string) => assert.equal((await post(`/invocations/${id}/move`, {})).status, 409);
+  await move(filter.ids[0]);
+  assert.deepEqual((await incident()).actions[0].filter.ids, filter.ids.slice(1));
+  for (const id of filter.ids.slice(1)) await move(id);
+  const { kinds, actions, outlook } = await incident();
+  assert.deepEqual(kinds, ["open", "retry"]);
+  assert.match(actions[0].command, /^holdfast invocations move inv_.* --dry-run$/);
+  assert.match(outlook, /3 calls did not pass the check for a move/);
+  assert.deepEqual(await rig.sent(1), ["began failing page"]);
+  await release("compatible", undefined, "scan");
+  assert.equal((await incident()).kinds[0], "move");
+});
+
+test("a rollback names the other services that it affects, and a hotfix is neither paused nor rolled back", async (t) => {
+  const { rig, send, release, incident } = await start(t);
+  await rig.after(5);
+  await release("broken", rejects);
+  await send(10);
+  assert.match(
+    (await incident()).actions[0].caution,
+    /^This also rolls back keyed\. Data is not rolled back/,
+  );
+  await release("hotfix");
+  assert.deepEqual((await incident()).kinds, ["open"]);
+});
+
+test("the actions of permanent failures are withdrawn when the failures leave the recent history", async (t) => {
+  const { rig, send, release, incident } = await start(t);
+  await rig.after(5);
+  await release("broken", rejects);
+  await send(10);
+  await incident();
+  await rig.after(7 * 60);
+  assert.deepEqual((await incident()).kinds, ["open"]);
+});
+
+test("a rollback warns of a schedule that stops, although its handler keeps another one", async (t) => {
+  const { rig, rollBack, serveAt } = await start(t);
+  const withSchedules = (...names: string[]) => {
+    const schedule = names.map((name) => ({ name, cron: "@daily" }));
+    return [service("plain", { go: handler({ schedule }, async () => {}) }), code().keyed];
+  };
+  await rig.release("one", withSchedules("eu"));
+  await serveAt("one", withSchedules("eu"));
+  const to = rig.past.engine.tables.service("plain").deployment;
+  await rig.release("two", withSchedules("eu", "us"));
+  const { warnings } = await rollBack({ dryRun: true, to });
+  assert.deepEqual(
+    warnings.filter((text) => text.includes("schedule")),
+    ["The schedule plain/go/us stops, because the target does not declare it."],
+  );
 });

@@ -9,13 +9,13 @@ import {
   type IncidentAction,
 } from "@holdfast/protocol";
 
-import { legOf } from "../admin/versions/roll-back-plan.ts";
+import { legOf, legsOf } from "../admin/versions/roll-back-plan.ts";
 import { lastHealthyBefore, verifyServed } from "../admin/versions/roll-back-target.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { HandlerHealth } from "../history/handler-health.ts";
 import { releasesOf, type JudgedRelease, type ServiceReleases } from "../history/releases.ts";
 import { openAction } from "./actions.ts";
-import { command, pageOf, type Handler } from "./finding.ts";
+import { command, pageOf, short, type AlertCause, type Handler } from "./finding.ts";
 import type { Survey } from "./survey.ts";
 
 /** The text mentions a release that had worked at first if the failures began this soon after it. */
@@ -72,7 +72,10 @@ export async function beginningOf(
   const isUntested = blocksKeys && !history.isRolledBack && healthOn(current, handler)?.verdict !== "healthy";
   const needsRollback = current === failingOn || isFailing(current, handler) || isUntested;
   const target = needsRollback ? await targetOf(engine, history, first, handler) : undefined;
-  return { words, ...(target && { rollBack: rollBackAction(history, target, `${handler} is failing`) }) };
+  return {
+    words,
+    ...(target && { rollBack: rollBackAction(engine, history, target, `${handler} is failing`) }),
+  };
 }
 
 /** Undefined unless the handler has failed since the latest change, which was a rollback, and began to fail before it or soon after it. */
@@ -101,6 +104,37 @@ function dryRunAction(label: string, service: string, target: JudgedRelease): In
 export function isSafeToMove(engine: Engine, service: string, handler?: string): boolean {
   const current = releasesOf(engine, service)?.current;
   return current !== undefined && !isFailing(current, handler);
+}
+
+/** Undefined if the handler has proven healthy on the release that receives new calls. */
+export function moveCautionOf(engine: Engine, { service, handler }: Handler): string | undefined {
+  const current = releasesOf(engine, service)?.current;
+  if (current !== undefined && healthOn(current, handler)?.verdict === "healthy") return undefined;
+  return "The handler has not proven healthy on the newest code. If that code throws a TerminalError, a moved call fails permanently.";
+}
+
+/** Undefined unless a call of the handler has failed since the latest release or rollback. */
+function failureSinceChange(engine: Engine, { service, handler }: Handler) {
+  const history = releasesOf(engine, service);
+  const at = history?.changes.at(-1)?.at;
+  if (history === undefined || at === undefined) return undefined;
+  const health = healthOn(history.current, handler);
+  return health !== undefined && health.outcomes.lastFailureAt >= at ? { history, health, at } : undefined;
+}
+
+/** True if the handler's latest outcome on the code that receives new calls is a failure. Otherwise a pause could stop code that works. */
+export function isFailingNow(engine: Engine, of: Handler): boolean {
+  return (failureSinceChange(engine, of)?.health.outcomes.streak ?? 0) > 0;
+}
+
+/** The latest release or rollback, if the handler keeps failing after it. */
+export function failedChangeOf(engine: Engine, of: Handler): AlertCause | undefined {
+  const found = failureSinceChange(engine, of);
+  if (found === undefined) return undefined;
+  const { history, health, at } = found;
+  if (health.failingStreak === 0 && health.verdict !== "failing") return undefined;
+  const where = history.isRolledBack ? "after the rollback to" : "on release";
+  return { id: `change ${at}`, text: `Calls also fail ${where} ${history.current.info.name}`, at };
 }
 
 export type PastRollback = {
@@ -146,14 +180,22 @@ export async function rollBackOfUnreachable(
   if (!isNew || current.info.health === "healthy") return undefined;
   const target = targetBefore(history, current);
   if (target === undefined || !(await isServed(engine, history, target))) return undefined;
-  return rollBackAction(history, target, `${current.info.name} is unreachable`);
+  return rollBackAction(engine, history, target, `${current.info.name} is unreachable`);
 }
 
 function rollBackAction(
-  { service, current }: ServiceReleases,
+  engine: Engine,
+  history: ServiceReleases,
   target: JudgedRelease,
   reason: string,
 ): IncidentAction {
+  const { service, current } = history;
+  const to = engine.tables.deployments.get(target.info.deployment);
+  const others = (to === undefined ? [] : legsOf(engine, history, target, to).slice(1))
+    .map((leg) => leg.history)
+    .filter((other) => other.current.info.deployment !== target.info.deployment)
+    .map((other) => other.service);
+  const also = others.length === 0 ? "" : `This also rolls back ${short(others.join(", "))}. `;
   return {
     kind: "roll-back",
     service,
@@ -162,6 +204,7 @@ function rollBackAction(
     label: target.info.name === target.info.id ? "Roll back" : `Roll back to ${target.info.name}`,
     page: pageOf(["services", service]),
     command: command("services", "rollback", service, "--to", target.reference, "--reason", reason),
+    caution: `${also}Data is not rolled back, so the earlier code must be able to read the state and the data that later releases have written.`,
   };
 }
 

@@ -14,7 +14,7 @@ import {
   describeAction,
   isPaused,
   listAction,
-  moveAction,
+  movesOf,
   openAction,
   pauseAction,
   type Selection,
@@ -25,10 +25,18 @@ import {
   nameOf,
   pageOf,
   worstOf,
+  type AlertCause,
   type Finding,
   type Handler,
 } from "./finding.ts";
-import { beginningOf, isSafeToMove, pastRollbackOf } from "./release.ts";
+import {
+  beginningOf,
+  failedChangeOf,
+  isFailingNow,
+  isSafeToMove,
+  moveCautionOf,
+  pastRollbackOf,
+} from "./release.ts";
 import { BLOCKED_MS } from "./standing-queues.ts";
 import { knownFailing, LASTING_MS, readStopped, STOPPED, type Held, type Stopped } from "./stopped-rows.ts";
 import { tagsOf, type Survey } from "./survey.ts";
@@ -65,7 +73,7 @@ export async function findStoppedCalls(survey: Survey, away: ReadonlySet<string>
     const { undoing = [], failing = [] } = Object.groupBy(stopped.failing, ({ isUndoing }) =>
       isUndoing ? "undoing" : "failing",
     );
-    const severity = await severityOf(survey, handler, stopped.failing);
+    const { severity, isTotal } = await extentOf(survey, handler, stopped.failing);
     const began = Math.min(...mostCommon(failing, ({ group }) => group).map(({ since }) => since));
     const since = Math.min(began, survey.known.get(failingIdentity(handler))?.since ?? began);
     // Calls that were already failing for another reason remain a separate incident.
@@ -76,7 +84,9 @@ export async function findStoppedCalls(survey: Survey, away: ReadonlySet<string>
     const [largest] = [many, few, undoing, held].toSorted((a, b) => b.length - a.length);
     const unreadOf = (part: readonly unknown[]): number => (part === largest ? unread : 0);
     if (many.length > 0)
-      findings.push(await manyFail(survey, handler, many, { severity, since, unread: unreadOf(many) }));
+      findings.push(
+        await manyFail(survey, handler, many, { severity, isTotal, since, unread: unreadOf(many) }),
+      );
     if (few.length > 0) findings.push(await fewFail(survey, handler, few, unreadOf(few)));
     if (undoing.length > 0)
       findings.push(await undoFails(survey, handler, undoing, unreadOf(undoing), severity));
@@ -86,17 +96,16 @@ export async function findStoppedCalls(survey: Survey, away: ReadonlySet<string>
   return findings;
 }
 
-async function severityOf(
-  survey: Survey,
-  handler: Handler,
-  failing: readonly Stopped[],
-): Promise<IncidentSeverity> {
+/** `isTotal`: the newest calls do not show that the handler still works for some callers. */
+type Extent = { readonly severity: IncidentSeverity; readonly isTotal: boolean };
+
+async function extentOf(survey: Survey, handler: Handler, failing: readonly Stopped[]): Promise<Extent> {
   const { now, engine } = survey;
   const lasting = failing.filter(({ since }) => now - since >= LASTING_MS);
   const known = survey.known.get(failingIdentity(handler))?.since;
   const continues =
     known !== undefined && failing.filter(({ since }) => since >= known - LASTING_MS).length >= FEW;
-  if (lasting.length < FEW) return continues ? "ticket" : "note";
+  if (lasting.length < FEW) return { severity: continues ? "ticket" : "note", isTotal: false };
   const query = {
     ...handler,
     status: ATTEMPTED,
@@ -116,8 +125,11 @@ async function severityOf(
   const tags = tagsOf(lasting, {});
   const isOneCustomer =
     lasting.length < MANY && tags.length > 0 && tags.every(({ distinct }) => distinct === 1);
-  if (isEverybody || isSudden) return isOneCustomer ? "ticket" : "page";
-  return continues || lasting.length >= MANY ? "ticket" : "note";
+  // The list is newest first. Successes from before the first failure do not count.
+  const isTotal =
+    !fails.includes(false) || (fails.includes(true) && fails.indexOf(false) > fails.lastIndexOf(true));
+  if (isEverybody || isSudden) return { severity: isOneCustomer ? "ticket" : "page", isTotal };
+  return { severity: continues || lasting.length >= MANY ? "ticket" : "note", isTotal };
 }
 
 function listOf(handler: Handler): Readonly<Record<string, string>> {
@@ -128,7 +140,7 @@ async function manyFail(
   survey: Survey,
   handler: Handler,
   calls: readonly Stopped[],
-  { severity, since, unread }: Pick<Finding, "severity" | "since"> & { readonly unread: number },
+  { severity, isTotal, since, unread }: Extent & { readonly since: number; readonly unread: number },
 ): Promise<Finding> {
   const { engine } = survey;
   const { who, behind, queued, ...hit } = await survey.hit(calls, listOf(handler), unread);
@@ -144,18 +156,20 @@ async function manyFail(
   const areLeftBehind = calls.every(({ deployment }) => deployment !== current);
   const others = calls.length - usual.length;
   const isHandlerPaused = isPaused(engine.tables, handler);
-  const past = pastRollbackOf(engine, handler);
-  const isRolledBack = usual.every(({ failedOn }) => past?.deployments.has(failedOn) === true);
   const stranded = strandedOf(survey, handler, calls);
   // A pause stops every caller, so it is suggested only if the handler fails for all of them.
   const mayPause =
     severity === "page" &&
+    isTotal &&
     !isHandlerPaused &&
     !areLeftBehind &&
-    !isRolledBack &&
+    isFailingNow(engine, handler) &&
     !calls.some((one) => one.hasExpiry);
   const mayMove =
     areLeftBehind && stranded === undefined && isSafeToMove(engine, handler.service, handler.handler);
+  const moves = mayMove
+    ? movesOf(calls, (some) => selectionOf(handler, some, unread), moveCautionOf(engine, handler))
+    : undefined;
   const outlook = isHandlerPaused ? outlookDuringPause(calls) : outlookOf(calls, survey.now);
   return {
     identity: failingIdentity(handler),
@@ -166,13 +180,14 @@ async function manyFail(
     title: `${nameOf(handler)} has been failing ${words}`,
     impact: `${who} ${calls.length + unread === 1 ? "is" : "are"} failing${areLeftBehind ? " on code that new calls no longer use" : ""}${behind}`,
     cause: `${usual.at(-1)?.cause}${others === 0 ? "" : ` (and ${counted(others, "call")} with other errors)`}`,
-    outlook: outlook + (stranded?.advice ?? ""),
+    outlook: outlook + ((stranded ?? moves)?.advice ?? ""),
     ...hit,
+    causes: [failedChangeOf(engine, handler) ?? [], errorsOf(calls, FEW)].flat(),
     actions: [
       ...(rollBack === undefined ? [] : [rollBack]),
       ...(stranded === undefined ? [] : [stranded.review]),
-      ...(mayMove ? [moveAction(selectionOf(handler, calls, unread))] : []),
-      ...(mayPause ? [pauseAction(handler)] : []),
+      ...(moves?.actions ?? []),
+      ...(mayPause ? [pauseAction(engine.tables, handler)] : []),
       ...retryActions(handler, stranded?.others ?? calls, unread),
     ],
   };
@@ -194,6 +209,8 @@ async function fewFail(
   const first = calls.find((one) => one.mayCrash) ?? calls.find(isAbandoned) ?? calls[0];
   const mayCrash = first?.mayCrash === true;
   const isLate = survey.now - since >= (queued > 0 ? BLOCKED_MS : RETRIED_MS);
+  const needsPerson = (one: Stopped): boolean =>
+    isAbandoned(one) || one.mayCrash || survey.now - one.since >= (one.queued > 0 ? BLOCKED_MS : RETRIED_MS);
   const pausedAt = Math.min(...calls.map(({ pause }) => pause?.at ?? Infinity));
   const state = calls.every(isAbandoned)
     ? `paused by an error since ${sentenceTime(pausedAt)}`
@@ -212,6 +229,7 @@ async function fewFail(
       : (mostCommon(calls, ({ group }) => group)[0]?.cause ?? ""),
     outlook: outlookOf(calls, survey.now) + (stranded?.advice ?? ""),
     ...hit,
+    causes: errorsOf(calls.filter(needsPerson), 1),
     ...(count === 1 && first !== undefined ? { page: pageOf(["invocations", first.id]) } : {}),
     actions: [
       ...(first === undefined ? [] : [describeAction(count === 1 ? "Inspect it" : "Inspect one", first.id)]),
@@ -219,6 +237,16 @@ async function fewFail(
       ...(mayCrash ? crashActions(first) : retryActions(handler, stranded?.others ?? calls, unread)),
     ],
   };
+}
+
+/** The errors that at least `callsMin` calls have. */
+function errorsOf(calls: readonly Stopped[], callsMin: number): AlertCause[] {
+  return [...Map.groupBy(calls, ({ group }) => group)]
+    .filter(([, same]) => same.length >= callsMin)
+    .map(([id, same]) => ({
+      id,
+      text: `New error in ${counted(same.length, "call")}: ${same.at(-1)?.cause}`,
+    }));
 }
 
 /** `advice` continues the outlook. `others`: the calls that are not stranded. */
@@ -304,7 +332,10 @@ async function pausedRuns(
     actions: [
       selection === undefined
         ? listAction("List the paused calls", list)
-        : bulkAction("resume", "Resume", selection),
+        : {
+            ...bulkAction("resume", "Resume", selection),
+            caution: "An operator paused these calls. Find the reason in the audit log first.",
+          },
     ],
   };
 }
@@ -316,8 +347,8 @@ function selectionOf(handler: Handler, calls: readonly Stopped[], unread: number
 }
 
 function retryActions(handler: Handler, calls: readonly Stopped[], unread: number): IncidentAction[] {
-  // An early retry uses up an attempt, which must not bring a call closer to being killed.
-  const retried = calls.filter(({ pause, end }) => pause === undefined && end?.how !== "kill");
+  // A retry is suggested only if the call cannot fail permanently by running out of attempts, and cannot crash its process.
+  const retried = calls.filter(({ end, mayCrash }) => end?.how === "pause" && !mayCrash);
   const resumed = calls.filter(({ pause }) => pause !== undefined && !NOT_RESUMABLE.has(pause.code));
   return [
     ...(retried.length === 0

@@ -14,6 +14,7 @@ import {
 } from "@holdfast/protocol";
 import type { InvocationCount, SearchQuery } from "@holdfast/storage";
 
+import { wasMoveRejected } from "../admin/actions/rejected-moves.ts";
 import type { Engine } from "../engine/engine.ts";
 import { nameOf, pageOf, type Finding, type Handler, type Known } from "./finding.ts";
 
@@ -40,6 +41,7 @@ export type Seen = {
   readonly callers: readonly string[];
   /** Length of the queue of the key that it holds. */
   readonly queued: number;
+  readonly wasMoveRejected: boolean;
 };
 
 export type Hit = Pick<Finding, "calls" | "callIds" | "tags" | "page"> & {
@@ -100,10 +102,19 @@ export class Survey {
     }
   }
 
-  see({ id, target, extras, waiters }: Row): Seen {
-    const object = target.kind === "plain" ? undefined : this.engine.tables.objects.get(objectKeyOf(target));
+  see(row: Row): Seen {
+    const { id, target, extras, waiters } = row;
+    const { tables } = this.engine;
+    const object = target.kind === "plain" ? undefined : tables.objects.get(objectKeyOf(target));
     const queued = object?.holder === id ? object.inboxLength : 0;
-    return { id, service: target.service, tags: extras?.tags, callers: waiters.map((one) => one.id), queued };
+    return {
+      id,
+      service: target.service,
+      tags: extras?.tags,
+      callers: waiters.map((one) => one.id),
+      queued,
+      wasMoveRejected: wasMoveRejected(tables, row),
+    };
   }
 
   /**

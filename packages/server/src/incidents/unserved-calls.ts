@@ -12,7 +12,7 @@ import {
 
 import { isSilent } from "../admin/deployments/deployment-reach.ts";
 import { hasStoppedAtCode } from "../admin/versions/unserved.ts";
-import { moveAction, openAction } from "./actions.ts";
+import { movesOf, openAction } from "./actions.ts";
 import { nameOf, pageOf, short, type Finding } from "./finding.ts";
 import { isSafeToMove, rollBackOfUnreachable } from "./release.ts";
 import { STOPPED } from "./stopped-rows.ts";
@@ -39,6 +39,9 @@ const LIST = openAction("List the unserved calls", pageOf(["services"]), "deploy
 /** These calls fail in their attempts, instead of waiting for one. */
 const REPLACED_OUTLOOK =
   "The calls cannot continue until their code is served. A call that uses up its retries is paused or killed, depending on its retry policy";
+
+const MOVE_CAUTION =
+  "Prefer to start the handlers again. Without them, the check cannot detect that the newest code uses other items or ids than the completed steps did.";
 
 export class UnservedCalls {
   /** By deployment. */
@@ -166,22 +169,7 @@ async function switchedOff(
   const mayMove =
     current.length === 0 &&
     [...new Set(seen.map((one) => one.service))].every((name) => isSafeToMove(engine, name));
-  const actions: IncidentAction[] = [
-    ...(rollBack === undefined ? [] : [rollBack]),
-    openAction("Inspect the deployment", pageOf(["services"]), "deployments", "describe", id),
-    ...(url.startsWith(IN_PROCESS_SCHEME)
-      ? []
-      : [
-          openAction(
-            "Change its address (replace URL)",
-            pageOf(["services"]),
-            "deployments",
-            "move",
-            id,
-            "URL",
-          ),
-        ]),
-  ];
+  const moves = mayMove ? movesOf(seen, () => ({ deployment: id }), MOVE_CAUTION) : undefined;
   return {
     identity: `unserved ${id}`,
     kind: "unserved",
@@ -199,9 +187,21 @@ async function switchedOff(
       refusal ??
         `Nothing responds at ${withShownAddresses(url)} (${id}). Start the handlers' process, or change the deployment's address`,
     ),
-    outlook: outlookOf(firstStart),
+    outlook: outlookOf(firstStart) + (moves?.advice ?? ""),
     ...hit,
-    actions: mayMove ? [moveAction({ deployment: id }), ...actions] : actions,
+    actions: [
+      ...(moves?.actions ?? []),
+      ...(rollBack === undefined ? [] : [rollBack]),
+      openAction("Inspect the deployment", pageOf(["services"]), "deployments", "describe", id),
+      ...(url.startsWith(IN_PROCESS_SCHEME) ? [] : [addressAction(id)]),
+    ],
+  };
+}
+
+function addressAction(id: string): IncidentAction {
+  return {
+    ...openAction("Change its address (replace URL)", pageOf(["services"]), "deployments", "move", id, "URL"),
+    caution: "The new address must serve the same code, because the open calls are not checked against it.",
   };
 }
 

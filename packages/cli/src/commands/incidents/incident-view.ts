@@ -39,7 +39,10 @@ export function showIncident(incident: Incident, out: Output, isComplete = false
     ["Schedules", schedules.length > 1 ? schedules.join(", ") : undefined],
     ["Cause", cause],
     ["If you do nothing", outlook && withClockTimes(outlook, out.now)],
-    ...actions.map(({ label, command }) => [label, command]),
+    ...actions.flatMap(({ label, command, caution }) => [
+      [label, command],
+      ["  Caution", caution],
+    ]),
     [
       "List the calls",
       invocations.length > 1 && !isComplete ? `holdfast incidents describe ${id}` : undefined,
