@@ -85,7 +85,7 @@ const FIFTH_EDITION = 5;
  *
  * Releases:
  * - each service has a release history, with the outcomes of invocations on each release;
- * - after a workflow has become an object, the removal of a run leaves the lock, the inbox and the state of a key that is in use.
+ * - after a workflow has become an object, the removal of a run leaves the lock, the inbox and the state of its key.
  */
 const SIXTH_EDITION = 6;
 

@@ -62,12 +62,14 @@ export function forgetWorkflow(fold: Fold, run: Readonly<Invocation>): void {
   const key = objectKeyOf(run.target);
   const known = fold.tables.objects.get(key);
   if (known?.runId !== run.id) return;
-  // The service has become an object. Its calls hold the lock, wait in the inbox and use the state.
-  if (known.holder !== undefined && isSixthEdition(fold.tables.settings)) {
-    const locked = fold.tables.objects.edit(key);
-    locked.runId = undefined;
-    locked.promises.clear();
-    return;
+  // If the service has become an object, the lock, the inbox and the state belong to its calls.
+  const isObject =
+    known.holder !== undefined || fold.tables.service(run.target.service)?.manifest.kind === "object";
+  if (isObject && isSixthEdition(fold.tables.settings)) {
+    const object = fold.tables.objects.edit(key);
+    object.runId = undefined;
+    object.promises.clear();
+    return dropEmptyObject(fold.tables, key, object);
   }
   fold.tables.objects.delete(key);
   if (hasBegun(fold.tables, run) || !isThirdEdition(fold.tables.settings)) return;

@@ -285,7 +285,7 @@ export function forgetInvocation(state: ModelState, invocation: ModelInvocation)
   if (before !== undefined) forgetInvocation(state, before);
   const { runId, promises, holder } = state.object(target);
   if (runId !== id) return;
-  if (holder !== undefined) {
+  if (holder !== undefined || serviceOf(state, target.service)?.manifest.kind === "object") {
     state.object(target).runId = undefined;
     promises.clear();
     return;

@@ -5,6 +5,7 @@ import { ACTION_KINDS, defaultFoldSettings, type RecordBody } from "@holdfast/en
 import { MessageType, messageTypeName } from "@holdfast/protocol";
 import fc from "fast-check";
 
+import { objectKeyOf } from "../../../engine/src/tables/tables.ts";
 import { playHistory } from "../../../engine/src/testing/any-history.ts";
 import { object, RESTATE, service, workflow } from "../../../engine/src/testing/handlers.ts";
 import { World, type WorldWatcher } from "../../../engine/src/testing/world.ts";
@@ -143,4 +144,18 @@ test("the removal of a run keeps the lock and the inbox after the workflow has b
   assert.equal(w.tables.invocations.get(queued)?.status, "queued");
   w.attempt(holder).return("done");
   assert.equal(w.tables.invocations.get(queued)?.status, "running");
+});
+
+test("the removal of a run keeps the state of an idle key after the workflow has become an object", () => {
+  const w = new World({ services: [workflow("flow", [])], watcher: modelWatcher() });
+  const runs = ["used", "unused"].map((key) => w.invoke(`flow/${key}/run`));
+  for (const run of runs) w.attempt(run).return("done");
+  w.register([object("flow", ["add"])], { id: "object", breaking: true });
+  const attempt = w.attempt(w.invoke("flow/used/add"));
+  attempt.set("balance", "7");
+  attempt.return("done");
+  for (const id of runs) w.must({ kind: "purge", id, journalOnly: false });
+  const stateOf = (key) => w.tables.objects.get(objectKeyOf({ service: "flow", key }))?.state;
+  assert.equal(stateOf("used")?.has("balance"), true);
+  assert.equal(stateOf("unused"), undefined);
 });
