@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { ACTION_KINDS, defaultFoldSettings, type RecordBody } from "@holdfast/engine";
+import { ACTION_KINDS, defaultFoldSettings, objectKeyOf, type RecordBody } from "@holdfast/engine";
 import { MessageType, messageTypeName } from "@holdfast/protocol";
 import fc from "fast-check";
 
-import { objectKeyOf } from "../../../engine/src/tables/tables.ts";
 import { playHistory } from "../../../engine/src/testing/any-history.ts";
 import { object, RESTATE, service, workflow } from "../../../engine/src/testing/handlers.ts";
 import { World, type WorldWatcher } from "../../../engine/src/testing/world.ts";
