@@ -39,8 +39,8 @@ export const bucketMutants: readonly Mutant[] = [
     name: "newcomers-before-the-woken",
     breaks: "Invocations that have not started go before those that have, which others may wait for.",
     file: QUEUES,
-    find: "[[BEGUN, begun] as const, [FRESH, fresh] as const,",
-    replace: "[[FRESH, fresh] as const, [BEGUN, begun] as const,",
+    find: "resuming[row.resumeStreak % 2] ?? resuming[0] ?? oldestNew",
+    replace: "oldestNew ?? resuming[row.resumeStreak % 2] ?? resuming[0]",
   },
   {
     name: "turn-never-passes-on",
