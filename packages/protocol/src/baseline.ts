@@ -136,9 +136,8 @@ function failureObjection(
   });
   if (now.isTerminal && now.followsTimeout) {
     // The new code fails only if the input never arrives, and by then the current code has failed too.
-    if (before === undefined || (old !== undefined && (!old.isTerminal || old.timers < now.timers)))
-      return undefined;
-    if (before.end === "wait")
+    if (old !== undefined && (!old.isTerminal || old.timers < now.timers)) return undefined;
+    if (before?.end === "wait")
       return thrown("cannot-tell", " after a timeout, where the current code keeps waiting");
   }
   // The look-ahead of the current code has ended inside the block, which may rethrow the same error.
