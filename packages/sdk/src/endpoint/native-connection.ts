@@ -25,6 +25,7 @@ import {
 import type { Environment } from "../replay/environment.ts";
 import { whenAllAtRest } from "../replay/executions.ts";
 import { messageTooLarge } from "../replay/failure.ts";
+import { createLoopQueue } from "../replay/turns.ts";
 import type { ProgramTable } from "./program-table.ts";
 
 /** The transport of the connection. */
@@ -94,6 +95,8 @@ export class NativeConnection {
   readonly #writer: FrameWriter;
   readonly #creditBytes: number;
   readonly #sessions = new BusyMap<number, OpenSession>();
+  /** Hundreds of trials can arrive in one read. Without the queue, they would block the process's real attempts for seconds. */
+  readonly #waitForTrialTurn = createLoopQueue();
   /** Payload of the newest ping that has not been answered. Only one is kept, so that a flood of pings costs no memory. */
   #owedPong: Uint8Array | undefined = undefined;
   #isWriteScheduled = false;
@@ -269,7 +272,8 @@ export class NativeConnection {
         receive: (message: SdkMessage) => this.#send(session, message),
         closed: (reason: string) => this.#breakOff(session, reason),
       };
-      session.sdk = this.#options.programs.open(start, engine, this.#options.environment);
+      const { programs, environment } = this.#options;
+      session.sdk = programs.open(start, engine, environment, this.#waitForTrialTurn);
     } catch (error) {
       this.#breakOff(session, error instanceof Error ? error.message : String(error));
     }

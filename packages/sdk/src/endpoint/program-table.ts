@@ -3,9 +3,11 @@ import {
   handlerGone,
   INPUT_REFUSED,
   type EngineEnd,
+  type EngineMessage,
   type InputCommand,
   type SdkEnd,
   type StartMessage,
+  type Verdict,
 } from "@holdfast/protocol";
 
 import { HandlerContext } from "../context/handler-context.ts";
@@ -38,14 +40,19 @@ export class ProgramTable {
   }
 
   /** Opens a session for the attempt. If the handler does not exist, the attempt ends with an error that says so. */
-  open(start: StartMessage, engine: EngineEnd, environment: Environment): SdkEnd {
+  open(
+    start: StartMessage,
+    engine: EngineEnd,
+    environment: Environment,
+    waitForTrialTurn?: () => Promise<void>,
+  ): SdkEnd {
     const program = this.#programs.get(start.service)?.get(start.handler);
     if (start.isTrial !== true) return new Session(start, engine, environment, program ?? absent(start));
-    return openTrial(start, engine, async (journal) =>
+    const decide = async (journal: readonly EngineMessage[]): Promise<Verdict> =>
       program === undefined
         ? handlerGone(start)
-        : await verdictOf({ start, program, environment, services: this.#programs }, journal),
-    );
+        : await verdictOf({ start, program, environment, services: this.#programs }, journal);
+    return openTrial(start, engine, decide, waitForTrialTurn);
   }
 }
 

@@ -61,19 +61,25 @@ const PATIENCE_MS = 2_000;
 /** A handler that issues more new commands than this without a wait counts as endless. */
 const NEW_COMMANDS_MAX = 100_000;
 
-/** The SDK's end of a session whose Start has `isTrial`. `decide` gets the whole journal. */
+/** The SDK's end of a session whose Start has `isTrial`. `decide` gets the whole journal, once `waitForTurn` has resolved. */
 export function openTrial(
   start: StartMessage,
   engine: EngineEnd,
   decide: (journal: readonly EngineMessage[]) => Promise<Verdict>,
+  waitForTurn?: () => Promise<void>,
 ): SdkEnd {
   const journal: EngineMessage[] = [];
   let isAborted = false;
+  const respond = async (): Promise<void> => {
+    if (waitForTurn !== undefined) await waitForTurn();
+    const verdict = isAborted ? undefined : await decide(journal);
+    if (verdict !== undefined && !isAborted) engine.receive(verdictMessage(verdict));
+  };
   return {
     receive(message): void {
       if (isAborted || journal.length === start.knownEntries || journal.push(message) < start.knownEntries)
         return;
-      void decide(journal).then((verdict) => isAborted || engine.receive(verdictMessage(verdict)));
+      void respond();
     },
     abort(): void {
       isAborted = true;

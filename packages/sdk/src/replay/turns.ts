@@ -79,6 +79,13 @@ export function systemDefer(): (callback: () => void) => void {
   return deferByMessage();
 }
 
+/** Returns a function whose promises resolve in order, each in its own iteration of the event loop. I/O is served between them. */
+export function createLoopQueue(): () => Promise<void> {
+  const { setImmediate = (callback): void => void setTimeout(callback, 0) } = globalThis as RuntimeGlobals;
+  let last = Promise.resolve();
+  return () => (last = last.then(() => new Promise((resolve) => setImmediate(resolve))));
+}
+
 interface RuntimeGlobals {
   readonly process?: { readonly nextTick?: (callback: () => void) => void };
   readonly Bun?: unknown;

@@ -7,7 +7,10 @@ import type { Clock } from "../base/clock.ts";
 import { InProcessWire } from "./in-process-wire.ts";
 import type { Wire } from "./wire.ts";
 
-/** How long a trial may take, ms. The SDK gives up on a handler much earlier, unless the handler keeps its thread. */
+/**
+ * How long the code may give no verdict at all, ms. A single trial can take longer, because the SDK queues them. The SDK gives up on a
+ * handler much earlier, unless the handler blocks its thread.
+ */
 const ANSWER_MS_MAX = 15_000;
 const SILENT = `no answer within ${ANSWER_MS_MAX / 1_000} s. A handler may be in a loop without await: restart its process`;
 
@@ -29,6 +32,7 @@ export class Trials {
   readonly #clock: Pick<Clock, "after" | "soon">;
   /** Why no further trial is begun. Each would fail in the same way, and take its time. */
   #givenUp: string | undefined;
+  #verdicts = 0;
   readonly #busy = new Set<Promise<void>>();
 
   /** `wire` carries nothing else, so that no attempt waits behind a journal. Undefined for a program that does not run here. */
@@ -74,12 +78,20 @@ export class Trials {
         session.abort("the trial is over");
         resolve(verdict);
       };
-      const stopTimer = this.#clock.after(ANSWER_MS_MAX, () => end(noAnswer((this.#givenUp = SILENT))));
+      const watch = (verdictsBefore: number): (() => void) =>
+        this.#clock.after(ANSWER_MS_MAX, () => {
+          if (this.#verdicts > verdictsBefore) stopTimer = watch(this.#verdicts);
+          else end(noAnswer((this.#givenUp = SILENT)));
+        });
+      let stopTimer = watch(this.#verdicts);
       const session = wire.open(
         start,
         journal,
         {
-          onMessage: (message) => end(verdictIn(message)),
+          onMessage: (message) => {
+            this.#verdicts += 1;
+            end(verdictIn(message));
+          },
           onLost: (_code, reason, reached) => {
             if (!wire.isReachable || refusals === REFUSALS_MAX) this.#givenUp = reason;
             if (reached || this.#givenUp !== undefined) end(noAnswer(reason));

@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { GOES_ON, verdictMessage } from "@holdfast/protocol";
+
+import { VirtualClock } from "../base/virtual-clock.ts";
+import { Trials } from "./trials.ts";
+
+it("waits for a queued trial while other verdicts arrive, and gives up when the code is silent", async () => {
+  const clock = new VirtualClock(0);
+  const listeners = [];
+  const open = (_start, _journal, listener) => (listeners.push(listener), { abort() {} });
+  const trials = new Trials({ open, isReachable: true }, clock);
+  const pass = (ms) => {
+    const until = clock.now() + ms;
+    while (clock.step(until));
+  };
+  const verdicts = Array.from({ length: 5 }, () => trials.judge({}, []));
+  for (const listener of listeners.slice(0, 4)) {
+    pass(10_000);
+    listener.onMessage(verdictMessage(GOES_ON));
+  }
+  pass(30_000);
+  const causes = (await Promise.all(verdicts)).map(({ kind, cause }) => cause ?? kind);
+  assert.deepEqual(causes, ["goes-on", "goes-on", "goes-on", "goes-on", "unreachable"]);
+});
