@@ -1,6 +1,6 @@
 // How long a check of many open journals takes, and what calls notice of it. docs/changing-code.md has the method.
 //
-//   node bench/src/check/judge.ts [--journals 10000]
+//   node bench/src/check/judge.ts [--journals 10000] [--steps 5]
 
 import { execFile } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -13,7 +13,6 @@ import { describeMachine } from "../machine/machine.ts";
 
 const SERVICES = fileURLToPath(new URL("services.ts", import.meta.url));
 const HOLDFAST = fileURLToPath(new URL("../../../packages/cli/src/main.ts", import.meta.url));
-const NEW = { BENCH_VERSION: "new" };
 /** Time between two calls, ms. None waits for the one before. */
 const CALL_EVERY_MS = 5;
 const SENDS_AT_ONCE = 200;
@@ -21,20 +20,23 @@ const QUIET_MS = 5_000;
 
 type Report = { readonly total: number; readonly stop: number };
 
-const journals = Number(
-  parseArgs({ options: { journals: { type: "string", default: "10000" } } }).values.journals,
-);
-if (!(journals >= 1)) {
-  console.error("Options: --journals NUMBER");
+const { values } = parseArgs({
+  options: { journals: { type: "string", default: "10000" }, steps: { type: "string", default: "5" } },
+});
+const journals = Number(values.journals);
+if (!(journals >= 1 && Number(values.steps) >= 1)) {
+  console.error("Options: --journals NUMBER --steps NUMBER");
   process.exit(2);
 }
+const CURRENT = { BENCH_STEPS: values.steps };
+const NEW = { ...CURRENT, BENCH_VERSION: "new" };
 await measure();
 
 async function measure(): Promise<void> {
   using folder = new TemporaryDirectory();
   const { cpu, cores, node, loadBefore } = describeMachine(folder.path);
   await using server = await EngineProcess.start({ data: folder.file("data") });
-  await using old = new Child({ command: process.execPath, args: [SERVICES] });
+  await using old = new Child({ command: process.execPath, args: [SERVICES], environment: CURRENT });
   await using next = new Child({ command: process.execPath, args: [SERVICES], environment: NEW });
   const { adminUrl, ingressUrl } = server;
   await post(`${adminUrl}/deployments`, { url: await addressOf(old) });

@@ -2,7 +2,7 @@
 
 import { serve, service, type Context, type Servable } from "@holdfast/sdk";
 
-const STEPS = 50;
+const STEPS = Number(process.env["BENCH_STEPS"]);
 /** The new version has one step more for every hundredth order. */
 const IS_NEW = process.env["BENCH_VERSION"] === "new";
 
