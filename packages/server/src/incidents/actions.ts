@@ -68,7 +68,7 @@ export function movesOf<Call extends { readonly id: string; readonly wasMoveReje
   const advice =
     rejected === 0
       ? ""
-      : `. ${counted(rejected, "call")} did not pass the check for a move to the newest code. Such a call needs a compatible release, or must be cancelled`;
+      : `. ${counted(rejected, "call")} did not pass the check for a move to the newest code. Such a call can still continue on its current code, or on a compatible release`;
   const move = bulkAction(
     "move",
     "Move compatible calls to the newest code",

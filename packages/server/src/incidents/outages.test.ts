@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { handler, object, service, TerminalError } from "@holdfast/sdk";
+import { handler, object, RetryableError, service, TerminalError } from "@holdfast/sdk";
 
 import { findUnserved } from "../admin/versions/unserved.ts";
 import { findStoppedCalls } from "./stopped-calls.ts";
@@ -113,6 +113,36 @@ test("a retry is not suggested for a step that has its own limit of attempts", a
     actions.map(({ kind }) => kind),
     ["pause"],
   );
+});
+
+test("a step's own limit of attempts also applies after an earlier failure of the handler", async (t) => {
+  const options = { retry: { attempts: 2, initial: "1h", max: "1h" } } as const;
+  const add = handler({ retry: { ...retry, initial: "1s" } }, async (ctx) => {
+    await ctx.run("add", () => Promise.reject(new Error("502")), isConfigured ? options : {});
+  });
+  let isConfigured = false;
+  const points = service("points", { add });
+  const rig = await WatchRig.start(t, [points]);
+  await repeat(3, () => rig.past.client.send(points.add));
+  await rig.after(0);
+  isConfigured = true;
+  const [{ actions, outlook }] = (await rig.after(2)).open;
+  assert.equal(outlook, "Retries continue under the step's own retry policy");
+  assert.ok(actions.every(({ kind }) => kind !== "retry"));
+});
+
+test("a retry does not select an error that a call with a requested delay also has", async (t) => {
+  const add = handler({ retry }, (_ctx, retryAfter?: string) =>
+    Promise.reject(new RetryableError("busy", retryAfter ? { retryAfter } : {})),
+  );
+  const points = service("points", { add });
+  const rig = await WatchRig.start(t, [points]);
+  const isRetrySuggested = async () =>
+    (await rig.after(2)).open[0].actions.some(({ kind }) => kind === "retry");
+  await repeat(6, () => rig.past.client.send(points.add));
+  assert.equal(await isRetrySuggested(), true);
+  await rig.past.client.send(points.add, "1h");
+  assert.equal(await isRetrySuggested(), false);
 });
 
 test("a call that is paused by another error is sent, although its handler's incident was acknowledged", async (t) => {

@@ -5,6 +5,7 @@ import type { RollBack, Servable } from "@holdfast/protocol";
 import { handler, object, serve, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
+import { judgeMoves } from "../admin/actions/judge-moves.ts";
 import { serveAdmin } from "./testing/rig-admin.ts";
 import { WatchRig } from "./testing/watch-rig.ts";
 
@@ -197,6 +198,28 @@ test("a move that has rejected the calls is not suggested again until there is a
   assert.deepEqual(await rig.sent(1), ["began failing page"]);
   await release("compatible", undefined, "scan");
   assert.equal((await incident()).kinds[0], "move");
+});
+
+test("a move is suggested again when the calls pass a later check of the same release", async (t) => {
+  const { rig, incident } = await start(t);
+  let step = "route";
+  const go = handler({ retry }, (ctx) => ctx.run(step, () => Promise.reject(stalls)));
+  const services = [service("plain", { go }), code().keyed];
+  await rig.release("broken", services);
+  const sent = await Promise.all([1, 2, 3].map(() => rig.past.client.send(services[0].go)));
+  await rig.after(1);
+  await rig.release("next", [...services, service("other", { go })]);
+  const check = async () => {
+    const ids = sent.map(({ invocationId }) => invocationId);
+    await judgeMoves(rig.past.engine, { action: "move" }, ids, new Map());
+    return await incident();
+  };
+  step = "scan";
+  const { kinds, outlook } = await check();
+  assert.equal(kinds.includes("move"), false);
+  assert.doesNotMatch(outlook, /cancel/);
+  step = "route";
+  assert.equal((await check()).kinds.includes("move"), true);
 });
 
 test("a rollback names the other services that it affects, and a hotfix is neither paused nor rolled back", async (t) => {

@@ -348,7 +348,11 @@ function selectionOf(handler: Handler, calls: readonly Stopped[], unread: number
 
 function retryActions(handler: Handler, calls: readonly Stopped[], unread: number): IncidentAction[] {
   // A retry is suggested only if the call cannot fail permanently by running out of attempts, and cannot crash its process.
-  const retried = calls.filter(({ end, mayCrash }) => end?.how === "pause" && !mayCrash);
+  const isSafe = ({ end, mayCrash }: Stopped): boolean => end?.how === "pause" && !mayCrash;
+  const safe = calls.filter(isSafe);
+  // A selection by error would also retry the unsafe calls that have the same error.
+  const mixed = new Set(calls.filter((one) => one.isBackingOff && !isSafe(one)).map(({ group }) => group));
+  const retried = safe.length + unread <= IDS_MAX ? safe : safe.filter(({ group }) => !mixed.has(group));
   const resumed = calls.filter(({ pause }) => pause !== undefined && !NOT_RESUMABLE.has(pause.code));
   return [
     ...(retried.length === 0

@@ -34,6 +34,7 @@ export type Stopped = Seen & {
   readonly failedOn: string;
   /** `code`: that of the error, or "paused" if an operator paused the call. */
   readonly pause: { readonly at: number; readonly code: string } | undefined;
+  readonly isBackingOff: boolean;
   readonly isUndoing: boolean;
   readonly hasExpiry: boolean;
   /** Its attempts keep losing their connection, as they do if the call ends the handlers' process. */
@@ -117,6 +118,7 @@ function stoppedOf(
     deployment: row.deployment ?? "",
     failedOn: (STOPPED.includes(row.status) ? row.deployment : row.recordedOn || row.deployment) ?? "",
     pause: pause && { at: pause.at, code: pause.code },
+    isBackingOff: row.status === "backing-off",
     hasExpiry: hasExpiry(row),
     isUndoing: openSteps(row).some(isUndoName),
     mayCrash:
@@ -129,7 +131,10 @@ function stoppedOf(
 /** Undefined if a step's own retry policy applies instead of the handler's. */
 function retriesEnd(tables: Tables, row: Row, now: number): RetriesEnd | undefined {
   const { deployment, target, retryCount, nextRetryAt } = row;
-  if (retryCount === 0) return undefined;
+  // The count can be left from an earlier failure, such as a restart of the handlers.
+  const failedAt = newestFailure(row)?.at ?? 0;
+  const isStepRetried = [...row.open.values()].some((step) => step.failures > 0 && step.nextTryAt > failedAt);
+  if (retryCount === 0 || isStepRetried) return undefined;
   const policy = tables.handlerSettings(deployment, target.service, target.handler).retryPolicy;
   let at = Math.max(now, nextRetryAt);
   for (let failures = retryCount + 1, wait = 0; failures < policy.maxAttempts; failures++) {

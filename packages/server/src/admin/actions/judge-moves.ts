@@ -9,7 +9,7 @@ import { requireInvocation } from "../invocations/invocation-lookup.ts";
 import type { ActionRequest, Verdicts } from "./action-request.ts";
 import { performAction } from "./invocation-actions.ts";
 import { targetOf, verdictFor } from "./move.ts";
-import { noteRejectedMove } from "./rejected-moves.ts";
+import { noteMoveVerdict } from "./rejected-moves.ts";
 
 /** Most ids in one check: a filter looks through them for each row. */
 const IDS_MAX = 1_000;
@@ -40,8 +40,7 @@ export async function judgeMoves(
         onVerdict: ({ id, journalLength, verdict }) => {
           const revision = code.revisions[services.get(id) ?? ""] ?? 0;
           verdicts.set(id, { deployment, revision, journalLength, verdict });
-          if (verdict.kind !== "goes-on" && verdict.cause !== "unreachable" && !verdict.valuesNotCompared)
-            noteRejectedMove(tables, id, deployment);
+          noteMoveVerdict(tables, id, deployment, verdict);
         },
       });
     }

@@ -1,6 +1,7 @@
 /** Remembers the invocations that a move to the current deployment has rejected, so that incidents do not suggest that move again. Not durable. */
 
 import type { Invocation, Tables } from "@holdfast/engine";
+import type { Verdict } from "@holdfast/protocol";
 
 /** For each service. Later ones are not remembered, because both moves and incidents begin with the oldest invocations. */
 const REJECTED_MAX = 10_000;
@@ -17,7 +18,9 @@ function currentCodeOf(tables: Tables, service: string): string {
   return `${id} ${tables.deployments.get(id)?.revisions[service]}`;
 }
 
-export function noteRejectedMove(tables: Tables, id: string, deployment: string): void {
+/** The newest verdict counts: an unknown one can become compatible, for example when the invocation's own code responds again. */
+export function noteMoveVerdict(tables: Tables, id: string, deployment: string, verdict: Verdict): void {
+  if (verdict.kind !== "goes-on" && verdict.cause === "unreachable") return;
   const row = tables.invocations.get(id);
   if (row === undefined || tables.service(row.target.service)?.deployment !== deployment) return;
   const { service } = row.target;
@@ -26,7 +29,9 @@ export function noteRejectedMove(tables: Tables, id: string, deployment: string)
   const code = currentCodeOf(tables, service);
   if (services.get(service)?.code !== code) services.set(service, { code, commandCounts: new Map() });
   const counts = services.get(service)?.commandCounts;
-  if (counts !== undefined && counts.size < REJECTED_MAX) counts.set(id, row.commandCount);
+  counts?.delete(id);
+  const isRejected = verdict.kind !== "goes-on" && verdict.valuesNotCompared !== true;
+  if (isRejected && counts !== undefined && counts.size < REJECTED_MAX) counts.set(id, row.commandCount);
 }
 
 /** False again once the invocation has recorded a command, or the current code has changed. */
