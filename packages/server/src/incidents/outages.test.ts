@@ -49,6 +49,20 @@ test("calls that fail after the last search for unserved calls are not a second 
   assert.deepEqual(await findStoppedCalls(survey, away), []);
 });
 
+test("the list of unserved calls suggests a move only if there is a later deployment", async (t) => {
+  const geo = service("geo", { find: (ctx) => ctx.sleep("1d") });
+  const rig = await WatchRig.start(t, [geo]);
+  await rig.past.client.send(geo.find);
+  await rig.after(0);
+  const away = new Set([rig.past.engine.tables.service("geo").deployment]);
+  const advice = async () =>
+    (await findUnserved(rig.past.engine, { places: [], unfit: new Map(), away, listsAway: true })).groups[0]
+      .edit;
+  assert.doesNotMatch(await advice(), /invocations move/);
+  await rig.release("second", [geo]);
+  assert.match(await advice(), /invocations move --deployment/);
+});
+
 for (const [ending, error] of [
   ["are retried", new Error("502")],
   ["fail permanently", new TerminalError("502")],

@@ -125,7 +125,10 @@ function objectionTo(
       kind: "stops",
       cause: "unreachable",
       reason: `deployment ${deployment} cannot be reached`,
-      edit: `Start its handlers again. Or move the compatible invocations to the latest deployment: ${toLatest(deployment)}`,
+      edit:
+        tables.service(row.target.service)?.deployment === deployment
+          ? `Start its handlers again. If they have another address, run: holdfast deployments move ${deployment} URL`
+          : `Start its handlers again. Or move the compatible invocations to the latest deployment: ${toLatest(deployment)}`,
     };
   const judged = unfit.get(row.id);
   const isCurrent = judged?.deployment === deployment && judged.commandCount === row.commandCount;
