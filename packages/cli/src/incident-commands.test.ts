@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { createServer } from "node:http2";
 import { test, type TestContext } from "node:test";
 
-import { DAY, INCIDENT_KINDS } from "@holdfast/protocol";
+import { DAY, HoldfastError, INCIDENT_KINDS } from "@holdfast/protocol";
 import { handler, object, serve, service, TerminalError, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 import * as restate from "@restatedev/restate-sdk";
@@ -110,6 +110,12 @@ async function badMorning(t: TestContext, charged: string[], gateway: { isDown: 
   await repeat(5, () => client.send(all.search.index, 2_000));
   await repeat(2, () => client.send(all.accounts.raise, AWKWARD));
   await repeat(2, () => client.send(all.bookings.rejected));
+  const invalid = new HoldfastError("input-invalid", {
+    service: "reminders",
+    handler: "remind",
+    reason: AWKWARD,
+  });
+  for (let n = 0; n < 5; n++) engine.meters.rejected.note(invalid);
   await client.send(all.bookings.stuck);
   await client.send(all.search.index, DAY);
   await client.send(all.shipping.ship, true);

@@ -9,6 +9,7 @@ export type IncidentSeverity = (typeof INCIDENT_SEVERITIES)[number];
 export const INCIDENT_KINDS = [
   "failing",
   "poisoned",
+  "rejected",
   "undo",
   "schedule",
   "queue",

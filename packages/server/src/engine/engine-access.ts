@@ -14,6 +14,7 @@ import type { CheckpointStore } from "@holdfast/storage";
 import type { DiscoveryOptions } from "../invoker/discovery.ts";
 import type { WholeAnswer } from "../invoker/restate/whole-answer.ts";
 import type { Trials } from "../invoker/trials.ts";
+import type { HandlerMeters } from "../metrics/handler-meters.ts";
 import type { Sample } from "../metrics/sample.ts";
 import type { Urgency } from "../partition/batcher.ts";
 import type { InvocationAddress } from "../partition/invocation-ids.ts";
@@ -24,6 +25,7 @@ export type Code = Readonly<Pick<DeploymentRow, "id" | "url" | "headers" | "mani
 export interface EngineAccess {
   /** Present state, read-only. May be ahead of the log: do not answer a caller from it before `whenDurable`. */
   readonly tables: Tables;
+  readonly meters: Pick<HandlerMeters, "rejected">;
   /** Rows of the newest checkpoint, for lists. Rows in `tables.invocations.loaded()` are newer. */
   readonly store: CheckpointStore;
   /** The partition's time, milliseconds since the epoch: see `EngineClock`. */

@@ -95,14 +95,20 @@ export function isPaused(tables: Tables, { service, handler }: Handler): boolean
   return pausesOf(tables, { service, handler, key: "", kind: "plain" }).length > 0;
 }
 
-/** A pause is not suggested for a handler with such calls, because new ones would expire in its queue. */
-export function hasExpiry({ extras }: Readonly<Invocation>): boolean {
-  return extras?.queueing?.expireAfterMs !== undefined;
+/** A pause is not suggested for a handler with such calls, because new ones would expire or be dropped. */
+export function isLostInPause({ extras }: Readonly<Invocation>): boolean {
+  return extras?.queueing?.expireAfterMs !== undefined || extras?.queueing?.singleton === "drop";
+}
+
+/** True if a call that waits for the end of a pause would block other handlers of its key. */
+export function sharesKeys(tables: Tables, { service, handler }: Handler): boolean {
+  const handlers = [...(tables.service(service)?.handlers.values() ?? [])];
+  const exclusive = handlers.filter(({ kind }) => kind === "exclusive");
+  return exclusive.length > 1 && exclusive.some(({ name }) => name === handler);
 }
 
 export function pauseAction(tables: Tables, { service, handler }: Handler): IncidentAction {
   const name = nameOf({ service, handler });
-  const holdsKey = tables.service(service)?.handlers.get(handler)?.kind === "exclusive";
   return {
     kind: "pause",
     service,
@@ -110,6 +116,6 @@ export function pauseAction(tables: Tables, { service, handler }: Handler): Inci
     label: `Pause ${name}`,
     page: pageOf(["services", service]),
     command: command("services", "pause", name, "--because", "calls are failing"),
-    caution: `All calls to ${name} and their callers wait until you end the pause.${holdsKey ? " A waiting call also blocks the other handlers of its key." : ""}`,
+    caution: `All calls to ${name} and their callers wait until you end the pause. A caller that has a fallback for errors also waits.${sharesKeys(tables, { service, handler }) ? " A waiting call also blocks the other handlers of its key." : ""}`,
   };
 }

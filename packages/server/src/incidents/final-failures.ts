@@ -1,6 +1,6 @@
 /** Finds handlers whose calls end with a failure far more often than normal. Rejections at their normal rate are not an incident. */
 
-import { failureGroupOf, failureSeen } from "@holdfast/engine";
+import { failureGroupOf, failureSeen, type Tables } from "@holdfast/engine";
 import {
   HOUR,
   counted,
@@ -14,7 +14,7 @@ import { iso } from "../base/shown-time.ts";
 import { totalOf } from "../history/handler-health.ts";
 import { releasesOf, type JudgedRelease } from "../history/releases.ts";
 import { hasExpired } from "../metrics/handler-meters.ts";
-import { hasExpiry, isPaused, openAction, pauseAction, RULES_ACTION } from "./actions.ts";
+import { isLostInPause, isPaused, openAction, pauseAction, RULES_ACTION, sharesKeys } from "./actions.ts";
 import {
   failingIdentity,
   mostCommon,
@@ -26,29 +26,29 @@ import {
   type Handler,
 } from "./finding.ts";
 import { beginningOf, failedChangeOf, isFailingNow, pastRollbackOf } from "./release.ts";
-import { tagsOf, whose, type Survey } from "./survey.ts";
+import {
+  FAILED_MIN,
+  SHARE_MIN,
+  SHARE_WITHOUT_PAST,
+  sumOf,
+  surgeIn,
+  type Ended,
+  type Surge,
+} from "./surges.ts";
+import { tagsOf, whose, type Row, type Survey } from "./survey.ts";
 import { RECENT_MS, seriesOf, type Usual } from "./usual.ts";
 
-/** Fewer failures are not reported. A share is computed from at least the second number of calls, if that many have ended. */
-const FAILED_MIN = 5;
-const ENDED_MIN = 20;
-/** With fewer earlier calls than this, a handler has no history. */
-const PAST_MIN = 10;
-/** The smallest abnormal increase of the share, and the share that is abnormal without a history. */
-const SHARE_MIN = 0.2;
-const SHARE_WITHOUT_PAST = 0.9;
 /** Below this share, a pause would stop too many calls that succeed. */
 const PAUSE_SHARE_MIN = 0.9;
-/** Standard deviations by which a share must exceed the usual share. */
-const DEVIATIONS = 5;
 /** Handlers whose failures one check reads, and how many of each. */
 const HANDLERS_MAX = 20;
 const ROWS = 200;
+/** The server does not know which steps have an undo. */
+const KILLED_ADVICE =
+  '. Calls were killed when their retries ran out (whenExhausted: "kill"), so no undo step ran. If their completed steps have an undo, reverse them manually';
 
-type Ended = { readonly at: number; readonly ended: number; readonly failed: number };
 /** `where`: the command at which most calls failed, such as "call bank/charge". */
 type Cause = { readonly finding: Finding; readonly where: string };
-type Surge = Ended & { readonly share: number; readonly usualShare: number | undefined };
 
 /** A finding has the same identity as that of the handler's open calls that fail. The ledger merges the two. */
 export async function findFinalFailures(survey: Survey, usual: Usual): Promise<Finding[]> {
@@ -116,43 +116,6 @@ function endedOf(series: readonly HistorySeries[], of: Handler): Ended[] {
   return seriesOf(series, "duration", of).map(([at, ended]) => ({ at, ended, failed: failed.get(at) ?? 0 }));
 }
 
-function sumOf(intervals: readonly Ended[]): Ended {
-  const sum = (field: "ended" | "failed"): number => intervals.reduce((total, one) => total + one[field], 0);
-  return { at: intervals[0]?.at ?? 0, ended: sum("ended"), failed: sum("failed") };
-}
-
-/** Compares the newest intervals with all before them. `known`: the beginning of the incident, from which on nothing is usual. */
-function surgeIn(
-  recent: readonly Ended[],
-  older: readonly Ended[],
-  shareWithoutPast: number,
-  known = Infinity,
-): Surge | undefined {
-  for (let from = recent.length - 1; from >= 0; from--) {
-    const { at, ended, failed } = sumOf(recent.slice(from));
-    const pastOf = (since: number): Ended => sumOf([...older, ...recent.filter((one) => one.at < since)]);
-    const unusual = thresholdOf(pastOf(Math.min(at, known)), ended, shareWithoutPast);
-    if (failed >= FAILED_MIN && failed >= ended * unusual) {
-      const since = Math.min(onsetOf(recent, from, pastOf) ?? at, known);
-      const past = pastOf(since);
-      const usualShare = past.ended < PAST_MIN ? undefined : past.failed / past.ended;
-      return {
-        ...sumOf(recent.filter((one) => one.at >= since)),
-        at: since,
-        share: failed / ended,
-        usualShare,
-      };
-    }
-    if (isConclusive({ ended, failed })) break;
-  }
-  return undefined;
-}
-
-/** True if these calls are enough to show that the failure rate is normal. */
-function isConclusive({ ended, failed }: Omit<Ended, "at">): boolean {
-  return ended >= (failed === 0 ? ENDED_MIN / 2 : ENDED_MIN);
-}
-
 /** The history's intervals cannot separate a release from calls shortly before it. The outcome counts of the release can. */
 function surgeOnRelease({ engine, now }: Survey, { service, handler }: Handler): Surge | undefined {
   const { current, releases = [] } = releasesOf(engine, service) ?? {};
@@ -165,52 +128,6 @@ function surgeOnRelease({ engine, now }: Survey, { service, handler }: Handler):
   if (failed < FAILED_MIN || usual === undefined) return undefined;
   const usualShare = usual.failed / totalOf(usual);
   return { at: health.outcomes.streakSince, ended: failed, failed, share: 1, usualShare };
-}
-
-/** The share of `ended` calls that is abnormal after `past`. */
-function thresholdOf(past: Ended, ended: number, shareWithoutPast: number): number {
-  if (past.ended >= ENDED_MIN) return unusualShare(past.failed / past.ended, ended);
-  if (past.ended < PAST_MIN) return shareWithoutPast;
-  // A short history may have had few failures by chance, so two failures and two successes are added (Agresti-Coull).
-  return Math.min(shareWithoutPast, unusualShare((past.failed + 2) / (past.ended + 4), ended));
-}
-
-/**
- * The start of the interval, up to `latest`, at which the failure rate most likely rose. A surge becomes significant only some time after
- * that, and its first failures must not count as normal. Undefined without a history.
- */
-function onsetOf(
-  recent: readonly Ended[],
-  latest: number,
-  pastOf: (since: number) => Ended,
-): number | undefined {
-  const rateOf = ({ ended, failed }: Ended): number => failed / ended;
-  const candidates: Array<{ readonly at: number; readonly fit: number }> = [];
-  for (let from = latest, end = latest; from >= 0; from--) {
-    const after = sumOf(recent.slice(from));
-    const [before, period] = [pastOf(after.at), sumOf(recent.slice(from, end))];
-    if (before.ended < PAST_MIN) break;
-    if (isConclusive(period)) {
-      // Failures before a period with a normal rate belong to an earlier surge.
-      if (rateOf(period) <= rateOf(before)) break;
-      end = from;
-    }
-    if (rateOf(after) > rateOf(before))
-      candidates.push({ at: after.at, fit: logLikelihood(before) + logLikelihood(after) });
-  }
-  return candidates.toSorted((a, b) => b.fit - a.fit)[0]?.at;
-}
-
-/** Of these outcomes, if all calls had the same probability of failing. */
-function logLikelihood({ ended, failed }: Ended): number {
-  const term = (count: number): number => (count > 0 ? count * Math.log(count / ended) : 0);
-  return term(failed) + term(ended - failed);
-}
-
-function unusualShare(usual: number, ended: number): number {
-  const byChance = usual + DEVIATIONS * Math.sqrt((usual * (1 - usual)) / ended);
-  // For a handler that always rejects calls, no share is unusual.
-  return Math.max(usual + SHARE_MIN, byChance);
 }
 
 /** The newest failures of the surge. Undefined if the calls were cancelled or killed, except for a few. */
@@ -230,10 +147,27 @@ async function readFailures(survey: Survey, of: Handler, surge: Surge) {
       tags: extras?.tags,
       createdAt,
       isExpired: hasExpired(row),
-      hasExpiry: hasExpiry(row),
+      forbidsPause: isLostInPause(row) || mayBeHandled(tables, row),
+      isKilled: wasKilledByPolicy(tables, row),
     });
   }
   return cancelled > read.length && read.length < FAILED_MIN ? undefined : read;
+}
+
+/** True if the calling invocation has not failed too. It may have a fallback, and would wait during a pause. */
+function mayBeHandled({ invocations }: Tables, { source }: Row): boolean {
+  return source.kind === "invocation" && invocations.get(source.id)?.result?.kind !== "failure";
+}
+
+function wasKilledByPolicy(tables: Tables, row: Row): boolean {
+  const { deployment, target, retryCount, result } = row;
+  if (retryCount === 0 || result?.kind !== "failure") return false;
+  const { onMaxAttempts, maxAttempts } = tables.handlerSettings(
+    deployment,
+    target.service,
+    target.handler,
+  ).retryPolicy;
+  return onMaxAttempts === "kill" && retryCount >= maxAttempts;
 }
 
 async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause | undefined> {
@@ -259,7 +193,10 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
   const paused = isExpiring && isPaused(tables, of) ? "The handler is paused. " : "";
   const failures = pageOf(["failures"], { service: of.service });
   const mayPause =
-    surge.share >= PAUSE_SHARE_MIN && isFailingNow(survey.engine, of) && !read.some((one) => one.hasExpiry);
+    surge.share >= PAUSE_SHARE_MIN &&
+    isFailingNow(survey.engine, of) &&
+    !sharesKeys(tables, of) &&
+    !read.some((one) => one.forbidsPause);
   const remedies = isExpiring
     ? [RULES_ACTION]
     : [...(rollBack === undefined ? [] : [rollBack]), ...(mayPause ? [pauseAction(tables, of)] : [])];
@@ -279,7 +216,7 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
     impact: `${counted(surge.failed, "call")}${whose(tags, read.length < surge.failed)} failed permanently (recent failure rate ${percent(surge.share)}${normally})`,
     ...(cause && { cause }),
     causes: [change ?? [], error ?? []].flat(),
-    outlook: `The failed calls are not retried. Their callers have received the error${after?.advice ?? ""}`,
+    outlook: `The failed calls are not retried. Their callers have received the error${read.some((one) => one.isKilled) ? KILLED_ADVICE : ""}${after?.advice ?? ""}`,
     calls: surge.failed,
     tags,
     page: pageOf(["invocations"], list),

@@ -26,6 +26,7 @@ import { type Finding } from "./finding.ts";
 import { Ledger, type Update } from "./ledger.ts";
 import { addressOf, alertOf, currentAlertsOf } from "./message.ts";
 import { findPauses } from "./pauses.ts";
+import { RejectionWatch } from "./rejections.ts";
 import { findSlowSteps } from "./slow-steps.ts";
 import { Slowdowns } from "./slowdowns.ts";
 import { findStandingQueues } from "./standing-queues.ts";
@@ -65,6 +66,7 @@ export class IncidentWatch {
   readonly #unserved = new UnservedCalls();
   readonly #schedules = new StoppedSchedules();
   readonly #slowdowns: Slowdowns;
+  readonly #rejections: RejectionWatch;
   readonly #undos: FailedUndoWatch;
   /** Checks and acknowledgements run one at a time, so a check never works with the state from before an acknowledgement. */
   #queue: Promise<unknown> = Promise.resolve();
@@ -82,6 +84,7 @@ export class IncidentWatch {
     this.#startedAt = engine.now();
     this.#usual = new Usual(sources.history);
     this.#slowdowns = new Slowdowns(engine.now());
+    this.#rejections = new RejectionWatch(engine.now());
     this.#undos = new FailedUndoWatch(engine);
     this.#stop = sources.clock.after(REST_MS_MIN, () => this.#lookInPassing());
   }
@@ -190,13 +193,14 @@ export class IncidentWatch {
       ...(await findBacklogs(survey, waiting, findings)),
       ...(await this.#schedules.find(survey, usual, findings, (identity) => this.#ledger.closedAt(identity))),
       ...(await this.#slowdowns.find(survey, usual, this.#sources.history.latestDurations())),
+      ...(await this.#rejections.find(survey)),
       ...findProblems(survey, [
         ...this.#sources.problems(),
         ...this.#ledger.unreadable,
         ...this.#undos.unreadable,
       ]),
       ...(await findFillingDisk(survey, usual)),
-      ...findPauses(survey, waiting),
+      ...(await findPauses(survey, waiting)),
     ];
   }
 

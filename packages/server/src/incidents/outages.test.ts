@@ -141,7 +141,10 @@ test("a step's own limit of attempts also applies after an earlier failure of th
   await rig.after(0);
   isConfigured = true;
   const [{ actions, outlook }] = (await rig.after(2)).open;
-  assert.equal(outlook, "Retries continue under the step's own retry policy");
+  assert.match(
+    outlook,
+    /^Retries continue as the step's retry policy or .*\. The next one is at 2030-01-07T10:/,
+  );
   assert.ok(actions.every(({ kind }) => kind !== "retry"));
 });
 
@@ -179,5 +182,79 @@ test("a call that is paused by another error is sent, although its handler's inc
   assert.deepEqual(
     await rig.sent(3),
     ["began", "acknowledged", "worsened"].map((event) => `${event} poisoned ticket`),
+  );
+});
+
+const actionsOf = async (rig: WatchRig, minutes: number) =>
+  (await rig.after(minutes)).open[0].actions.map(({ kind }) => kind);
+
+for (const hasFallback of [true, false]) {
+  test(`a pause is ${hasFallback ? "not " : ""}suggested if the callers ${hasFallback ? "succeed" : "fail too"}`, async (t) => {
+    const sms = service("sms", { send: () => Promise.reject(new TerminalError("suspended")) });
+    const code = (ctx) =>
+      ctx.call(sms.send).catch((error) => (hasFallback ? "by mail" : Promise.reject(error)));
+    const login = service("login", { code });
+    const rig = await WatchRig.start(t, [sms, login]);
+    await repeat(6, () => rig.past.client.send(login.code));
+    assert.equal((await actionsOf(rig, 2)).includes("pause"), !hasFallback);
+  });
+}
+
+test("a pause that would block other handlers of a key is not suggested, and reports the calls that it blocks", async (t) => {
+  const cart = object("cart", { pay: () => Promise.reject(new TerminalError("502")), add: async () => {} });
+  const rig = await WatchRig.start(t, [cart]);
+  const { client } = rig.past;
+  await repeat(6, () => client.send(cart.pay, "ada"));
+  assert.deepEqual(await actionsOf(rig, 2), ["open"]);
+  await rig.setRule("handler:cart/pay", { concurrency: 0 });
+  await client.send(cart.pay, "ada");
+  await repeat(4, () => client.send(cart.add, "ada"));
+  const { impact, calls } = (await rig.after(2)).open.find(({ kind }) => kind === "pause");
+  assert.deepEqual([impact, calls], ["1 call is waiting; 4 calls to cart are blocked by it", 5]);
+});
+
+test("a failing singleton that drops calls needs attention, and counts them", async (t) => {
+  const exports = service("exports", { run: handler({ retry }, () => Promise.reject(new Error("502"))) });
+  const rig = await WatchRig.start(t, [exports]);
+  await rig.setRule("handler:exports/run", { queueing: { singleton: "drop" } });
+  const { invocationId: id } = await rig.past.client.send(exports.run);
+  assert.deepEqual(await rig.kindsAfter(20), ["poisoned note"]);
+  await repeat(7, () => rig.past.client.send(exports.run));
+  const [{ severity, impact, outlook }] = (await rig.after(1)).open;
+  assert.deepEqual(
+    [severity, impact],
+    ["ticket", "1 call; 7 later calls were dropped by the singleton option"],
+  );
+  assert.match(outlook, /is then paused\. New calls are dropped/);
+  await rig.past.engine.propose({ kind: "kill", id });
+  const { invocationId: next } = await rig.past.client.send(exports.run);
+  assert.equal(rig.past.engine.meters.dropped.causedBy(rig.past.engine.tables.invocations.get(next)), 0);
+});
+
+test("calls that were killed when their retries ran out are said to have skipped their undo steps", async (t) => {
+  const options = { retry: { attempts: 2, initial: "1s", whenExhausted: "kill" } } as const;
+  const seats = service("seats", {
+    hold: handler(options, () => Promise.reject(new Error("503"))),
+    sell: handler(options, () => Promise.reject(new TerminalError("sold out"))),
+  });
+  const rig = await WatchRig.start(t, [seats]);
+  for (const each of [seats.hold, seats.sell]) await repeat(6, () => rig.past.client.send(each));
+  const { open } = await rig.after(2);
+  const warned = Object.fromEntries(
+    open.map((one) => [one.handler, one.outlook.includes("no undo step ran")]),
+  );
+  assert.deepEqual(warned, { hold: true, sell: false });
+});
+
+test("a paused handler gets no retry and no forecast of its retries", async (t) => {
+  const points = service("points", { add: handler({ retry }, () => Promise.reject(new Error("502"))) });
+  const rig = await WatchRig.start(t, [points]);
+  await rig.past.client.send(points.add);
+  assert.deepEqual(await actionsOf(rig, 2), ["open", "retry"]);
+  await rig.setRule("handler:points/add", { concurrency: 0 });
+  const { actions, outlook } = (await rig.after(1)).open.find(({ kind }) => kind === "poisoned");
+  assert.deepEqual(
+    [actions.length, outlook],
+    [1, "The handler is paused. Retries continue when the pause ends"],
   );
 });

@@ -13,19 +13,20 @@ const PAUSES_MAX = 20;
 const HELD_MS = HOUR;
 const REJECTED_MS = DAY;
 
-export function findPauses(survey: Survey, waiting: readonly Waiting[]): Finding[] {
+export async function findPauses(survey: Survey, waiting: readonly Waiting[]): Promise<Finding[]> {
   const held = Map.groupBy(waiting, ({ pause }) => pause);
-  return [...survey.engine.tables.limitRules.values()]
+  const rules = [...survey.engine.tables.limitRules.values()]
     .filter(({ concurrency, disabled }) => concurrency === 0 && !disabled)
     .toSorted(
       (a, b) => Number(held.has(b.pattern)) - Number(held.has(a.pattern)) || a.modifiedAt - b.modifiedAt,
     )
-    .slice(0, PAUSES_MAX)
-    .map((rule) => findingOf(survey, rule, held.get(rule.pattern) ?? []))
-    .toSorted(worstFirst);
+    .slice(0, PAUSES_MAX);
+  const findings: Finding[] = [];
+  for (const rule of rules) findings.push(await findingOf(survey, rule, held.get(rule.pattern) ?? []));
+  return findings.toSorted(worstFirst);
 }
 
-function findingOf(survey: Survey, rule: LimitRule, held: readonly Waiting[]): Finding {
+async function findingOf(survey: Survey, rule: LimitRule, held: readonly Waiting[]): Promise<Finding> {
   const { pattern, description, modifiedAt, refuse } = rule;
   const { now } = survey;
   const name = shownPattern(pattern);
@@ -40,7 +41,10 @@ function findingOf(survey: Survey, rule: LimitRule, held: readonly Waiting[]): F
       group.service === service &&
       (handler === "*" || group.handler === handler),
   );
-  const calls = Math.max(stored, held.length);
+  const ready = held.filter(({ status }) => status === "ready");
+  const { behind, queued, calls: withBlocked } = await survey.hit(ready, {});
+  // `behind` already counts the paused calls that are queued behind these.
+  const calls = Math.max(stored, queued > 0 ? ready.length : held.length);
   const isForgotten =
     now - Math.max(modifiedAt, held[0]?.since ?? now) >= HELD_MS ||
     (refuse === true && now - modifiedAt >= REJECTED_MS);
@@ -54,13 +58,15 @@ function findingOf(survey: Survey, rule: LimitRule, held: readonly Waiting[]): F
     title: `${isScope ? "Scope " : ""}${short(target)} has been paused since ${sentenceTime(modifiedAt)}`,
     ...(calls === 0
       ? {}
-      : { impact: `${isCounted ? "" : "At least "}${counted(calls, "call is", "calls are")} waiting` }),
+      : {
+          impact: `${isCounted ? "" : "At least "}${counted(calls, "call is", "calls are")} waiting${behind}`,
+        }),
     ...(description === "" ? {} : { cause: short(description) }),
     outlook:
       refuse === true
         ? "Callers receive 503 until you end the pause"
         : "Calls are queued until you end the pause, or until they expire if they have an expiry",
-    calls,
+    calls: calls + withBlocked - ready.length,
     callIds: held.map(({ id }) => id),
     tags: tagsOf(held, { status: "ready,queued" }),
     actions: [

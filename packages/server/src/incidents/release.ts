@@ -95,6 +95,40 @@ function beginningAtRollback(
   return { words, rollBack: dryRunAction("Show what undoing the rollback would do", service, previous) };
 }
 
+/**
+ * The latest release or rollback, if it was made in the day before `since` and has changed which requests the handler accepts. The
+ * action is only a dry run, because callers that were updated would be rejected after a rollback.
+ */
+export function contractChangeOf(
+  engine: Engine,
+  { service, handler }: Handler,
+  since: number,
+): { readonly words: string; readonly review?: IncidentAction } | undefined {
+  const { current, previous, changes, isRolledBack } = releasesOf(engine, service) ?? {};
+  const afterMs = since - (changes?.at(-1)?.at ?? 0);
+  if (current === undefined || previous === undefined || afterMs < 0 || afterMs > BLAMED_MS) return undefined;
+  const words = `${isRolledBack === true ? "the rollback to" : "release"} ${current.info.name}`;
+  // The manifest of code that was overwritten or removed is gone, so only the time links the release to the rejections.
+  if (previous.info.status !== "standby") return afterMs <= SOON_MS ? { words } : undefined;
+  const contractOn = ({ info }: JudgedRelease): string => {
+    const served = engine.tables.deployments
+      .get(info.deployment)
+      ?.manifest.services.find(({ name }) => name === service);
+    const found = served?.handlers.find(({ name }) => name === handler);
+    return JSON.stringify([
+      found?.kind,
+      found?.certain?.input,
+      found?.inputRule,
+      found?.ingressPrivate ?? served?.ingressPrivate,
+    ]);
+  };
+  if (contractOn(current) === contractOn(previous)) return undefined;
+  return {
+    words,
+    review: dryRunAction(`Show what a return to ${previous.info.name} would do`, service, previous),
+  };
+}
+
 function dryRunAction(label: string, service: string, target: JudgedRelease): IncidentAction {
   const words = ["services", "rollback", service, "--to", target.reference, "--dry-run"];
   return openAction(label, pageOf(["services", service]), ...words);

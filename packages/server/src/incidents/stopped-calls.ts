@@ -29,6 +29,7 @@ import {
   type Finding,
   type Handler,
 } from "./finding.ts";
+import { outlookOf } from "./outlooks.ts";
 import {
   beginningOf,
   failedChangeOf,
@@ -155,22 +156,21 @@ async function manyFail(
   const current = engine.tables.service(handler.service)?.deployment;
   const areLeftBehind = calls.every(({ deployment }) => deployment !== current);
   const others = calls.length - usual.length;
-  const isHandlerPaused = isPaused(engine.tables, handler);
   const stranded = strandedOf(survey, handler, calls);
   // A pause stops every caller, so it is suggested only if the handler fails for all of them.
   const mayPause =
     severity === "page" &&
     isTotal &&
-    !isHandlerPaused &&
+    !isPaused(engine.tables, handler) &&
     !areLeftBehind &&
     isFailingNow(engine, handler) &&
-    !calls.some((one) => one.hasExpiry);
+    !calls.some((one) => one.isLostInPause);
   const mayMove =
     areLeftBehind && stranded === undefined && isSafeToMove(engine, handler.service, handler.handler);
   const moves = mayMove
     ? movesOf(calls, (some) => selectionOf(handler, some, unread), moveCautionOf(engine, handler))
     : undefined;
-  const outlook = isHandlerPaused ? outlookDuringPause(calls) : outlookOf(calls, survey.now);
+  const outlook = outlookOf(survey, handler, calls);
   return {
     identity: failingIdentity(handler),
     kind: "failing",
@@ -188,7 +188,7 @@ async function manyFail(
       ...(stranded === undefined ? [] : [stranded.review]),
       ...(moves?.actions ?? []),
       ...(mayPause ? [pauseAction(engine.tables, handler)] : []),
-      ...retryActions(handler, stranded?.others ?? calls, unread),
+      ...retryActions(survey, handler, stranded?.others ?? calls, unread),
     ],
   };
 }
@@ -210,7 +210,9 @@ async function fewFail(
   const mayCrash = first?.mayCrash === true;
   const isLate = survey.now - since >= (queued > 0 ? BLOCKED_MS : RETRIED_MS);
   const needsPerson = (one: Stopped): boolean =>
-    isAbandoned(one) || one.mayCrash || survey.now - one.since >= (one.queued > 0 ? BLOCKED_MS : RETRIED_MS);
+    isAbandoned(one) ||
+    one.mayCrash ||
+    survey.now - one.since >= (one.queued + one.dropped > 0 ? BLOCKED_MS : RETRIED_MS);
   const pausedAt = Math.min(...calls.map(({ pause }) => pause?.at ?? Infinity));
   const state = calls.every(isAbandoned)
     ? `paused by an error since ${sentenceTime(pausedAt)}`
@@ -227,14 +229,14 @@ async function fewFail(
     cause: mayCrash
       ? `${first.id} has lost its connection in several attempts in a row. The call may be crashing the handlers' process, which also interrupts other calls`
       : (mostCommon(calls, ({ group }) => group)[0]?.cause ?? ""),
-    outlook: outlookOf(calls, survey.now) + (stranded?.advice ?? ""),
+    outlook: outlookOf(survey, handler, calls) + (stranded?.advice ?? ""),
     ...hit,
     causes: errorsOf(calls.filter(needsPerson), 1),
     ...(count === 1 && first !== undefined ? { page: pageOf(["invocations", first.id]) } : {}),
     actions: [
       ...(first === undefined ? [] : [describeAction(count === 1 ? "Inspect it" : "Inspect one", first.id)]),
       ...(stranded === undefined ? [] : [stranded.review]),
-      ...(mayCrash ? crashActions(first) : retryActions(handler, stranded?.others ?? calls, unread)),
+      ...(mayCrash ? crashActions(first) : retryActions(survey, handler, stranded?.others ?? calls, unread)),
     ],
   };
 }
@@ -346,10 +348,15 @@ function selectionOf(handler: Handler, calls: readonly Stopped[], unread: number
   return { ...handler, failureGroup: mostCommon(calls, ({ group }) => group)[0]?.group ?? "" };
 }
 
-function retryActions(handler: Handler, calls: readonly Stopped[], unread: number): IncidentAction[] {
+function retryActions(
+  { engine }: Survey,
+  handler: Handler,
+  calls: readonly Stopped[],
+  unread: number,
+): IncidentAction[] {
   // A retry is suggested only if the call cannot fail permanently by running out of attempts, and cannot crash its process.
   const isSafe = ({ end, mayCrash }: Stopped): boolean => end?.how === "pause" && !mayCrash;
-  const safe = calls.filter(isSafe);
+  const safe = isPaused(engine.tables, handler) ? [] : calls.filter(isSafe);
   // A selection by error would also retry the unsafe calls that have the same error.
   const mixed = new Set(calls.filter((one) => one.isBackingOff && !isSafe(one)).map(({ group }) => group));
   const retried = safe.length + unread <= IDS_MAX ? safe : safe.filter(({ group }) => !mixed.has(group));
@@ -362,29 +369,4 @@ function retryActions(handler: Handler, calls: readonly Stopped[], unread: numbe
       ? []
       : [bulkAction("resume", "Resume after the cause is fixed", selectionOf(handler, resumed, unread))]),
   ];
-}
-
-function outlookDuringPause(calls: readonly Stopped[]): string {
-  const paused = calls.filter(({ pause }) => pause !== undefined).length;
-  if (paused === 0) return "The handler is paused. Retries continue when the pause ends";
-  const separately = `${counted(paused, "call is", "calls are")} also paused individually, and must be resumed separately`;
-  return `The handler is paused. ${separately}${paused < calls.length ? ". The others are retried when the pause ends" : ""}`;
-}
-
-function outlookOf(calls: readonly Stopped[], now: number): string {
-  const paused = calls.filter(({ pause }) => pause !== undefined).length;
-  if (paused === calls.length) return "A paused call is not retried until you resume it";
-  const already = paused === 0 ? "" : `. ${counted(paused, "call is", "calls are")} already paused`;
-  const ends = calls.flatMap(({ end }) => end ?? []).toSorted((a, b) => a.at - b.at);
-  const [first, last] = [ends[0], ends.at(-1)];
-  if (first === undefined || last === undefined)
-    return `Retries continue under the step's own retry policy${already}`;
-  if (last.at - now > 365 * DAY) return `Retries continue indefinitely${already}`;
-  const [from, to] = [sentenceTime(first.at), sentenceTime(last.at)];
-  const when = from === to ? `at about ${from}` : `between ${from} and ${to}`;
-  const then =
-    first.how === "pause"
-      ? "is then paused, and nothing is lost"
-      : "then fails permanently, without its undo steps";
-  return `Retries run out ${when}. ${calls.length === 1 ? "The" : "Each"} call ${then}${already}`;
 }

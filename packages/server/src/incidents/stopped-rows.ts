@@ -12,7 +12,7 @@ import {
 import { isUndoName, MINUTE } from "@holdfast/protocol";
 import { failingSince } from "@holdfast/storage";
 
-import { hasExpiry } from "./actions.ts";
+import { isLostInPause } from "./actions.ts";
 import { failingIdentity, nameOf, short, type Finding, type Handler } from "./finding.ts";
 import { isOf, type Row, type Seen, type Survey } from "./survey.ts";
 
@@ -36,10 +36,12 @@ export type Stopped = Seen & {
   readonly pause: { readonly at: number; readonly code: string } | undefined;
   readonly isBackingOff: boolean;
   readonly isUndoing: boolean;
-  readonly hasExpiry: boolean;
+  readonly isLostInPause: boolean;
   /** Its attempts keep losing their connection, as they do if the call ends the handlers' process. */
   readonly mayCrash: boolean;
   readonly end: RetriesEnd | undefined;
+  /** 0 unless the call is backing off. */
+  readonly nextRetryAt: number;
 };
 type RetriesEnd = { readonly at: number; readonly how: "pause" | "kill" };
 /** Paused by an operator, without a failure. */
@@ -119,16 +121,17 @@ function stoppedOf(
     failedOn: (STOPPED.includes(row.status) ? row.deployment : row.recordedOn || row.deployment) ?? "",
     pause: pause && { at: pause.at, code: pause.code },
     isBackingOff: row.status === "backing-off",
-    hasExpiry: hasExpiry(row),
+    isLostInPause: isLostInPause(row),
     isUndoing: openSteps(row).some(isUndoName),
     mayCrash:
       newestFailure(row)?.code === "connection-lost" &&
       Math.max(row.retryCount, row.failuresSinceCommand) >= CRASHES_MIN,
     end: pause === undefined ? retriesEnd(tables, row, survey.now) : undefined,
+    nextRetryAt: row.status === "backing-off" ? row.nextRetryAt : 0,
   };
 }
 
-/** Undefined if a step's own retry policy applies instead of the handler's. */
+/** Undefined if a step's own retry policy or an error's `retryAfter` applies instead of the handler's. */
 function retriesEnd(tables: Tables, row: Row, now: number): RetriesEnd | undefined {
   const { deployment, target, retryCount, nextRetryAt } = row;
   // The count can be left from an earlier failure, such as a restart of the handlers.

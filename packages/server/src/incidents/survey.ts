@@ -41,6 +41,8 @@ export type Seen = {
   readonly callers: readonly string[];
   /** Length of the queue of the key that it holds. */
   readonly queued: number;
+  /** Calls that were dropped because it is a singleton. */
+  readonly dropped: number;
   readonly wasMoveRejected: boolean;
 };
 
@@ -49,7 +51,7 @@ export type Hit = Pick<Finding, "calls" | "callIds" | "tags" | "page"> & {
   readonly who: string;
   /** "; 90 calls to orders are blocked by them", or "". */
   readonly behind: string;
-  /** The blocked calls that are waiting for a key. */
+  /** The calls that are waiting for a key, or that were dropped because of a singleton. */
   readonly queued: number;
 };
 
@@ -113,6 +115,7 @@ export class Survey {
       tags: extras?.tags,
       callers: waiters.map((one) => one.id),
       queued,
+      dropped: this.engine.meters.dropped.causedBy(row),
       wasMoveRejected: wasMoveRejected(tables, row),
     };
   }
@@ -130,22 +133,22 @@ export class Survey {
     for (const { service } of callers) add(service, 1);
     for (const { service, queued } of [...own, ...callers]) add(service, queued);
     const behind = [...waiting.values()].reduce((sum, count) => sum + count, 0);
+    const dropped = [...own, ...callers].reduce((sum, one) => sum + one.dropped, 0);
     const ownTags = tagsOf(own, list);
     const tags = ownTags.length > 0 ? ownTags : tagsOf(callers, { status: OPEN_STATUSES.join() });
     const services = [...waiting.keys()].slice(0, SERVICES_SHOWN).join(", ");
     const them = own.length + unread === 1 ? "it" : "them";
     const atLeast = unread > 0 || !isWhole ? "at least " : "";
+    const blocked = `; ${atLeast}${counted(behind, "call")} to ${services}${waiting.size > SERVICES_SHOWN ? " and others" : ""} ${behind === 1 ? "is" : "are"} blocked by ${them}`;
+    const lost = `; ${counted(dropped, "later call was", "later calls were")} dropped by the singleton option`;
     return {
-      calls: own.length + unread + behind,
+      calls: own.length + unread + behind + dropped,
       callIds: [...own, ...callers].map(({ id }) => id),
       tags,
       page: pageOf(["invocations"], list),
       who: counted(own.length + unread, "call") + whose(tags, unread > 0),
-      behind:
-        behind === 0
-          ? ""
-          : `; ${atLeast}${counted(behind, "call")} to ${services}${waiting.size > SERVICES_SHOWN ? " and others" : ""} ${behind === 1 ? "is" : "are"} blocked by ${them}`,
-      queued: behind - callers.length,
+      behind: (behind === 0 ? "" : blocked) + (dropped === 0 ? "" : lost),
+      queued: behind - callers.length + dropped,
     };
   }
 

@@ -71,6 +71,7 @@ export function handleCall(
   const startAt = query === "" ? 0 : startOf(query, mode, engine.now());
   if (mode === "call") context.waiting.requirePlace();
   const refuse = (error: unknown): void => {
+    engine.meters.rejected.note(error);
     sendError(res, error, "ingress", context.onDefect);
   };
   const limit = { bytesMax: settings.bodyBytesMax, name: "ingress.bodyBytesMax", budget: settings.budget };

@@ -43,6 +43,7 @@ export function createIngress(
   const { authenticate } = settings;
   return (req, res) => {
     const refuse = (error: unknown): void => {
+      engine.meters.rejected.note(error);
       sendError(res, error, "ingress", onDefect);
     };
     try {

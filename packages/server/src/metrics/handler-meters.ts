@@ -7,9 +7,11 @@ import type { FoldWatcher, Invocation, InvocationStatus, Target } from "@holdfas
 import { KILLED, MessageType, type Result, type SdkMessage } from "@holdfast/protocol";
 import type { InvocationCount } from "@holdfast/storage";
 
+import { DroppedCalls } from "./dropped-calls.ts";
 import { FailedUndos } from "./failed-undos.ts";
 import { Histogram, WAIT_BOUNDS_MS } from "./histogram.ts";
 import { addLatest } from "./latest-durations.ts";
+import { ALL_HANDLERS, RejectedRequests } from "./rejected-requests.ts";
 import { sample, type Sample } from "./sample.ts";
 
 /** Handlers with numbers of their own. Further ones are counted together, so that the page stays short. */
@@ -87,6 +89,11 @@ export class HandlerMeter {
 
 export class HandlerMeters implements FoldWatcher {
   readonly failedUndos: FailedUndos = new FailedUndos();
+  readonly dropped: DroppedCalls = new DroppedCalls();
+  readonly rejected: RejectedRequests = new RejectedRequests(({ service, handler }) => {
+    const handlers = this.#meters.get(service);
+    return handlers !== undefined && (handler === ALL_HANDLERS || handlers.has(handler));
+  });
   readonly #meters = new Map<string, Map<string, HandlerMeter>>();
   readonly #other = new HandlerMeter(OTHER, OTHER);
   readonly #suspensions: Record<EventKind, number> = {
@@ -143,6 +150,7 @@ export class HandlerMeters implements FoldWatcher {
     if (!this.#isLive) return;
     if (status === "completed") {
       if (row.result !== undefined) meter.ended[outcomeOf(row.result)] += 1;
+      this.dropped.noteEnd(row);
       if (hasExpired(row)) meter.expired += 1;
       if (row.attempt === 1 && row.result?.kind !== "failure")
         addLatest(meter.latest, row.completedAt - row.startedAt);

@@ -71,7 +71,7 @@ export class FakeEngine implements EngineAccess {
   waited = 0;
   time = Date.parse("2030-01-01T00:00:00Z");
   readonly #partition: Partition;
-  readonly #meters = new HandlerMeters([]);
+  readonly meters: HandlerMeters = new HandlerMeters([]);
   readonly #ids = new InvocationIds(() => this.time);
   readonly #listeners = new Map<string, Set<(result: Result) => void>>();
   #position = 0;
@@ -80,8 +80,8 @@ export class FakeEngine implements EngineAccess {
   private constructor(store: CheckpointStore) {
     this.store = store;
     this.tables = new Tables(rowSource(store));
-    this.#partition = new Partition(this.tables, this.#meters);
-    this.#meters.start();
+    this.#partition = new Partition(this.tables, this.meters);
+    this.meters.start();
   }
 
   static async open(): Promise<FakeEngine> {
@@ -129,7 +129,7 @@ export class FakeEngine implements EngineAccess {
   }
 
   measure(): Promise<Sample[]> {
-    return Promise.resolve(this.#meters.measure());
+    return Promise.resolve(this.meters.measure());
   }
 
   /** Nobody shares its log. */

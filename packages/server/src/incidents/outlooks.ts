@@ -1,0 +1,44 @@
+/** Describes what happens to failing calls if nobody acts. */
+
+import { counted, DAY, sentenceTime } from "@holdfast/protocol";
+
+import { isPaused } from "./actions.ts";
+import type { Handler } from "./finding.ts";
+import type { Stopped } from "./stopped-rows.ts";
+import type { Survey } from "./survey.ts";
+
+export function outlookOf({ engine, now }: Survey, handler: Handler, calls: readonly Stopped[]): string {
+  const retries = isPaused(engine.tables, handler) ? outlookDuringPause(calls) : outlookOfRetries(calls, now);
+  const isDropping = calls.some(({ dropped }) => dropped > 0);
+  return isDropping ? `${retries}. New calls are dropped until the singleton ends` : retries;
+}
+
+function outlookDuringPause(calls: readonly Stopped[]): string {
+  const paused = calls.filter(({ pause }) => pause !== undefined).length;
+  if (paused === 0) return "The handler is paused. Retries continue when the pause ends";
+  const separately = `${counted(paused, "call is", "calls are")} also paused individually, and must be resumed separately`;
+  return `The handler is paused. ${separately}${paused < calls.length ? ". The others are retried when the pause ends" : ""}`;
+}
+
+function outlookOfRetries(calls: readonly Stopped[], now: number): string {
+  const paused = calls.filter(({ pause }) => pause !== undefined).length;
+  if (paused === calls.length) return "A paused call is not retried until you resume it";
+  const already = paused === 0 ? "" : `. ${counted(paused, "call is", "calls are")} already paused`;
+  const ends = calls.flatMap(({ end }) => end ?? []).toSorted((a, b) => a.at - b.at);
+  const [first, last] = [ends[0], ends.at(-1)];
+  if (first === undefined || last === undefined)
+    return `Retries continue as the step's retry policy or the error's retryAfter specifies${nextRetryOf(calls, now)}${already}`;
+  if (last.at - now > 365 * DAY) return `Retries continue indefinitely${already}`;
+  const [from, to] = [sentenceTime(first.at), sentenceTime(last.at)];
+  const when = from === to ? `at about ${from}` : `between ${from} and ${to}`;
+  const then =
+    first.how === "pause"
+      ? `is then paused${calls.some((one) => one.isLostInPause) ? "" : ", and nothing is lost"}`
+      : "then fails permanently, without its undo steps";
+  return `Retries run out ${when}. ${calls.length === 1 ? "The" : "Each"} call ${then}${already}`;
+}
+
+function nextRetryOf(calls: readonly Stopped[], now: number): string {
+  const next = Math.min(...calls.map(({ nextRetryAt }) => (nextRetryAt > now ? nextRetryAt : Infinity)));
+  return next === Infinity ? "" : `. The next one is at ${sentenceTime(next)}`;
+}

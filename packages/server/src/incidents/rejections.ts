@@ -1,0 +1,132 @@
+/**
+ * Finds handlers whose requests the ingress rejects far more often than normal, for example after a release has made an input schema
+ * stricter. A rejected request leaves no invocation, so the counts are in memory, and a restart resets them.
+ */
+
+import { counted, HOUR, MINUTE, sentenceTime } from "@holdfast/protocol";
+
+import { OTHER } from "../metrics/handler-meters.ts";
+import { ALL_HANDLERS } from "../metrics/rejected-requests.ts";
+import { openAction } from "./actions.ts";
+import { nameOf, pageOf, short, type Finding, type Handler } from "./finding.ts";
+import { contractChangeOf } from "./release.ts";
+import { SHARE_MIN, SHARE_WITHOUT_PAST, sumOf, surgeIn, type Ended, type Surge } from "./surges.ts";
+import type { Survey } from "./survey.ts";
+
+/** An incident is resolved at the latest this long after the last rejection. */
+const WINDOW_MS = HOUR;
+const INTERVAL_MS = MINUTE;
+const HANDLERS_MAX = 300;
+const IDENTITY_PREFIX = "rejected ";
+
+/** In the intervals, `ended` counts all requests, and `failed` the rejected ones. */
+type Traffic = Handler & {
+  recent: Ended[];
+  /** The sum of the earlier intervals that were not part of an incident. */
+  usual: Ended;
+  /** The handler's count of accepted calls at the last check. */
+  accepted: number;
+  message: string;
+};
+
+export class RejectionWatch {
+  readonly #traffic = new Map<string, Traffic>();
+  readonly #startedAt: number;
+
+  constructor(now: number) {
+    this.#startedAt = now;
+  }
+
+  async find(survey: Survey): Promise<Finding[]> {
+    this.#count(survey);
+    const findings = new Map<string, Finding>();
+    for (const [name, traffic] of this.#traffic) {
+      const identity = IDENTITY_PREFIX + name;
+      const known = survey.known.get(identity)?.since;
+      expire(traffic, survey.now, known);
+      if (traffic.recent.every(({ failed }) => failed === 0)) continue;
+      await survey.engine.pause();
+      const shareWithoutPast = known === undefined ? SHARE_WITHOUT_PAST : SHARE_MIN;
+      const surge = surgeIn(traffic.recent, [traffic.usual], shareWithoutPast, known);
+      if (surge !== undefined) findings.set(identity, findingOf(survey, identity, traffic, surge));
+    }
+    return [...findings.values(), ...this.#unconfirmed(survey, findings)];
+  }
+
+  #count({ engine: { meters }, now }: Survey): void {
+    const rejected = meters.rejected.take();
+    const accepted = new Map(Array.from(meters.all(), (meter) => [nameOf(meter), meter]));
+    const hasUnmetered = accepted.delete(nameOf({ service: OTHER, handler: OTHER }));
+    for (const [name, { service, handler }] of new Map<string, Handler>([...accepted, ...rejected])) {
+      if (!this.#traffic.has(name) && this.#traffic.size >= HANDLERS_MAX) continue;
+      // The accepted calls of this handler are counted together with others, so its share is unknown.
+      if (hasUnmetered && !accepted.has(name) && handler !== ALL_HANDLERS) continue;
+      const empty = { service, handler, recent: [], usual: sumOf([]), accepted: 0, message: "" };
+      const traffic = this.#traffic.get(name) ?? empty;
+      this.#traffic.set(name, traffic);
+      const { count: failed = 0, message = traffic.message } = rejected.get(name) ?? {};
+      const total = accepted.get(name)?.accepted ?? 0;
+      const added = { at: now, ended: total - traffic.accepted + failed, failed };
+      traffic.accepted = total;
+      traffic.message = message;
+      if (added.ended === 0) continue;
+      const open =
+        now - (traffic.recent.at(-1)?.at ?? -Infinity) < INTERVAL_MS ? traffic.recent.splice(-1) : [];
+      traffic.recent.push(sumOf([...open, added]));
+    }
+  }
+
+  /** The incidents of an earlier process stay open until requests succeed, or for the length of the window. */
+  #unconfirmed({ known, now, engine }: Survey, found: ReadonlyMap<string, Finding>): Finding[] {
+    if (now - this.#startedAt >= WINDOW_MS) return [];
+    return [...known].flatMap(([identity, { finding, since }]) => {
+      if (!identity.startsWith(IDENTITY_PREFIX) || found.has(identity) || since > this.#startedAt) return [];
+      const { ended, failed } = sumOf(
+        this.#traffic.get(identity.slice(IDENTITY_PREFIX.length))?.recent ?? [],
+      );
+      const isBack =
+        finding.handler === undefined && engine.tables.service(finding.service ?? "") !== undefined;
+      return !isBack && failed >= ended * SHARE_MIN ? [finding] : [];
+    });
+  }
+}
+
+/** `known`: the beginning of the handler's incident. */
+function expire(traffic: Traffic, now: number, known = Infinity): void {
+  const old = traffic.recent.filter(({ at }) => now - at >= WINDOW_MS);
+  traffic.recent = traffic.recent.slice(old.length);
+  traffic.usual = sumOf([traffic.usual, ...old.filter(({ at }) => at < known)]);
+}
+
+function findingOf({ engine }: Survey, identity: string, traffic: Traffic, surge: Surge): Finding {
+  const { service, handler, message } = traffic;
+  const isService = handler === ALL_HANDLERS;
+  const change = contractChangeOf(engine, traffic, surge.at + INTERVAL_MS);
+  const percent = (share: number): string => `${Math.round(100 * share)}%`;
+  const normally = surge.usualShare === undefined ? "" : `, normally ${percent(surge.usualShare)}`;
+  const inspect = isService
+    ? openAction("List the services", pageOf(["services"]), "services", "list")
+    : openAction(
+        "Show what the service accepts",
+        pageOf(["services", service]),
+        "services",
+        "describe",
+        service,
+      );
+  return {
+    identity,
+    kind: "rejected",
+    // Anybody can send invalid requests, so only a change of the code is urgent.
+    severity: change === undefined ? "ticket" : "page",
+    ...(isService ? { service } : { service, handler }),
+    since: surge.at,
+    title: `Requests to ${isService ? service : nameOf(traffic)} have been rejected since ${sentenceTime(surge.at)}${change === undefined ? "" : `, after ${change.words}`}`,
+    impact: `${counted(surge.failed, "request was", "requests were")} rejected in the last hour (recently ${percent(surge.share)}${normally})`,
+    cause: short(message),
+    outlook:
+      "Rejected requests are not stored, so their callers must send them again. Update the callers, or register code that accepts their requests",
+    calls: surge.failed,
+    tags: [],
+    actions: [...(change?.review === undefined ? [] : [change.review]), inspect],
+  };
+}
