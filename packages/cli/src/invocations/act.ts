@@ -135,6 +135,7 @@ function sentence(action: Action, response: InvocationActionResponse): string {
   const as = newInvocationId === undefined ? "" : ` as ${newInvocationId}`;
   const done = `${pastOf(action)}${as}${reason === undefined ? "" : `: ${shownLine(reason)}`}`;
   if (isDryRun === true) return `${id} would be ${done}`;
+  if (response.onlyResumed === true) return `${id} ${unchanged}, and was resumed`;
   switch (outcome) {
     case "done":
       return `${id} ${done}`;
@@ -204,6 +205,8 @@ async function onFilter(action: Action, job: Job, options: SelectionValues): Pro
   if (!options.yes) {
     const plan = await preview(action, job);
     if (plan.matched === 0) return nothing(action, job);
+    const isAllThere = action.name === "move" && plan.leftOutCount === plan.matched;
+    if (isAllThere && action.fields["resume"] !== true) return showPlan(action, job, plan);
     if (out.isInteractive) {
       await showMatches(action, job);
       showSteps(plan, out);
@@ -239,8 +242,11 @@ function preview({ client, out }: Action, { requests, unknown }: Job): Promise<R
 }
 
 async function dryRun(action: Action, job: Job): Promise<ExitCode> {
+  return showPlan(action, job, await preview(action, job));
+}
+
+async function showPlan(action: Action, job: Job, plan: Report): Promise<ExitCode> {
   const { out } = action;
-  const plan = await preview(action, job);
   if (plan.matched === 0 && !out.isJson) return nothing(action, job);
   if (!out.isJson) await showMatches(action, job);
   out.result(plan, () => {

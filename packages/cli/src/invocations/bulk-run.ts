@@ -81,7 +81,7 @@ export function showSteps({ steps = [] }: Report, out: Output): void {
 
 /** Prints where restarts begin, and which invocations were left out or failed, and why. */
 export function noteRest(
-  { dryRun, reasons = [], leftOutCount, leftOut, failedCount, failed, stopped }: Report,
+  { action, dryRun, reasons = [], leftOutCount, leftOut, failedCount, failed, stopped }: Report,
   out: Output,
 ): void {
   noteEach(
@@ -91,7 +91,9 @@ export function noteRest(
   if (stopped !== undefined) out.note(`Stopped early: ${shownLine(stopped)}`);
   if (leftOutCount > 0) {
     out.note(
-      `${leftOutCount} skipped, so that nothing is done twice (--repeat includes those) or after it was called off:`,
+      action === "move"
+        ? `${leftOutCount} already on the target deployment:`
+        : `${leftOutCount} skipped, so that nothing is done twice (--repeat includes those) or after it was called off:`,
     );
     noteEach(
       leftOut.map(({ id, reason }) => `${id}  ${reason}`),

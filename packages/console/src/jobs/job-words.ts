@@ -22,6 +22,7 @@ export function whoOrdered({ by }: BulkProgress): string {
 
 /** All that a job is about. */
 export function jobParts({
+  action,
   matched,
   done,
   failedCount,
@@ -32,7 +33,14 @@ export function jobParts({
   return [
     { title: "Done", fill: "code", amount: done },
     { title: "Refused", fill: "stop", amount: failedCount },
-    { title: "Left out: cancelled, killed, or would be done twice", fill: "call", amount: leftOutCount },
+    {
+      title:
+        action === "move"
+          ? "Already on the target deployment"
+          : "Left out: cancelled, killed, or would be done twice",
+      fill: "call",
+      amount: leftOutCount,
+    },
     { title: finished ? "Not reached" : "To do", fill: "sleep", amount: rest },
   ].filter(({ amount }) => amount > 0);
 }

@@ -17,6 +17,8 @@ export type InvocationActionResponse = {
   readonly newInvocationId?: string;
   /** What there is to know beside the outcome, such as why a restart from the failed step begins where it does. */
   readonly reason?: string;
+  /** move with `resume`: the invocation was already on the target deployment, so it was resumed but not moved. */
+  readonly onlyResumed?: boolean;
   /** True after a dry run: nothing has changed. */
   readonly dryRun?: boolean;
   /** restart with `dryRun`: what it would do. */
@@ -89,7 +91,7 @@ export type BulkProgress = {
   readonly failedCount: number;
   /** The first hundred failures. */
   readonly failed: ReadonlyArray<{ readonly id: string; readonly code: string; readonly message: string }>;
-  /** Number of matching invocations that were skipped, so that nothing is done twice. */
+  /** Number of matching invocations that were skipped, so that nothing is done twice. For a move: those that were already on the target. */
   readonly leftOutCount: number;
   /** The first hundred skipped invocations. */
   readonly leftOut: ReadonlyArray<{ readonly id: string; readonly reason: string }>;

@@ -36,6 +36,7 @@ import {
 } from "./bulk-job.ts";
 import { planBulk, restartOf } from "./bulk-plan.ts";
 import { performAction, previewAction } from "./invocation-actions.ts";
+import { alreadyOn, resumesPaused } from "./move.ts";
 
 /** Number of records proposed at a time. */
 const SLICE = 50;
@@ -224,6 +225,8 @@ export class BulkActions {
     // An earlier process may have come no further than this.
     progress.failed = [];
     progress.failedCount = 0;
+    progress.leftOut = [];
+    progress.leftOutCount = 0;
     const leftovers = leftoverRemovals(tables, progress.id);
     if (leftovers.length > 0) await this.#keep(leftovers);
     const found = await this.#find(job);
@@ -245,8 +248,8 @@ export class BulkActions {
     });
     if (reasons.size > 0) progress.reasons = mostFrequent(reasons);
     if (tally !== undefined && tally.steps.length > 0) progress.steps = tally.steps;
-    progress.leftOutCount = plan.leftOut.length;
-    progress.leftOut = plan.leftOut.slice(0, SHOWN_MAX);
+    progress.leftOutCount += plan.leftOut.length;
+    progress.leftOut = [...progress.leftOut, ...plan.leftOut.slice(0, SHOWN_MAX)];
     const steps = { alone: plan.alone, through: plan.through };
     if (order.dryRun) return steps;
     for (const part of planDocuments(progress.id, steps)) await this.#keep([part]);
@@ -291,7 +294,10 @@ export class BulkActions {
   #isRefused(job: Job, id: string, reasons: Map<string, number>, tally: StepTally | undefined): boolean {
     try {
       const request = { ...this.#requestOf(job), dryRun: tally !== undefined };
-      const { reason, plan } = previewAction(this.#engine, this.#rowOf(id), request);
+      const row = this.#rowOf(id);
+      // A real move keeps them in its plan, because it may have to resume them.
+      if (job.order.dryRun && this.#skipsMove(job, row)) return true;
+      const { reason, plan } = previewAction(this.#engine, row, request);
       if (plan !== undefined) tally?.add(plan);
       if (reason !== undefined) reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
       return false;
@@ -299,6 +305,21 @@ export class BulkActions {
       noteFailure(job, id, error);
       return true;
     }
+  }
+
+  /** Counts an invocation that is already on the target of a move as left out. False for any other. */
+  #skipsMove(job: Job, row: Readonly<Invocation>): boolean {
+    const { progress, order } = job;
+    const deployment = alreadyOn(this.#engine, row, order.request);
+    if (deployment === undefined) return false;
+    const resumed = resumesPaused(row, order.request)
+      ? `; ${order.dryRun ? "would be " : ""}resumed there`
+      : "";
+    progress.leftOutCount += 1;
+    if (progress.leftOut.length < SHOWN_MAX)
+      progress.leftOut = [...progress.leftOut, { id: row.id, reason: `already on ${deployment}${resumed}` }];
+    job.hasNewLines = true;
+    return true;
   }
 
   async #follow(job: Job, { alone, through }: Steps): Promise<void> {
@@ -338,10 +359,15 @@ export class BulkActions {
     const { progress } = job;
     const request = this.#requestOf(job);
     // Counted first, because the record of the change holds the numbers.
-    progress.done += 1 + reached;
+    let counted = 1 + reached;
+    progress.done += counted;
     if (this.#hasGoneOn(job, id)) return;
     try {
       const row = this.#rowOf(id);
+      if (this.#skipsMove(job, row)) {
+        progress.done -= counted;
+        counted = 0;
+      }
       if (previewAction(this.#engine, row, request).outcome === "unchanged") return;
       const { done, failedCount } = progress;
       const documents = [placeDocument(progress.id, { next, done, failedCount }), auditLink(job.audit, id)];
@@ -350,7 +376,7 @@ export class BulkActions {
       const { newInvocationId } = await performAction(this.#engine, row, request, documents);
       if (newInvocationId !== undefined) noteRestart(progress, id, newInvocationId);
     } catch (error) {
-      progress.done -= 1 + reached;
+      progress.done -= counted;
       noteFailure(job, id, error);
       if (reached > 0) job.refusedTops.push(id);
     }

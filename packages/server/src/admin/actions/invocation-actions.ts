@@ -25,7 +25,7 @@ import { planOf } from "../restart/plan-view.ts";
 import { prepareRestart, restartedBefore } from "../restart/prepare-restart.ts";
 import type { ActionRequest } from "./action-request.ts";
 import { prepareCompleteStep } from "./complete-step.ts";
-import { movedBefore, prepareMove } from "./move.ts";
+import { alreadyOn, movedBefore, prepareMove } from "./move.ts";
 
 type Prepared = {
   readonly record: ActionRecord | MoveRecord;
@@ -81,8 +81,9 @@ export async function performAction(
   if (callees.length > 0) preview(engine, row, request, { record, callees });
   // All are proposed now, in this order, so that the kept calls find the restarts of their callees.
   const before = callees.map((callee) => engine.propose(callee));
+  const place = alreadyOn(engine, row, request) === undefined ? {} : { onlyResumed: true };
   const [outcome] = await Promise.all([engine.propose(record, documents), ...before]);
-  return answerOf(row, request, outcome, reason);
+  return { ...answerOf(row, request, outcome, reason), ...place };
 }
 
 /** Returns the expected result without changing anything. Throws if the fold would refuse the action. */

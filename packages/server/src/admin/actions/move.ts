@@ -7,18 +7,30 @@ import type { EngineAccess } from "../../engine/engine-access.ts";
 import { deploymentFor, requireDeployment } from "../deployments/deployment-lookup.ts";
 import type { ActionRequest, Verdicts } from "./action-request.ts";
 
-/** The answer if it is there already, or would begin there. */
+/** The target of a move, if the invocation is already on it or would start there. */
+export function alreadyOn(
+  engine: EngineAccess,
+  row: Readonly<Invocation>,
+  request: ActionRequest,
+): string | undefined {
+  if (request.action !== "move" || row.status === "completed") return undefined;
+  const present = row.deployment ?? engine.tables.service(row.target.service)?.deployment;
+  return present === targetOf(engine, row, request) ? present : undefined;
+}
+
+/** True if the move also resumes the invocation. It does so even if the invocation is already on the target. */
+export function resumesPaused(row: Readonly<Invocation>, request: ActionRequest): boolean {
+  return row.status === "paused" && request.resume === true;
+}
+
+/** The response if the move has nothing to do. */
 export function movedBefore(
   engine: EngineAccess,
   row: Readonly<Invocation>,
   request: ActionRequest,
 ): InvocationActionResponse | undefined {
-  if (request.action !== "move" || row.status === "completed") return undefined;
-  if (row.status === "paused" && request.resume === true) return undefined;
-  const present = row.deployment ?? engine.tables.service(row.target.service)?.deployment;
-  return present === targetOf(engine, row, request)
-    ? { id: row.id, action: "move", outcome: "unchanged" }
-    : undefined;
+  if (resumesPaused(row, request) || alreadyOn(engine, row, request) === undefined) return undefined;
+  return { id: row.id, action: "move", outcome: "unchanged" };
 }
 
 export function prepareMove(
@@ -45,9 +57,9 @@ export function prepareMove(
       "Pause it first: holdfast invocations pause <id> && holdfast invocations move <id> --on <deployment> --resume";
     throw new HoldfastError("invocation-runs-elsewhere", about, { hint });
   }
+  if (deployment === row.deployment) return { record };
   const stays = status === "paused" && !record.resumes ? "; it stays paused" : "";
   const moved = { record, reason: `bound to ${deployment}${stays}` };
-  if (deployment === row.deployment) return moved;
   const verdict = verdictFor(engine, row, deployment, request.verdicts);
   if (verdict?.kind === "stops")
     throw new HoldfastError("move-would-stop", { ...about, reason: verdict.reason });
