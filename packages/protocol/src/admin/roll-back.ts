@@ -63,7 +63,7 @@ export type RollBack = {
     readonly unchecked: number;
     readonly tags: TagCounts;
   };
-  /** Queued calls that have had no attempt yet. They begin on `to`. */
+  /** Queued calls that have had no attempt yet, and whose handler `to` has. They begin on `to`. */
   readonly notBegun: number;
   /** Open invocations that stay where they are, and why. */
   readonly staying: readonly CheckGroup[];

@@ -109,7 +109,7 @@ function waysOut({ invocationId, recordedOn, deployment }: StartMessage): readon
   const first =
     recordedOn === "" || recordedOn === deployment
       ? [
-          "  1. bring back the code that recorded it: the invocation then continues with its next attempt",
+          "  1. bring back the code that recorded it: the invocation then continues with its next attempt, but invocations that started on the current code can stop in the same way",
           `  2. make the code issue the recorded command again at this place. If the invocation has paused: ${resume}`,
         ]
       : [

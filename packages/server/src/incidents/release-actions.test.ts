@@ -149,7 +149,7 @@ test("a rollback that removes a handler warns of its delayed calls and its sched
   await rig.after(0);
   const { warnings } = await rollBack({ dryRun: true });
   assert.deepEqual(warnings, [
-    "1 delayed or queued call to plain/remind cannot start until a release has that handler again.",
+    "1 delayed or queued call to plain/remind will have no handler. Such a call still starts when it is due, fails, and is paused when its retries run out. It continues automatically when a release has that handler again.",
     "The schedule plain/sweep stops, because the target does not declare it.",
   ]);
 });

@@ -6,15 +6,16 @@ import {
   OPEN_STATUSES,
   sentenceTime,
   withShownAddresses,
+  type CheckGroup,
   type CheckReport,
   type IncidentAction,
 } from "@holdfast/protocol";
 
 import { isSilent } from "../admin/deployments/deployment-reach.ts";
-import { hasStoppedAtCode } from "../admin/versions/unserved.ts";
-import { movesOf, openAction } from "./actions.ts";
+import { hasStoppedAtCode, moveTargetOf, placeOf, REPLACEMENT_CAUTION } from "../admin/versions/unserved.ts";
+import { movesOf, openAction, type Moves } from "./actions.ts";
 import { nameOf, pageOf, short, type Finding } from "./finding.ts";
-import { isSafeToMove, rollBackOfUnreachable } from "./release.ts";
+import { isSafeToMove, moveCautionOf, rollBackOfUnreachable } from "./release.ts";
 import { STOPPED } from "./stopped-rows.ts";
 import type { Row, Seen, Survey } from "./survey.ts";
 
@@ -37,7 +38,7 @@ type Read = { readonly seen: readonly Seen[]; readonly due: number; readonly fir
 
 const LIST = openAction("List the unserved calls", pageOf(["services"]), "deployments", "unserved");
 /** These calls fail in their attempts, instead of waiting for one. */
-const REPLACED_OUTLOOK =
+const FAILING_OUTLOOK =
   "The calls cannot continue until their code is served. A call that uses up its retries is paused or killed, depending on its retry policy";
 
 const MOVE_CAUTION =
@@ -69,6 +70,7 @@ export class UnservedCalls {
         queued: _queued,
         ...hit
       } = await survey.hit(seen, list, Math.max(0, count - ROWS));
+      const moves = movesToHandler(survey, group, seen);
       findings.push({
         identity: `unserved ${nameOf(group)} ${group.cause}`,
         kind: "unserved",
@@ -79,10 +81,9 @@ export class UnservedCalls {
         title: `No deployment serves the code that calls to ${nameOf(group)} need`,
         impact: who + behind,
         cause: short([reason, detail?.replace(/\.$/, ""), edit].filter(Boolean).join(". ")),
-        outlook: group.cause === "replaced" ? REPLACED_OUTLOOK : outlookOf(firstStart),
+        outlook: groupOutlookOf(group, firstStart) + (moves?.advice ?? ""),
         ...hit,
-        // The check has already replayed these calls against the newest code. Its report has the command that applies to them.
-        actions: [LIST],
+        actions: [...(moves?.actions ?? []), LIST],
       });
     }
     await explainUnlisted(survey, findings);
@@ -112,6 +113,22 @@ export class UnservedCalls {
     stop();
     return [...this.#asked].flatMap(([id, asked]) => (asked.isSilent ? [id] : []));
   }
+}
+
+/** Undefined unless the calls' deployment lacks their handler, and the latest deployment has it. */
+function movesToHandler({ engine }: Survey, group: CheckGroup, seen: readonly Seen[]): Moves | undefined {
+  const { cause, service, handler } = group;
+  const row = engine.tables.invocations.get(seen[0]?.id ?? "");
+  if (cause !== "handler-gone" || row?.deployment === undefined) return undefined;
+  if (moveTargetOf(engine.tables, placeOf(row)) === undefined || !isSafeToMove(engine, service, handler))
+    return undefined;
+  const { deployment } = row;
+  return movesOf(seen, () => ({ service, handler, deployment }), moveCautionOf(engine, group));
+}
+
+function groupOutlookOf({ cause }: CheckGroup, firstStart: number): string {
+  if (cause === "replaced") return `${FAILING_OUTLOOK}. ${REPLACEMENT_CAUTION}`;
+  return outlookOf(firstStart, cause === "handler-gone" ? FAILING_OUTLOOK : undefined);
 }
 
 /** The report lags behind. Calls that have stopped for the same reason since then must not become a second incident. */
@@ -205,8 +222,11 @@ function addressAction(id: string): IncidentAction {
   };
 }
 
-function outlookOf(firstStart: number): string {
+function outlookOf(
+  firstStart: number,
+  then = "The calls wait until their code is served. Nothing is lost",
+): string {
   const first =
     firstStart === Infinity ? "" : `The earliest call found is due at ${sentenceTime(firstStart)}. `;
-  return `${first}The calls wait until their code is served. Nothing is lost`;
+  return first + then;
 }

@@ -34,6 +34,7 @@ import { declaredWarnings } from "../../schedules/schedule-review.ts";
 import { jsonOf, param, queryBoolean, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { restateDeployment } from "../restate/deployment-view.ts";
 import { schedulesLeftRunning } from "../schedules/left-running.ts";
+import { callsWithoutHandler } from "./calls-without-handler.ts";
 import { allDeployments, requireDeployment, takingOver } from "./deployment-lookup.ts";
 import { switchRefusal } from "./releases.ts";
 
@@ -109,7 +110,7 @@ async function register(exchange: AdminExchange, url: string, given: Registratio
         isLambda: known?.manifest.restate?.lambda !== undefined,
       });
       return async () => ({
-        changes: changesOf(engine.tables, manifest, known?.id),
+        changes: changesOf(engine, manifest, known?.id),
         before: known && releaseOf(engine.tables, known),
         outcome: await engine.propose({
           kind: "register-deployment",
@@ -231,13 +232,13 @@ function standbyWarnings(engine: EngineAccess, service: string, id: string): str
 
 /** Warnings about other services' schedules go to the first added service, which is the likely result of a rename. */
 function changesOf(
-  tables: Tables,
+  engine: EngineAccess,
   manifest: EndpointManifest,
   deployment: string | undefined,
 ): ServiceChange[] {
-  const changes = manifest.services.map((service) => changeOf(tables, service, deployment));
+  const changes = manifest.services.map((service) => changeOf(engine, service, deployment));
   const warned = changes.find(({ change }) => change === "added") ?? changes[0];
-  const warnings = schedulesLeftRunning(tables, manifest, deployment);
+  const warnings = schedulesLeftRunning(engine.tables, manifest, deployment);
   return changes.map((each) =>
     each === warned ? { ...each, warnings: [...each.warnings, ...warnings] } : each,
   );
@@ -247,8 +248,12 @@ function changesOf(
  * Describes how the registration changes a service, compared with its newest revision. Another deployment is other code, also if it has
  * the same handlers. `deployment`: the one at the address so far.
  */
-function changeOf(tables: Tables, service: ServiceManifest, deployment: string | undefined): ServiceChange {
-  const known = tables.service(service.name);
+function changeOf(
+  engine: EngineAccess,
+  service: ServiceManifest,
+  deployment: string | undefined,
+): ServiceChange {
+  const known = engine.tables.service(service.name);
   const names = service.handlers.map(({ name }) => name);
   const knownNames = known === undefined ? [] : [...known.handlers.keys()];
   const handlersAdded = names.filter((name) => !knownNames.includes(name));
@@ -264,7 +269,10 @@ function changeOf(tables: Tables, service: ServiceManifest, deployment: string |
     handlersAdded,
     handlersRemoved,
     ...(takingOver(service).length === 0 ? {} : { takingOver: takingOver(service) }),
-    warnings: warningsOf(known?.manifest, service, handlersRemoved),
+    warnings: [
+      ...warningsOf(known?.manifest, service, handlersRemoved),
+      ...(handlersRemoved.length === 0 ? [] : callsWithoutHandler(engine, service)),
+    ],
     ...scheduleWarningsOf(service),
   };
 }

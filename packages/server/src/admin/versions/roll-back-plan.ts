@@ -11,6 +11,7 @@ import {
   type ReleaseSource,
   type ServiceReleases,
 } from "../../history/releases.ts";
+import { callsWithoutHandler } from "../deployments/calls-without-handler.ts";
 import { schedulesOfService } from "../schedules/left-running.ts";
 
 /** The rollback of one service. */
@@ -121,18 +122,10 @@ export function warningsOf(
 }
 
 /** The calls that have not started and the declared schedules that the target cannot run. */
-function stoppedWork(
-  { tables, store }: ReleaseSource,
-  service: string,
-  found: EndpointManifest,
-): readonly string[] {
-  const handlers = found.services.find(({ name }) => name === service)?.handlers ?? [];
-  const served = (handler: string) => handlers.find(({ name }) => name === handler);
-  const calls = store
-    .countInvocations()
-    .filter((group) => group.service === service && group.deployment === "" && group.status !== "completed")
-    .filter(({ handler, count }) => count > 0 && served(handler) === undefined);
-  const schedules = [...tables.schedules.declared()].filter(
+function stoppedWork(engine: ReleaseSource, service: string, found: EndpointManifest): readonly string[] {
+  const next = found.services.find(({ name }) => name === service);
+  const served = (handler: string) => next?.handlers.find(({ name }) => name === handler);
+  const schedules = [...engine.tables.schedules.declared()].filter(
     ({ name, declared, ended }) =>
       declared?.service === service &&
       ended === undefined &&
@@ -141,13 +134,7 @@ function stoppedWork(
       ),
   );
   return [
-    ...Array.from(
-      Map.groupBy(calls, ({ handler }) => handler),
-      ([handler, groups]) => {
-        const count = groups.reduce((sum, group) => sum + group.count, 0);
-        return `${counted(count, "delayed or queued call")} to ${service}/${handler} cannot start until a release has that handler again.`;
-      },
-    ),
+    ...(next === undefined ? [] : callsWithoutHandler(engine, next)).map((warning) => `${warning}.`),
     ...schedules.map(({ name }) => `The schedule ${name} stops, because the target does not declare it.`),
   ];
 }

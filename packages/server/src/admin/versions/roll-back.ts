@@ -1,7 +1,7 @@
 /** `POST /services/{service}/roll-back`: routes new calls to an earlier release, and moves the compatible open invocations to it. */
 
 import type { DeploymentRow, RecordBody } from "@holdfast/engine";
-import { HANDLER_RULE, HoldfastError, type RollBack } from "@holdfast/protocol";
+import { HANDLER_RULE, HoldfastError, type EndpointManifest, type RollBack } from "@holdfast/protocol";
 
 import { iso } from "../../base/shown-time.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
@@ -33,7 +33,7 @@ export async function rollBackService(exchange: AdminExchange): Promise<AdminAns
   readQuery(exchange);
   const { planned, legs, code, wanted, order } = await begin(exchange);
   const services = legs.map(({ history }) => history.service);
-  const counting = notBegun(engine, services);
+  const counting = notBegun(engine, services, code.manifest);
   const [judged, queued] = await Promise.all([
     order === undefined
       ? judgeBack(engine, code, wanted, () => res.destroyed)
@@ -168,11 +168,20 @@ function wantedOf(to: string, legs: readonly Leg[], unchecked: boolean): Wanted 
   return { to, services: legs.map(({ history }) => history.service), sources, unchecked };
 }
 
-async function notBegun(engine: EngineAccess, services: readonly string[]): Promise<number> {
+/** Omits the calls whose handler the target lacks. A warning describes those. */
+async function notBegun(
+  engine: EngineAccess,
+  services: readonly string[],
+  target: EndpointManifest,
+): Promise<number> {
   let sum = 0;
-  for (const service of services)
-    await countInvocations(engine, { service, status: ["queued", "ready"] }, ({ deployment }, count) => {
-      if (deployment === "") sum += count;
-    });
+  for (const { name: service, handlers } of target.services.filter(({ name }) => services.includes(name)))
+    await countInvocations(
+      engine,
+      { service, status: ["queued", "ready"] },
+      ({ deployment, handler }, count) => {
+        if (deployment === "" && handlers.some(({ name }) => name === handler)) sum += count;
+      },
+    );
   return sum;
 }

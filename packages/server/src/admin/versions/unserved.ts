@@ -1,6 +1,6 @@
 /** Finds the open invocations that wait for a version that nobody serves, and says so as a problem and a metric. */
 
-import { newestFailure, type Invocation, type Tables } from "@holdfast/engine";
+import { IN_PROCESS_SCHEME, newestFailure, type Invocation, type Tables } from "@holdfast/engine";
 import {
   CheckTally,
   handlerGone,
@@ -30,6 +30,9 @@ export type Unfit = {
 /** The columns by which the store counts invocations. `deployment` is "" before the first attempt. */
 export type Place = { readonly service: string; readonly handler: string; readonly deployment: string };
 
+export const REPLACEMENT_CAUTION =
+  "If you replace the code at this address again, invocations that started on the current code can stop in the same way. Run holdfast check first";
+
 /** True if the last attempt failed because the code did not fit, or was not there, and no operator has paused the invocation since. */
 export function hasStoppedAtCode(row: Readonly<Invocation>): boolean {
   if (isPausedByHand(row)) return false;
@@ -45,21 +48,51 @@ export function placeOf({ target: { service, handler }, deployment = "" }: Reado
   return { service, handler, deployment };
 }
 
+function hasHandler(tables: Tables, deployment: string | undefined, { service, handler }: Place): boolean {
+  const served = tables.deployments
+    .get(deployment ?? "")
+    ?.manifest.services.find(({ name }) => name === service);
+  return served?.handlers.some(({ name }) => name === handler) === true;
+}
+
+/** The deployment that receives new calls, if it is another one than that of the place, and has the handler. */
+export function moveTargetOf(tables: Tables, place: Place): string | undefined {
+  const latest = tables.service(place.service)?.deployment;
+  return latest !== place.deployment && hasHandler(tables, latest, place) ? latest : undefined;
+}
+
 /** Why no attempt can begin at this place; undefined if its handler is registered. */
 function missingAt(tables: Tables, place: Place): Objection | undefined {
-  const id = place.deployment === "" ? tables.service(place.service)?.deployment : place.deployment;
-  const row = tables.deployments.get(id ?? "");
-  if (row === undefined && place.deployment !== "")
+  const { service, handler, deployment } = place;
+  if (deployment !== "" && tables.deployments.get(deployment) === undefined)
     return {
       kind: "stops",
       cause: "deployment-removed",
-      reason: `deployment ${place.deployment} was removed`,
-      edit: `Register compatible code. To move the invocations and resume paused ones, run: ${toLatest(place.deployment)} --resume`,
+      reason: `deployment ${deployment} was removed`,
+      edit: `Register compatible code. To move the invocations and resume paused ones, run: ${toLatest(deployment)} --resume`,
     };
-  const service = row?.manifest.services.find(({ name }) => name === place.service);
-  return service?.handlers.some(({ name }) => name === place.handler) === true
-    ? undefined
-    : handlerGone(place);
+  if (hasHandler(tables, deployment || tables.service(service)?.deployment, place)) return undefined;
+  if (moveTargetOf(tables, place) === undefined)
+    return {
+      ...handlerGone(place),
+      edit: "Deploy code that has this handler again. An invocation that has executed nothing then continues automatically",
+    };
+  return {
+    kind: "stops",
+    cause: "handler-gone",
+    reason: `deployment ${deployment} has no handler ${service}/${handler}, but the latest deployment has it`,
+    edit: `To move the compatible invocations there and resume paused ones, run: ${toLatest(deployment)} --service ${service} --handler ${handler} --resume`,
+  };
+}
+
+function unreachableEdit(tables: Tables, place: Place, away: ReadonlySet<string>): string {
+  const { deployment } = place;
+  const target = moveTargetOf(tables, place);
+  if (target !== undefined && !away.has(target))
+    return `Start its handlers again. Or move the compatible invocations to the latest deployment: ${toLatest(deployment)}`;
+  if (tables.deployments.get(deployment)?.url.startsWith(IN_PROCESS_SCHEME) === true)
+    return "Start its handlers again";
+  return `Start its handlers again. If they have another address, run: holdfast deployments move ${deployment} URL`;
 }
 
 /** Unlike `resume --on`, a move replays each journal first, and leaves incompatible invocations where they are. */
@@ -125,10 +158,7 @@ function objectionTo(
       kind: "stops",
       cause: "unreachable",
       reason: `deployment ${deployment} cannot be reached`,
-      edit:
-        tables.service(row.target.service)?.deployment === deployment
-          ? `Start its handlers again. If they have another address, run: holdfast deployments move ${deployment} URL`
-          : `Start its handlers again. Or move the compatible invocations to the latest deployment: ${toLatest(deployment)}`,
+      edit: unreachableEdit(tables, placeOf(row), away),
     };
   const judged = unfit.get(row.id);
   const isCurrent = judged?.deployment === deployment && judged.commandCount === row.commandCount;
@@ -138,7 +168,7 @@ function objectionTo(
     kind: "stops",
     cause: "replaced",
     reason: "the code no longer fits what was recorded",
-    edit: "Bring back the code that recorded it, or guard the change with ctx.since",
+    edit: `Restore the code that recorded it, or guard the change with ctx.since. ${REPLACEMENT_CAUTION}`,
     detail: newestFailure(row)?.message ?? "",
   };
 }

@@ -19,7 +19,9 @@ import { moveInvocations } from "./move-invocations.ts";
 import {
   countsOf,
   findUnserved,
+  isPausedByHand,
   measureUnserved,
+  moveTargetOf,
   placesWithoutCode,
   totalOf,
   unservedProblem,
@@ -189,6 +191,7 @@ export class VersionWatch {
     if (hasChanged) this.#staying.clear();
     if (hasChanged || this.#places.length > 0) this.#places = await placesWithoutCode(this.#engine);
     for (const deployment of Array.from(this.#replaced)) await this.#judgeOwn(deployment);
+    await this.#moveUnstarted();
     await this.#takeOver();
     // After the moves, because an address that is off may take long to say so.
     if (hasChanged || performance.now() >= this.#askAt) {
@@ -262,6 +265,26 @@ export class VersionWatch {
           this.#unfit.set(id, { objection: verdict, deployment, commandCount });
       },
     };
+  }
+
+  /**
+   * A call is pinned by its first attempt, even to a deployment that lacks its handler. If its journal holds no command but the input,
+   * it moves to a release that has the handler. As for a queued call, the verdict does not matter.
+   */
+  async #moveUnstarted(): Promise<void> {
+    const { tables } = this.#engine;
+    for (const place of this.#places) {
+      const to = moveTargetOf(tables, place);
+      if (to === undefined || tables.deployments.get(place.deployment) === undefined) continue;
+      await moveInvocations(this.#engine, to, {
+        filter: place,
+        isReplayOnly: true,
+        isLeftOut: ({ commandCount }) => commandCount > 1,
+        isStopped: () => this.#isClosed || moveTargetOf(tables, place) !== to,
+        takes: () => true,
+        resumes: (row) => !isPausedByHand(row),
+      });
+    }
   }
 
   /** Moves invocations of older deployments to the newest one, for the handlers that have `versioning: "newest"` there. */

@@ -1,0 +1,32 @@
+/** Describes what happens to delayed and queued calls when a registration or a rollback removes their handler. */
+
+import { counted, type ServiceManifest } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../../engine/engine-access.ts";
+
+/** One warning for each handler that has such calls and that `next` lacks. The counts are those of the last checkpoint. */
+export function callsWithoutHandler(
+  { tables, store }: Pick<EngineAccess, "tables" | "store">,
+  next: ServiceManifest,
+): readonly string[] {
+  const calls = store
+    .countInvocations()
+    .filter((group) => group.service === next.name && group.deployment === "" && group.status !== "completed")
+    .filter(({ handler, count }) => count > 0 && !next.handlers.some(({ name }) => name === handler));
+  const isKilled = tables.settingsOf(next).retryPolicy.onMaxAttempts === "kill";
+  return Array.from(
+    Map.groupBy(calls, ({ handler }) => handler),
+    ([handler, groups]) => {
+      const count = groups.reduce((sum, group) => sum + group.count, 0);
+      // The handler's kind is unknown if an earlier release has removed it.
+      const kind = tables.service(next.name)?.handlers.get(handler)?.kind;
+      const blocksKey = kind === undefined ? next.kind === "object" : kind === "exclusive";
+      return [
+        `${counted(count, "delayed or queued call")} to ${next.name}/${handler} will have no handler`,
+        `Such a call still starts when it is due, fails, and is ${isKilled ? "killed" : "paused"} when its retries run out`,
+        ...(blocksKey ? ["It blocks the other calls of its key until it ends"] : []),
+        `${isKilled ? "Unless it was killed, it" : "It"} continues automatically when a release has that handler again`,
+      ].join(". ");
+    },
+  );
+}
