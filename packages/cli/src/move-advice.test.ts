@@ -55,7 +55,10 @@ test("--resume resumes a paused invocation that is already on the target, and do
   await op.reaches(id, "suspended");
   await op.text("invocations", "pause", id);
   const { done, leftOut } = await op.json("invocations", "move", "--service", "nap", "--resume", "--yes");
-  assert.deepEqual([done, leftOut], [0, [{ id, reason: `already on ${op.first.id}; resumed there` }]]);
+  assert.deepEqual(
+    [done, leftOut],
+    [0, [{ id, reason: `already on ${op.first.id}; the move only resumes it` }]],
+  );
   await op.reaches(id, "suspended");
 });
 

@@ -295,9 +295,9 @@ export class BulkActions {
     try {
       const request = { ...this.#requestOf(job), dryRun: tally !== undefined };
       const row = this.#rowOf(id);
-      // A real move keeps them in its plan, because it may have to resume them.
-      if (job.order.dryRun && this.#skipsMove(job, row)) return true;
       const { reason, plan } = previewAction(this.#engine, row, request);
+      // A real move keeps such an invocation in its plan, because it may have to resume it.
+      if (job.order.dryRun && this.#skipsMove(job, row)) return true;
       if (plan !== undefined) tally?.add(plan);
       if (reason !== undefined) reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
       return false;
@@ -312,9 +312,7 @@ export class BulkActions {
     const { progress, order } = job;
     const deployment = alreadyOn(this.#engine, row, order.request);
     if (deployment === undefined) return false;
-    const resumed = resumesPaused(row, order.request)
-      ? `; ${order.dryRun ? "would be " : ""}resumed there`
-      : "";
+    const resumed = resumesPaused(row, order.request) ? "; the move only resumes it" : "";
     progress.leftOutCount += 1;
     if (progress.leftOut.length < SHOWN_MAX)
       progress.leftOut = [...progress.leftOut, { id: row.id, reason: `already on ${deployment}${resumed}` }];
