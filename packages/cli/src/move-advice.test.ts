@@ -140,6 +140,49 @@ test("a started call whose handler is gone stays, and the list and the incident 
   assert.equal((await op.reaches(id, "suspended")).deployment, latest);
 });
 
+test("a call that has waited for a signal is not moved automatically, although it has recorded no command", async (t) => {
+  const review = (signal: string) =>
+    service("review", { retry: slowly, inactivityTimeout: 0 }, { topup, run: (ctx) => ctx.signal(signal) });
+  const op = await Operator.start(t, [review("approved")]);
+  const waiting = await asleep(op, review("approved").run);
+  const woken = await asleep(op, review("approved").run);
+  await op.first.close();
+  const { url } = await op.serve([service("review", { retry: slowly }, { topup })], op.first.port);
+  await op.text("invocations", "resume", woken);
+  await op.reaches(woken, "backing-off");
+  await op.text("deployments", "register", url, "--force", "--breaking");
+  await op.deploy([review("withdrawn")]);
+  await unserved(op);
+  for (const id of [waiting, woken]) assert.equal((await op.get(id)).deployment, op.first.id);
+});
+
+test("the server proposes no automatic move that the target's protocol version rules out", async (t) => {
+  const op = await Operator.start(t, [service("wallet", { retry: slowly }, { topup, payout })]);
+  const { engine } = op.rig.server;
+  const { manifest } = engine.tables.deployments.get(op.first.id);
+  const register = (id: string, url: string, version: number, names: readonly string[]) => {
+    const [wallet] = manifest.services;
+    const services = [{ ...wallet, handlers: wallet.handlers.filter(({ name }) => names.includes(name)) }];
+    const restate = {
+      minProtocolVersion: version,
+      maxProtocolVersion: version,
+      mode: "bidirectional",
+      http: "2",
+    };
+    const options = { metadata: {}, headers: {}, force: true, breaking: true, dryRun: false };
+    const changed = { ...manifest, wires: ["restate"], restate, services };
+    return engine.propose({ kind: "register-deployment", id, url, manifest: changed, ...options });
+  };
+  await register(op.first.id, op.first.url, 5, ["topup", "payout"]);
+  const { invocationId: id } = await op.client.send(service("wallet", { payout }).payout);
+  await op.reaches(id, "backing-off");
+  await register(op.first.id, op.first.url, 5, ["topup"]);
+  const propose = t.mock.method(engine, "propose");
+  await register(engine.deploymentId(), (await op.serve([nap])).url, 6, ["topup", "payout"]);
+  await unserved(op);
+  assert.ok(propose.mock.calls.every(({ arguments: [{ kind }] }) => kind !== "move"));
+});
+
 test("the advice to restore replaced code warns of the invocations that started on the new code", async (t) => {
   const survey = (step: string) =>
     service(

@@ -6,7 +6,7 @@
  * again. It works in the engine's spare time.
  */
 
-import { IN_PROCESS_SCHEME, type Invocation } from "@holdfast/engine";
+import { IN_PROCESS_SCHEME, refuseDeployment, type Invocation } from "@holdfast/engine";
 import { HoldfastError, type CheckReport } from "@holdfast/protocol";
 
 import type { Engine } from "../../engine/engine.ts";
@@ -46,6 +46,11 @@ const ASK_MS_MAX = 3_600_000;
  */
 function askAgainMs(quietMs: number): number {
   return Math.min(ASK_MS_MAX, Math.max(ASK_MS_MIN, quietMs / 10));
+}
+
+/** The first command is the input. A wait for a signal or an awakeable records no command, so only a suspension shows it. */
+function hasProgressed({ commandCount, breaks }: Readonly<Invocation>): boolean {
+  return commandCount > 1 || breaks.some(({ why }) => why === "suspended");
 }
 
 export type VersionWatchOptions = {
@@ -268,7 +273,7 @@ export class VersionWatch {
   }
 
   /**
-   * A call is pinned by its first attempt, even to a deployment that lacks its handler. If its journal holds no command but the input,
+   * A call is pinned by its first attempt, even to a deployment that lacks its handler. If it has made no progress,
    * it moves to a release that has the handler. As for a queued call, the verdict does not matter.
    */
   async #moveUnstarted(): Promise<void> {
@@ -279,7 +284,8 @@ export class VersionWatch {
       await moveInvocations(this.#engine, to, {
         filter: place,
         isReplayOnly: true,
-        isLeftOut: ({ commandCount }) => commandCount > 1,
+        // A rejected move would be proposed again in every round.
+        isLeftOut: (row) => hasProgressed(row) || refuseDeployment(tables, to, row) !== undefined,
         isStopped: () => this.#isClosed || moveTargetOf(tables, place) !== to,
         takes: () => true,
         resumes: (row) => !isPausedByHand(row),
