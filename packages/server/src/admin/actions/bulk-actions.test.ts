@@ -283,3 +283,16 @@ test("what ends by itself before its turn has come is nothing that a resume fail
   const again = await finished(engine, { request: readAction("resume", {}), filter: { createdAfter: 0 } });
   assert.deepEqual([again.matched, again.done, again.failedCount], [2, 0, 2]);
 });
+
+test("a move that only resumes stores its job only for listed invocations, and counts all after a crash", async () => {
+  const engine = await shop();
+  for (let count = 0; count < 200; count++)
+    await engine.propose({ kind: "pause", id: (await ordered(engine))[0] });
+  const order = { request: readAction("move", { resume: true }), filter: { service: "orders" } };
+  assert.equal((await crashDuring([...engine.log], order, 0.9)).length, 200);
+  const { id, leftOutCount, leftOut } = await finished(engine, order);
+  const rewrites = engine.log.filter(
+    ({ body, documents }) => body.kind === "move" && documents?.some(({ key }) => key === `jobs/${id}`),
+  );
+  assert.deepEqual([leftOutCount, leftOut.length, rewrites.length], [200, 100, 100]);
+});

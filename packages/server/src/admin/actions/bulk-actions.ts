@@ -219,7 +219,8 @@ export class BulkActions {
     const { tables } = this.#engine;
     if (job.isPlanned) {
       const place = readPlace(tables, progress.id);
-      if (place !== undefined) Object.assign(progress, { done: place.done, failedCount: place.failedCount });
+      const { done, failedCount, leftOutCount = progress.leftOutCount } = place ?? progress;
+      Object.assign(progress, { done, failedCount, leftOutCount });
       return readSteps(tables, progress.id);
     }
     // An earlier process may have come no further than this.
@@ -314,8 +315,8 @@ export class BulkActions {
     if (deployment === undefined) return false;
     const resumed = resumesPaused(row, order.request) ? "; the move only resumes it" : "";
     progress.leftOutCount += 1;
-    if (progress.leftOut.length < SHOWN_MAX)
-      progress.leftOut = [...progress.leftOut, { id: row.id, reason: `already on ${deployment}${resumed}` }];
+    if (progress.leftOut.length >= SHOWN_MAX) return true;
+    progress.leftOut = [...progress.leftOut, { id: row.id, reason: `already on ${deployment}${resumed}` }];
     job.hasNewLines = true;
     return true;
   }
@@ -367,8 +368,9 @@ export class BulkActions {
         counted = 0;
       }
       if (previewAction(this.#engine, row, request).outcome === "unchanged") return;
-      const { done, failedCount } = progress;
-      const documents = [placeDocument(progress.id, { next, done, failedCount }), auditLink(job.audit, id)];
+      const { done, failedCount, leftOutCount } = progress;
+      const place = placeDocument(progress.id, { next, done, failedCount, leftOutCount });
+      const documents = [place, auditLink(job.audit, id)];
       // What was refused so far is kept with the place that is behind it.
       if (job.hasNewLines) documents.push(jobDocument(job));
       const { newInvocationId } = await performAction(this.#engine, row, request, documents);

@@ -65,7 +65,11 @@ export type Job = {
 };
 
 /** What changes with each invocation. `next`: the place in the plan behind the last one that was done. */
-export type Place = Pick<BulkProgress, "done" | "failedCount"> & { readonly next: number };
+export type Place = Pick<BulkProgress, "done" | "failedCount"> & {
+  readonly next: number;
+  /** Absent in the positions of older servers, which counted these only in the plan. */
+  readonly leftOutCount?: number;
+};
 
 export type Steps = Pick<BulkPlan, "alone" | "through">;
 
@@ -134,7 +138,7 @@ const JOB = new StoredDocument({
 
 const PLACE = new StoredDocument({
   name: "bulk job position",
-  shape: object<Place>({ next: number, done: number, failedCount: number }),
+  shape: object<Place>({ next: number, done: number, failedCount: number, leftOutCount: optional(number) }),
 });
 
 type PlanPart<Item> = StoredDocument<{ readonly items: readonly Item[] }>;
