@@ -56,6 +56,20 @@ test("requests to a removed handler are an incident until they stop, and those t
   assert.deepEqual(await rig.kindsAfter(40), []);
 });
 
+test("the incident of a removed service is resolved when the service is registered again", async (t) => {
+  const rig = await WatchRig.start(t, [LENIENT]);
+  await post(rig, 1, OLD_BODY);
+  const { engine } = rig.past;
+  const { id, url, manifest } = engine.tables.deployments.get(engine.tables.service("signup").deployment);
+  await engine.propose({ kind: "remove-deployment", id, force: true });
+  const [{ kind, service: name }] = await post(rig, 8, OLD_BODY);
+  assert.deepEqual([kind, name], ["rejected", "signup"]);
+  const options = { metadata: {}, headers: {}, force: false, breaking: false, dryRun: false };
+  await engine.propose({ kind: "register-deployment", id, url, manifest, ...options });
+  await post(rig, 10, OLD_BODY);
+  assert.deepEqual(await rig.kindsAfter(10), []);
+});
+
 test("rejections at their normal rate are no incident, and a surge without a change of the schema is a ticket", async (t) => {
   const rig = await WatchRig.start(t, [STRICT]);
   await rig.release("second", [STRICT]);

@@ -41,6 +41,11 @@ export class RejectionWatch {
     this.#count(survey);
     const findings = new Map<string, Finding>();
     for (const [name, traffic] of this.#traffic) {
+      // Accepted requests are counted by handler, so they cannot resolve the incident of a whole service.
+      if (traffic.handler === ALL_HANDLERS && survey.engine.tables.service(traffic.service) !== undefined) {
+        this.#traffic.delete(name);
+        continue;
+      }
       const identity = IDENTITY_PREFIX + name;
       const known = survey.known.get(identity)?.since;
       expire(traffic, survey.now, known);
