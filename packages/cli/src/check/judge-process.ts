@@ -72,7 +72,7 @@ export class JudgeProcess {
         if (!this.#isReady)
           reject(
             loadError({
-              message: `While it is imported, ${file} ${this.#isSilent ? "waits for more than a minute" : how}`,
+              message: `While it is imported, ${file} ${this.#isSilent ? "takes more than a minute. It may wait for something, or the machine may be overloaded" : how}`,
               places: [],
             }),
           );
