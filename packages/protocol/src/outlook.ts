@@ -55,7 +55,7 @@ export type StepValues = {
 
 export type Doubt = {
   readonly kind: "cannot-tell";
-  readonly cause: "other-values" | "undo-removed";
+  readonly cause: "other-values" | "undo-removed" | "throws";
   readonly at?: string;
   readonly reason: string;
   readonly edit: string;

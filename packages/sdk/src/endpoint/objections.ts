@@ -32,6 +32,22 @@ export const LOOPS: Objection = {
 
 const MOVE = "holdfast invocations move ID --unchecked";
 
+/** Unknown, because the handler may catch the error, and the SDK does not know the invocation's scope, which is part of its lock. */
+export function selfDeadlock({
+  service,
+  handler,
+}: {
+  service: string;
+  handler: string;
+}): NonNullable<Outlook["doubt"]> {
+  return {
+    kind: "cannot-tell",
+    cause: "throws",
+    reason: `the new code calls ${service}/${handler} for the key that it holds, which fails as a deadlock`,
+    edit: "Use ctx.send, or call a function that both handlers share",
+  };
+}
+
 export function doubtObjection(doubt: Doubt): NonNullable<Outlook["doubt"]> {
   if (doubt.kind === "undo-removed")
     return {

@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { conclude, encodeValue, judge, MessageType, UNDO_PREFIX } from "@holdfast/protocol";
 
 import { TerminalError } from "../errors.ts";
-import { service } from "../services/service.ts";
+import { object, service } from "../services/service.ts";
 import { CANCEL } from "../testing/messages.ts";
 import { inProcessEndpoint } from "./in-process.ts";
 
@@ -47,7 +47,11 @@ function verdict(go, entries: readonly object[] = DONE, more = {}) {
     takesSchemaNotes: true,
     ...more,
   };
-  const endpoint = inProcessEndpoint([service("s", { go })], { log: never }, { timers, replayGraceMs: 1 });
+  const endpoint = inProcessEndpoint(
+    [(more.key ? object : service)("s", { go })],
+    { log: never },
+    { timers, replayGraceMs: 1 },
+  );
   return judge(endpoint, start as never, journal as never);
 }
 
@@ -254,4 +258,12 @@ it("a look-ahead ends a loop of sends, and reports state that it did not get", a
   };
   assert.equal((await verdict(sends, [], ahead)).kind, "goes-on");
   assert.equal((await verdict((ctx) => ctx.state.get("cart"), [], ahead)).cause, "stored-data");
+});
+
+it("a call of an exclusive handler for the invocation's own key is unknown", async () => {
+  const own = { service: "s", handler: "go", kind: "exclusive" };
+  const causeOf = async (go) => (await verdict(go, [], { lookAhead: { now: 0 }, key: "ada" })).cause;
+  assert.equal(await causeOf((ctx) => ctx.call(own, "ada", null)), "throws");
+  assert.equal(await causeOf((ctx) => ctx.call(own, "bo", null)), undefined);
+  assert.equal(await causeOf(async (ctx) => void ctx.send(own, "ada", null)), undefined);
 });

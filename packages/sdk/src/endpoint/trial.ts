@@ -17,6 +17,7 @@ import {
   type ErrorMessage,
   type Objection,
   type OneWayCallCommand,
+  type Outlook,
   type SdkEnd,
   type SdkMessage,
   type StartMessage,
@@ -49,6 +50,7 @@ import {
   LACKS_DATA,
   LOOPS,
   mismatchObjection,
+  selfDeadlock,
   unconfirmedWait,
   unreadable,
 } from "./objections.ts";
@@ -119,6 +121,7 @@ class Replay implements EngineEnd {
   #resolve!: (verdict: Verdict) => void;
   #mismatch: Mismatch | undefined = undefined;
   #newCommands = 0;
+  #deadlock: Outlook["doubt"] = undefined;
   /** The first failure of the handler. `isEarly`: the journal still had commands at that point. */
   #failed: (Failed & { readonly isEarly: boolean }) | undefined = undefined;
 
@@ -215,6 +218,7 @@ class Replay implements EngineEnd {
       this.#fail(failureOfError(errorOf(command.result.failure)));
     this.#checkCallee(command);
     if ("parameter" in command) this.#checkInput(command);
+    if (command.type === MessageType.Call) this.#checkLock(command);
     this.#lookAhead.accept(command);
   }
 
@@ -226,6 +230,13 @@ class Replay implements EngineEnd {
       services.get(command.service)?.has(command.handler) === false
     )
       this.#fail(missingCallee(command));
+  }
+
+  #checkLock(call: CallCommand): void {
+    const { start, program, services } = this.#trial;
+    const isOwnKey = call.service === start.service && call.key === start.key;
+    const bothLock = program.isExclusive && services.get(call.service)?.get(call.handler)?.isExclusive;
+    if (start.lookAhead !== undefined && isOwnKey && bothLock === true) this.#deadlock ??= selfDeadlock(call);
   }
 
   /** Only for new calls: the callee of a recorded one is an invocation with a verdict of its own. */
@@ -302,7 +313,7 @@ class Replay implements EngineEnd {
     if (failed?.isThrown === true && (session.isCancelAhead || session.isCancelBehind)) objection = undefined;
     else if (lookAhead !== undefined)
       objection ??= unconfirmedWait(outlook, awaitedBefore && waitsIn(awaitedBefore));
-    const doubt = session.positions.doubt && doubtObjection(session.positions.doubt);
+    const doubt = (session.positions.doubt && doubtObjection(session.positions.doubt)) ?? this.#deadlock;
     const found = { ...(doubt && { doubt }), ...this.#stepValues?.found };
     return { ...(objection ?? doubt ?? GOES_ON), outlook: { ...outlook, ...found } };
   }
