@@ -28,8 +28,8 @@ export const TURNS: readonly (readonly string[])[] = [
     "interop/src/java/",
     "interop/src/kotlin/",
     "interop/src/rust/",
-    "apps/slipway/src/cli/demo/kubernetes/",
-    "apps/slipway/src/machine/kubernetes/",
+    "apps/slipway/demos/kubernetes/",
+    "apps/slipway/src/runtimes/kubernetes/",
   ],
 ];
 

@@ -81,6 +81,12 @@ describe("import-arrows", () => {
     rejects(importArrows, { "packages/server/src/a.ts": text }, "packages/server/src/a.ts:1");
   });
 
+  it("lets tests and demos import an app's test servers, but not the product", () => {
+    const text = 'import { S3Server } from "../test-servers/s3-server.ts";';
+    accepts(importArrows, { "apps/slipway/src/a.test.ts": text, "apps/slipway/demos/b.ts": text });
+    rejects(importArrows, { "apps/slipway/src/a.ts": text }, "apps/slipway/src/a.ts:1");
+  });
+
   it("lets tests use the testkit, and no source that users get", () => {
     const text = 'import { until } from "@holdfast/testkit";';
     accepts(importArrows, { "packages/sdk/src/a.test.ts": text, "bench/src/main.ts": text });

@@ -17,7 +17,7 @@ import { Visitors } from "./visitors.ts";
 
 const SLIPWAY = fileURLToPath(new URL("../../../apps/slipway/src/main.ts", import.meta.url));
 /** Those of `slipway demo month`. */
-const PROGRAMS = new URL("../../../apps/slipway/src/cli/demo/month/programs", import.meta.url);
+const PROGRAMS = new URL("../../../apps/slipway/demos/month/programs", import.meta.url);
 const PER_SECOND = 500;
 /** One of so many requests is a POST, which the edge could not repeat. */
 const POST_EVERY = 10;

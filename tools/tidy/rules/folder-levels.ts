@@ -131,12 +131,15 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["program-version.ts", "the program's version"],
   ],
   "apps/slipway": [
-    ["cli", "the commands; `foreground.ts` is Slipway in a terminal, and `demo/` shows what it promises"],
+    ["cli", "the commands; `foreground.ts` runs Slipway in a terminal"],
     [
       "web",
       "what the control port serves: the HTTP API with its client, the dashboard, `git push`, a registry for `docker push`",
     ],
-    ["platform", "puts everything together: settings, the lock on the data, the order of a start, old data"],
+    [
+      "platform",
+      "assembles the parts: settings, the lock on the data directory, startup; `backup/` creates and restores backups, `upgrade/` migrates old data",
+    ],
     ["text", "deployments as text, for the terminal and for `git push`"],
     ["operations", "what people can do and see"],
     [
@@ -144,14 +147,29 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
       "the program on Holdfast; `desired-state.ts` computes from the rows what runs, and where visitors go",
     ],
     [
-      "machine",
-      "builds, images, stored trees (in a folder or S3), regions with processes and containers, the edge, secrets and Git; `servers/` starts MariaDB and the like for tests and demonstrations",
+      "proxy",
+      "the reverse proxy for application traffic (the edge): routing, TLS, gRPC, WebSockets; `certificates/` orders and renews certificates",
     ],
+    [
+      "runtimes",
+      "runs instances: `local/` regions on this machine, `containers/` Docker and podman, `kubernetes/` clusters; `supervisor/` is the parent process of a local instance",
+    ],
+    ["sources", "where source code comes from: folders, uploads and Git repositories"],
+    ["builders", "builds Node, Python, Go and static sites; `dockerfile/` builds images with buildah"],
+    ["images", "container images: Slipway's own image store, remote registries and their logins"],
+    ["app-files", "reads an application's `Procfile`, `package.json` and other text files"],
+    ["storage", "stores sources, artifacts and image layers in a folder or in S3"],
+    ["secrets", "encrypts variables"],
+    ["processes", "starts child processes, reconnects to them, and finds orphans"],
+    ["network", "listening ports, and outbound requests through HTTP and SOCKS proxies"],
     [
       "database",
       "tables, migrations, and the transactions that change a status or a route, in SQLite or MySQL",
     ],
-    ["model", "plain rules: statuses, what may be done when, failures; `interfaces/` to the machine"],
+    [
+      "model",
+      "plain rules: statuses, what may be done when, failures; `interfaces/` has the interfaces of the proxy, runtimes, builders and storage",
+    ],
   ],
 };
 

@@ -47,8 +47,11 @@ const TEST_ARROWS: Readonly<Record<string, readonly string[]>> = {
 /** Files of no workspace that some may import by their path. */
 const SHARED_FILES: Readonly<Record<string, readonly string[]>> = {
   "packages/cli/bin/current-build.mjs": ["tools"],
-  "apps/slipway/src/machine/servers/mariadb-server.ts": ["packages/server"],
+  "apps/slipway/test-servers/mariadb-server.ts": ["packages/server"],
 };
+
+/** Folders of an app that only a clone of the repository contains. */
+const NOT_SHIPPED = /^apps\/[\w-]+\/(demos|test-servers)\//;
 
 const SCOPE = "@holdfast/";
 /** Packages that must run anywhere and stay explainable: they depend on nothing from outside. */
@@ -77,6 +80,9 @@ function judge(file: SourceFile, { specifier }: ImportedModule): string | undefi
 
 function judgeRelative(file: SourceFile, specifier: string): string | undefined {
   const target = posix.join(posix.dirname(file.path), specifier);
+  const isProduct = !file.isTest && file.path.startsWith(`${file.workspace}/src/`);
+  if (isProduct && NOT_SHIPPED.test(target))
+    return `"${specifier}" is not part of the product: only tests and demos may import it`;
   if (target.startsWith(`${file.workspace}/`)) return undefined;
   if (SHARED_FILES[target]?.includes(file.workspace) === true) return undefined;
   // What is in a folder testing/, and a suite for several implementations, has no package name, since packages do not export it.

@@ -1,7 +1,7 @@
 import { shownLine } from "@holdfast/protocol";
 
 import { DatabaseError } from "../database/database-error.ts";
-import { BackupError } from "../machine/backup/backup-error.ts";
+import { BackupError } from "../platform/backup/backup-error.ts";
 import { dataDirectoryOf, UsageError } from "../platform/config.ts";
 import { shownMessage } from "../text/report.ts";
 import { SlipwayError } from "../web/api/client.ts";

@@ -5,9 +5,9 @@ import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { findSource } from "../machine/build/source.ts";
-import { packInto } from "../machine/store/archive-file.ts";
+import { findSource } from "../builders/source.ts";
 import type { NewUpload } from "../operations/upload-requests.ts";
+import { packInto } from "../storage/archive-file.ts";
 import { isOfBucket, SlipwayError, type SlipwayClient, type UploadedSource } from "../web/api/client.ts";
 
 const TRIES_MAX = 3;

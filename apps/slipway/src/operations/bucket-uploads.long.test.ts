@@ -3,11 +3,11 @@ import { afterEach, describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { S3_MISSING, s3Program } from "../machine/servers/s3-server.ts";
-import { BucketBlobs } from "../machine/store/bucket-blobs.ts";
-import { BucketObjects } from "../machine/store/bucket-objects.ts";
-import { FolderBlobs } from "../machine/store/folder-blobs.ts";
-import { FolderObjects } from "../machine/store/folder-objects.ts";
+import { S3_MISSING, s3Program } from "../../test-servers/s3-server.ts";
+import { BucketBlobs } from "../storage/bucket-blobs.ts";
+import { BucketObjects } from "../storage/bucket-objects.ts";
+import { FolderBlobs } from "../storage/folder-blobs.ts";
+import { FolderObjects } from "../storage/folder-objects.ts";
 import { BucketRig } from "../testing/bucket-rig.ts";
 import { openWorld, testUploads } from "./uploads.contract.ts";
 

@@ -1,8 +1,8 @@
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 
+import { quote } from "../builders/site.ts";
 import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
-import { quote } from "../machine/build/site.ts";
 import type { CommandOutput, RunningCommand } from "../model/interfaces/region.ts";
 import { ownCommand, parsePlan } from "../model/plan.ts";
 import { regionNamed } from "../workflows/regions.ts";

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 
-import { followLog, readLog, type LogPage, type LogPosition } from "../machine/region/log-reader.ts";
 import type { Clock } from "../model/interfaces/clock.ts";
+import { followLog, readLog, type LogPage, type LogPosition } from "../runtimes/local/log-reader.ts";
 import { RefusedError } from "./core.ts";
 
 /** Lines of a log, oldest first. */

@@ -1,4 +1,4 @@
-import { FolderObjects } from "../machine/store/folder-objects.ts";
+import { FolderObjects } from "../storage/folder-objects.ts";
 import { testUploads } from "./uploads.contract.ts";
 
 testUploads("a source that is sent from another machine", (directory, { secrets, clock }) => {

@@ -6,12 +6,12 @@ import { describe, it } from "node:test";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { DatabaseRecorder } from "../database/database-recorder.ts";
-import { LocalSources } from "../machine/local-sources.ts";
-import { Repositories } from "../machine/repositories.ts";
-import { packInto } from "../machine/store/archive-file.ts";
-import { DirectoryStore } from "../machine/store/directory-store.ts";
 import type { Blobs } from "../model/interfaces/blobs.ts";
 import type { ObjectStore } from "../model/interfaces/object-store.ts";
+import { LocalSources } from "../sources/local-sources.ts";
+import { Repositories } from "../sources/repositories.ts";
+import { packInto } from "../storage/archive-file.ts";
+import { DirectoryStore } from "../storage/directory-store.ts";
 import { World } from "../testing/world.ts";
 import { UploadRequests } from "./upload-requests.ts";
 

@@ -6,10 +6,10 @@ import { dirname, join, resolve } from "node:path";
 import { closestName, reasonOf } from "@holdfast/protocol";
 import { getNodeValue, parseTree, type Node } from "jsonc-parser";
 
-import { readText } from "../machine/build/text-files.ts";
-import { clustersText, readClusters } from "../machine/kubernetes/cluster-settings.ts";
+import { readText } from "../app-files/text-files.ts";
 import { jsonFault } from "../model/json-fault.ts";
 import { lineAt } from "../model/user-text.ts";
+import { clustersText, readClusters } from "../runtimes/kubernetes/cluster-settings.ts";
 import {
   dataDirectoryOf,
   SETTINGS,

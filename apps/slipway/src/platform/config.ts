@@ -7,17 +7,17 @@ import { fileURLToPath } from "node:url";
 import { reasonOf, shellWord } from "@holdfast/protocol";
 import { parse } from "jsonc-parser";
 
+import { readText } from "../app-files/text-files.ts";
 import { readMysqlAddress, type MysqlAddress } from "../database/mysql/address.ts";
-import { readText } from "../machine/build/text-files.ts";
-import type { ContainerSettings } from "../machine/containers/containers.ts";
-import { containerSocket } from "../machine/containers/engine-address.ts";
-import type { AuthoritySettings } from "../machine/edge/certificate-authority.ts";
-import { FRONT_DEFAULTS } from "../machine/edge/front.ts";
-import type { EdgeConfig } from "../machine/edge/open-edge.ts";
-import { trustProxies } from "../machine/edge/origin.ts";
-import { readClusters, type ClusterSettings } from "../machine/kubernetes/cluster-settings.ts";
 import { isRegistryPath } from "../model/image-name.ts";
 import { ALL_TAGS, readTagPatterns } from "../model/preview-tags.ts";
+import type { AuthoritySettings } from "../proxy/certificates/certificate-authority.ts";
+import { FRONT_DEFAULTS } from "../proxy/front.ts";
+import type { EdgeConfig } from "../proxy/open-edge.ts";
+import { trustProxies } from "../proxy/origin.ts";
+import type { ContainerSettings } from "../runtimes/containers/containers.ts";
+import { containerSocket } from "../runtimes/containers/engine-address.ts";
+import { readClusters, type ClusterSettings } from "../runtimes/kubernetes/cluster-settings.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 

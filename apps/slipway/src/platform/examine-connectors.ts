@@ -2,9 +2,9 @@
 
 import { reasonOf } from "@holdfast/protocol";
 
-import { ContainerEngine } from "../machine/containers/container-engine.ts";
-import { RegistryLogins } from "../machine/images/registry-logins.ts";
-import { RegistrySession } from "../machine/images/registry-session.ts";
+import { RegistryLogins } from "../images/registry-logins.ts";
+import { RegistrySession } from "../images/registry-session.ts";
+import { ContainerEngine } from "../runtimes/containers/container-engine.ts";
 import type { Config } from "./config.ts";
 import { bucketOf } from "./open-store.ts";
 
@@ -37,7 +37,7 @@ export function examineConnectors(config: Config): Promise<readonly Finding[]> {
       }),
     ...config.kubernetes.map((cluster) =>
       examine(`region ${cluster.name}`, async () => {
-        const { examineCluster } = await import("../machine/kubernetes/examine-cluster.ts");
+        const { examineCluster } = await import("../runtimes/kubernetes/examine-cluster.ts");
         return examineCluster(cluster, environment);
       }),
     ),

@@ -3,15 +3,15 @@
 import { globSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-import { resume } from "../machine/backup/paused.ts";
-import { ENGINE_FILE, removeStrays } from "../machine/containers/strays.ts";
-import { edgeLineIn } from "../machine/edge/edge-process.ts";
-import { sendMessage } from "../machine/edge/messages.ts";
-import { KeptProcess, LINE_FILE } from "../machine/process/kept-process.ts";
-import { findAllWithin, killLeftovers } from "../machine/process/leftovers.ts";
-import { holdAgain, isRunningAt } from "../machine/process/lifeline.ts";
-import { GRACE_MS } from "../machine/region/open-regions.ts";
-import { readIfThere } from "../machine/region/version-folder.ts";
+import { findAllWithin, killLeftovers } from "../processes/leftovers.ts";
+import { holdAgain, isRunningAt } from "../processes/lifeline.ts";
+import { edgeLineIn } from "../proxy/edge-process.ts";
+import { sendMessage } from "../proxy/messages.ts";
+import { ENGINE_FILE, removeStrays } from "../runtimes/containers/strays.ts";
+import { GRACE_MS } from "../runtimes/local/open-regions.ts";
+import { readIfThere } from "../runtimes/local/version-folder.ts";
+import { KeptProcess, LINE_FILE } from "../runtimes/supervisor/kept-process.ts";
+import { resume } from "./backup/paused.ts";
 
 /** Whether the edge of the data directory runs. */
 export function isServing(dataDirectory: string): Promise<boolean> {
@@ -46,7 +46,7 @@ export async function endLeftRunning(
 async function removeContainers(dataDirectory: string): Promise<void> {
   const socket = readIfThere(join(dataDirectory, ENGINE_FILE));
   if (socket === undefined) return;
-  const { ContainerEngine } = await import("../machine/containers/container-engine.ts");
+  const { ContainerEngine } = await import("../runtimes/containers/container-engine.ts");
   // If the engine is gone, the next Slipway removes them.
   await removeStrays(new ContainerEngine(socket), dataDirectory, () => true).catch(() => undefined);
 }

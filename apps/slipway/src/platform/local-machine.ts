@@ -1,27 +1,27 @@
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
+import { FolderCaches } from "../builders/folder-caches.ts";
+import { LocalBuilder, type LocalBuilderOptions } from "../builders/local-builder.ts";
 import { DatabaseRecorder } from "../database/database-recorder.ts";
-import { FolderCaches } from "../machine/build/folder-caches.ts";
-import { LocalBuilder, type LocalBuilderOptions } from "../machine/build/local-builder.ts";
-import type { Containers } from "../machine/containers/containers.ts";
-import type { EdgeServer } from "../machine/edge/edge-server.ts";
-import { openEdge } from "../machine/edge/open-edge.ts";
-import { FileSecrets } from "../machine/file-secrets.ts";
-import { LocalImages } from "../machine/images/local-images.ts";
-import type { KubernetesRegion, KubernetesRegionOptions } from "../machine/kubernetes/kubernetes-region.ts";
-import { LocalSources } from "../machine/local-sources.ts";
-import type { AppFolders } from "../machine/region/app-folders.ts";
-import { openRegions } from "../machine/region/open-regions.ts";
-import { Repositories } from "../machine/repositories.ts";
-import { systemClock } from "../machine/system-clock.ts";
+import { LocalImages } from "../images/local-images.ts";
 import type { Images } from "../model/interfaces/images.ts";
 import type { BegunDeployment } from "../operations/deployments.ts";
+import type { EdgeServer } from "../proxy/edge-server.ts";
+import { openEdge } from "../proxy/open-edge.ts";
+import type { Containers } from "../runtimes/containers/containers.ts";
+import type { KubernetesRegion, KubernetesRegionOptions } from "../runtimes/kubernetes/kubernetes-region.ts";
+import type { AppFolders } from "../runtimes/local/app-folders.ts";
+import { openRegions } from "../runtimes/local/open-regions.ts";
+import { FileSecrets } from "../secrets/file-secrets.ts";
+import { LocalSources } from "../sources/local-sources.ts";
+import { Repositories } from "../sources/repositories.ts";
 import { DesiredState } from "../workflows/desired-state.ts";
 import type { Machine } from "../workflows/machine.ts";
 import type { Config } from "./config.ts";
 import { openStores, type Stores } from "./open-store.ts";
 import { openRows, type Waiting } from "./rows/open-rows.ts";
+import { systemClock } from "./system-clock.ts";
 
 /** Events of the platform, for display. */
 export interface PlatformEvents extends Waiting {
@@ -136,7 +136,7 @@ async function openClusters(
   parts: Pick<KubernetesRegionOptions, "identity" | "images" | "logPath" | "onWarning">,
 ): Promise<readonly KubernetesRegion[]> {
   if (kubernetes.length === 0) return [];
-  const module = await import("../machine/kubernetes/kubernetes-region.ts");
+  const module = await import("../runtimes/kubernetes/kubernetes-region.ts");
   const shared = { ...parts, environment, healthTimeoutMs, peers: () => regions };
   const regions: readonly KubernetesRegion[] = kubernetes.map(({ name, ...settings }) => {
     const memory = join(dataDirectory, "kubernetes", `${name}.json`);
@@ -147,6 +147,6 @@ async function openClusters(
 
 async function openContainers(config: Config, images: Images): Promise<Containers | undefined> {
   if (config.containers === undefined) return undefined;
-  const { Containers } = await import("../machine/containers/containers.ts");
+  const { Containers } = await import("../runtimes/containers/containers.ts");
   return new Containers({ ...config.containers, images, dataDirectory: config.dataDirectory });
 }

@@ -3,16 +3,16 @@ import { join } from "node:path";
 import { HoldfastError, reasonOf } from "@holdfast/protocol";
 import { openBucket } from "@holdfast/server/backup";
 
-import { BucketBlobs } from "../machine/store/bucket-blobs.ts";
-import { bucketNames, hasUsedBucket } from "../machine/store/bucket-names.ts";
-import { BucketObjects } from "../machine/store/bucket-objects.ts";
-import type { BucketPlace } from "../machine/store/bucket-place.ts";
-import { DirectoryStore } from "../machine/store/directory-store.ts";
-import { FolderBlobs } from "../machine/store/folder-blobs.ts";
-import { FolderObjects } from "../machine/store/folder-objects.ts";
 import type { Blobs } from "../model/interfaces/blobs.ts";
 import type { ObjectStore } from "../model/interfaces/object-store.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
+import { BucketBlobs } from "../storage/bucket-blobs.ts";
+import { bucketNames, hasUsedBucket } from "../storage/bucket-names.ts";
+import { BucketObjects } from "../storage/bucket-objects.ts";
+import type { BucketPlace } from "../storage/bucket-place.ts";
+import { DirectoryStore } from "../storage/directory-store.ts";
+import { FolderBlobs } from "../storage/folder-blobs.ts";
+import { FolderObjects } from "../storage/folder-objects.ts";
 import { UsageError, type BucketConfig, type Config } from "./config.ts";
 
 /** About four seconds. Longer waits are those of workflows, where people see them. */

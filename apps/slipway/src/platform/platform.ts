@@ -2,10 +2,8 @@ import { join } from "node:path";
 
 import { Holdfast } from "@holdfast/server";
 
-import { findSource, requirePlan } from "../machine/build/source.ts";
-import type { LocalImages } from "../machine/images/local-images.ts";
-import { killLeftovers } from "../machine/process/leftovers.ts";
-import type { Repositories } from "../machine/repositories.ts";
+import { findSource, requirePlan } from "../builders/source.ts";
+import type { LocalImages } from "../images/local-images.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Scope } from "../model/scope.ts";
 import type { Core } from "../operations/core.ts";
@@ -15,6 +13,8 @@ import { viewMachine, type MachineView } from "../operations/machine.ts";
 import { Operations } from "../operations/operations.ts";
 import { Watch } from "../operations/watch.ts";
 import { whenServed } from "../operations/when-served.ts";
+import { killLeftovers } from "../processes/leftovers.ts";
+import type { Repositories } from "../sources/repositories.ts";
 import { defineServices, servablesOf } from "../workflows/services.ts";
 import { settleRestored } from "./backup/first-start.ts";
 import { RunningBackups } from "./backup/running-backups.ts";

@@ -7,8 +7,8 @@ import { after, before } from "node:test";
 import { openBucket } from "@holdfast/server/backup";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { S3Server } from "../machine/servers/s3-server.ts";
-import type { BucketPlace } from "../machine/store/bucket-place.ts";
+import { S3Server } from "../../test-servers/s3-server.ts";
+import type { BucketPlace } from "../storage/bucket-place.ts";
 
 export class BucketRig {
   server!: S3Server;

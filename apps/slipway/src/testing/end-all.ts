@@ -1,7 +1,7 @@
 import { readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 
-import { findAllWithin, killMarked, OWNER_VARIABLE } from "../machine/process/leftovers.ts";
+import { findAllWithin, killMarked, OWNER_VARIABLE } from "../processes/leftovers.ts";
 
 /** Ends everything that still runs on a data directory, and removes the sockets that killed processes leave. Linux only. */
 export function endAll(directory: string): void {

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { findAllWithin } from "../machine/process/leftovers.ts";
+import { findAllWithin } from "../processes/leftovers.ts";
 
 /** Process ids of the keepers and of the programs that they keep, on a data directory. Linux only. */
 export function findInstances(directory: string): {

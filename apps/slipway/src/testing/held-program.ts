@@ -2,7 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 
-import { Lifeline } from "../machine/process/lifeline.ts";
+import { Lifeline } from "../processes/lifeline.ts";
 
 const words = process.argv.slice(2);
 const note = words.at(-1) ?? "";

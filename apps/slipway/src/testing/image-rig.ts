@@ -2,9 +2,9 @@ import { join } from "node:path";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { LocalImages, type LocalImagesOptions } from "../machine/images/local-images.ts";
-import { DirectoryStore } from "../machine/store/directory-store.ts";
-import { FolderBlobs } from "../machine/store/folder-blobs.ts";
+import { LocalImages, type LocalImagesOptions } from "../images/local-images.ts";
+import { DirectoryStore } from "../storage/directory-store.ts";
+import { FolderBlobs } from "../storage/folder-blobs.ts";
 
 /** Real images on a store of their own, without logins. */
 export async function openImages(given: Pick<LocalImagesOptions, "database"> & Partial<LocalImagesOptions>) {

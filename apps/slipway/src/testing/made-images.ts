@@ -2,8 +2,8 @@
 
 import { gzipSync } from "node:zlib";
 
-import { PLATFORM } from "../machine/images/inspect-image.ts";
-import { digestOf } from "../machine/images/manifests.ts";
+import { PLATFORM } from "../images/inspect-image.ts";
+import { digestOf } from "../images/manifests.ts";
 
 export interface MadeImage {
   readonly digest: string;

@@ -10,8 +10,8 @@ import { fileURLToPath } from "node:url";
 
 import { until, TemporaryDirectory, Child } from "@holdfast/testkit";
 
-import { findAllWithin } from "../machine/process/leftovers.ts";
 import { readRunFacts } from "../platform/data-lock.ts";
+import { findAllWithin } from "../processes/leftovers.ts";
 import { endAll } from "./end-all.ts";
 
 const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));

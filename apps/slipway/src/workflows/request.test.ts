@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { describe, it } from "node:test";
 
+import { BuildQueue } from "../builders/build-queue.ts";
 import { acceptRequest } from "../database/requests.ts";
-import { BuildQueue } from "../machine/build/build-queue.ts";
 import type { BuildRequest } from "../model/interfaces/builder.ts";
 import { World } from "../testing/world.ts";
 import { waitForRequest } from "../text/waiting.ts";

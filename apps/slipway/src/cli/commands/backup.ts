@@ -7,9 +7,9 @@ import type { PackedBackup } from "@holdfast/server/backup";
 import type { Command } from "commander";
 
 import { DatabaseError } from "../../database/database-error.ts";
-import { BackupError } from "../../machine/backup/backup-error.ts";
-import { MANIFEST, readBackup, type Manifest } from "../../machine/backup/backup-file.ts";
 import { properties } from "../../model/properties.ts";
+import { BackupError } from "../../platform/backup/backup-error.ts";
+import { MANIFEST, readBackup, type Manifest } from "../../platform/backup/backup-file.ts";
 import { dataDirectoryOf, readConfig, UsageError, type GivenSettings } from "../../platform/config.ts";
 import { SlipwayError } from "../../web/api/client.ts";
 import type { CommandContext } from "../command-context.ts";

@@ -1,17 +1,17 @@
-import { fileURLToPath } from "node:url";
+import { existsSync } from "node:fs";
 
-import { reasonOf } from "@holdfast/protocol";
 import type { Command } from "commander";
 
 import { UsageError } from "../../platform/config.ts";
-import type { Demo } from "../demo/demo.ts";
-import { ExitCode } from "../exit-code.ts";
+import type { CommandContext } from "../command-context.ts";
+import type { ExitCode } from "../exit-code.ts";
 import type { Runner } from "../runner.ts";
 
-const MAIN = fileURLToPath(new URL("../../main.ts", import.meta.url));
-const END_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
-const ALL = "all";
-const SOAK_MINUTES = 10;
+/** The demos are not part of the product, so this module does not import them statically. */
+const DEMOS = new URL("../../../demos/run-demos.ts", import.meta.url);
+
+/** Runs the demo with this name, or lists the demos if `name` is undefined. */
+export type RunDemos = (context: CommandContext, name: string | undefined, seed: number) => Promise<ExitCode>;
 
 /** `demo`: what Slipway promises, shown on a real one. */
 export function addDemo(program: Command, run: Runner): void {
@@ -27,56 +27,12 @@ export function addDemo(program: Command, run: Runner): void {
       run(async (context, name: string | undefined, { seed }: { readonly seed: string }) => {
         if (!/^\d{1,15}$/.test(seed))
           throw new UsageError(`--seed is "${seed}"; it has to be a whole number.`);
-        const { DEMOS } = await import("../demo/demos.ts");
-        const { soak } = await import("../demo/soak.ts");
-        const { month } = await import("../demo/month/month.ts");
-        const { connectors } = await import("../demo/connectors/connectors.ts");
-        const { kubernetes } = await import("../demo/kubernetes/kubernetes.ts");
-        const network = await import("../../machine/servers/own-network.ts");
-        // These are too long to be among all, and the last two need other programs.
-        const long = [soak(SOAK_MINUTES), month({ seed: Number(seed), judgesWaits: true })];
-        const demos = [...DEMOS, ...long, connectors, kubernetes];
-        const print = (line: string): void => context.print(line);
-        if (name === undefined) {
-          for (const demo of demos) print(`${demo.name.padEnd(20)} ${demo.promise}`);
-          return ExitCode.ok;
-        }
-        const chosen = name === ALL ? DEMOS : demos.filter((demo) => demo.name === name);
-        if (chosen.length === 0)
-          throw new UsageError(`There is no demonstration "${name}". ${context.command("demo")} lists them.`);
-        // Where there can be no such network, the demonstration says so itself.
-        if (
-          chosen[0]?.needsOwnNetwork &&
-          !network.isInOwnNetwork() &&
-          network.ownNetworkMissing() === undefined
-        )
-          return (await network.runInOwnNetwork([MAIN, "demo", name])) as ExitCode;
-        return playAll(chosen, print);
+        if (!existsSync(DEMOS))
+          throw new UsageError(
+            "This installation has no demos. Run `npm start -- demo` in a clone of the repository.",
+          );
+        const { runDemos } = (await import(DEMOS.href)) as { readonly runDemos: RunDemos };
+        return runDemos(context, name, Number(seed));
       }),
     );
-}
-
-/** After Ctrl-C, too, a demonstration ends its applications and deletes its folder. */
-async function playAll(demos: readonly Demo[], print: (line: string) => void): Promise<ExitCode> {
-  const { play } = await import("../demo/demos.ts");
-  const { promise: interrupted, resolve } = Promise.withResolvers<void>();
-  let isInterrupted = false;
-  const interrupt = (): void => {
-    isInterrupted = true;
-    resolve();
-  };
-  const tell = (line: string): void => void (isInterrupted || print(line));
-  for (const signal of END_SIGNALS) process.on(signal, interrupt);
-  let code: ExitCode = ExitCode.ok;
-  for (const demo of demos) {
-    if (isInterrupted) break;
-    try {
-      await play(demo, tell, interrupted);
-    } catch (error) {
-      tell(`  ✗ ${reasonOf(error)}`);
-      code = ExitCode.failed;
-    }
-  }
-  for (const signal of END_SIGNALS) process.off(signal, interrupt);
-  return isInterrupted ? ExitCode.interrupted : code;
 }

@@ -54,7 +54,7 @@ async function begin(
     key: randomUUID(),
   };
   if (image !== undefined) {
-    const { settingsOfFolder } = await import("../../machine/build/source.ts");
+    const { settingsOfFolder } = await import("../../builders/source.ts");
     const settings = await settingsOfFolder(directory, (text) =>
       context.caller.printError(`Warning: ${text}`),
     );

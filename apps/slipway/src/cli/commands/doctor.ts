@@ -6,8 +6,8 @@ import { promisify } from "node:util";
 
 import type { Command } from "commander";
 
-import { buildahVersion, describeBuildah } from "../../machine/build/buildah-version.ts";
-import { listen } from "../../machine/listen.ts";
+import { buildahVersion, describeBuildah } from "../../builders/dockerfile/buildah-version.ts";
+import { listen } from "../../network/listen.ts";
 import { readConfig, type Config, type GivenSettings } from "../../platform/config.ts";
 import { isAlive, readRunFacts } from "../../platform/data-lock.ts";
 import type { Finding } from "../../platform/examine-connectors.ts";

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { shellWord } from "@holdfast/protocol";
 import type { Command } from "commander";
 
-import { shownLine } from "../../machine/build/build-log.ts";
+import { shownLine } from "../../builders/build-log.ts";
 import { UNDER_WAY } from "../../model/deployment-status.ts";
 import { troubleWords } from "../../model/instance-trouble.ts";
 import type { DeploymentView, ProjectView } from "../../operations/views.ts";

@@ -5,7 +5,7 @@ import { after, before, describe, it } from "node:test";
 import { makeCertificate, TemporaryDirectory, until } from "@holdfast/testkit";
 import { sql } from "kysely";
 
-import { lacksMariadb, MariadbServer } from "../../machine/servers/mariadb-server.ts";
+import { lacksMariadb, MariadbServer } from "../../../test-servers/mariadb-server.ts";
 import { World } from "../../testing/world.ts";
 import { testDatabase } from "../database.contract.ts";
 import { Database, sqliteDialect } from "../database.ts";

@@ -17,8 +17,8 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { FORMAT, packBackup } from "../../machine/backup/backup-file.ts";
 import { controlOf, TestData } from "../../testing/slipway-process.ts";
+import { FORMAT, packBackup } from "./backup-file.ts";
 import { attempt, command, serve, writeShop } from "./testing/backup-rig.ts";
 
 function emptyBackup(schema = []) {

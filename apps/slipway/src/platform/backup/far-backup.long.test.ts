@@ -5,9 +5,9 @@ import { it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { digestOf } from "../../machine/images/manifests.ts";
-import { lacksMariadb, MariadbServer } from "../../machine/servers/mariadb-server.ts";
-import { S3_MISSING, s3Program, S3Server } from "../../machine/servers/s3-server.ts";
+import { lacksMariadb, MariadbServer } from "../../../test-servers/mariadb-server.ts";
+import { S3_MISSING, s3Program, S3Server } from "../../../test-servers/s3-server.ts";
+import { digestOf } from "../../images/manifests.ts";
 import { makeImage, pushImage } from "../../testing/made-images.ts";
 import { controlOf, TestData } from "../../testing/slipway-process.ts";
 import { command, serve, writeShop } from "./testing/backup-rig.ts";

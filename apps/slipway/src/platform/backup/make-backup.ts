@@ -12,16 +12,16 @@ import type { PackedBackup } from "@holdfast/server/backup";
 import { Database, sqliteDialect, type Reader } from "../../database/database.ts";
 import { migrations } from "../../database/migrations.ts";
 import { imagesInUse } from "../../database/pushed-images.ts";
-import { snapshotFiles } from "../../machine/backup/application-files.ts";
-import { FORMAT, packBackup, type Entry, type Manifest } from "../../machine/backup/backup-file.ts";
-import { bytesOf, Snapshot } from "../../machine/backup/snapshot.ts";
-import { ImageShelf } from "../../machine/images/image-shelf.ts";
-import type { AppFolders } from "../../machine/region/app-folders.ts";
-import { entriesOf } from "../../machine/region/created-files.ts";
+import { ImageShelf } from "../../images/image-shelf.ts";
 import { isFinal } from "../../model/deployment-status.ts";
 import type { Blobs } from "../../model/interfaces/blobs.ts";
 import { parsePlan } from "../../model/plan.ts";
+import type { AppFolders } from "../../runtimes/local/app-folders.ts";
+import { entriesOf } from "../../runtimes/local/created-files.ts";
 import { ROWS } from "../rows/whereabouts.ts";
+import { snapshotFiles } from "./application-files.ts";
+import { FORMAT, packBackup, type Entry, type Manifest } from "./backup-file.ts";
+import { bytesOf, Snapshot } from "./snapshot.ts";
 import { farBlobs, type FarBlobs } from "./stored-blobs.ts";
 
 /** A backup of Holdfast. */

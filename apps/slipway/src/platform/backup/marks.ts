@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import { BackupError } from "../../machine/backup/backup-error.ts";
+import { BackupError } from "./backup-error.ts";
 
 /** It is there before the first file of the backup. When the last one is on the disk, it is renamed to `RESTORED`. */
 export const UNFINISHED = "restore-unfinished";

@@ -13,16 +13,16 @@ import { StoreFormatError } from "@holdfast/server";
 import { BackupVersionError, restoreBackup } from "@holdfast/server/backup";
 
 import { migrations } from "../../database/migrations.ts";
-import { BackupError } from "../../machine/backup/backup-error.ts";
-import { damaged, readBackup, tooNew, type Manifest } from "../../machine/backup/backup-file.ts";
-import { Unpacker } from "../../machine/backup/unpacker.ts";
-import { syncDirectory } from "../../machine/store/folder-blobs.ts";
-import { PIECE_BYTES } from "../../machine/store/tar-writer.ts";
+import { syncDirectory } from "../../storage/folder-blobs.ts";
+import { PIECE_BYTES } from "../../storage/tar-writer.ts";
 import { CONFIG_FILE } from "../config-file.ts";
 import { lockData } from "../data-lock.ts";
 import { ROWS } from "../rows/whereabouts.ts";
+import { BackupError } from "./backup-error.ts";
+import { damaged, readBackup, tooNew, type Manifest } from "./backup-file.ts";
 import { ENGINE } from "./make-backup.ts";
 import { RESTORED, UNFINISHED } from "./marks.ts";
+import { Unpacker } from "./unpacker.ts";
 
 /** What a restore writes. */
 const PARTS = [ROWS, "engine", "secrets.key", "certificates", "uploads", "store", "git", "files"];

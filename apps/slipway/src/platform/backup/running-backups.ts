@@ -8,11 +8,11 @@ import { backUp } from "@holdfast/server/backup";
 
 import { recordDeed } from "../../database/audit.ts";
 import { copyRowsToFile } from "../../database/copy-rows.ts";
-import { beginReading } from "../../machine/backup/sqlite-copy.ts";
 import { RefusedError } from "../../operations/core.ts";
 import type { LocalMachine } from "../local-machine.ts";
 import { findRows, ROWS } from "../rows/whereabouts.ts";
 import { ENGINE, makeBackup, servedIn, type Backup } from "./make-backup.ts";
+import { beginReading } from "./sqlite-copy.ts";
 
 /** A reader who takes nothing for so long has gone, and would keep everybody else from making a backup, ms. */
 const READER_MS_MAX = 10 * 60_000;

@@ -6,15 +6,15 @@ import { backUpStopped, type PackedBackup } from "@holdfast/server/backup";
 
 import packageJson from "../../../package.json" with { type: "json" };
 import { copyRowsToFile } from "../../database/copy-rows.ts";
-import { BackupError } from "../../machine/backup/backup-error.ts";
-import { beginReading } from "../../machine/backup/sqlite-copy.ts";
 import type { Config } from "../config.ts";
 import { lockData } from "../data-lock.ts";
 import { openBlobs } from "../open-store.ts";
 import { openRows } from "../rows/open-rows.ts";
 import { findRows, ROWS } from "../rows/whereabouts.ts";
+import { BackupError } from "./backup-error.ts";
 import { ENGINE, makeBackup } from "./make-backup.ts";
 import { refuseHalfRestored } from "./marks.ts";
+import { beginReading } from "./sqlite-copy.ts";
 
 /** A backup of a data directory that no Slipway runs on. None starts there until it is disposed of. */
 export async function backUpDirectory(config: Config): Promise<PackedBackup> {

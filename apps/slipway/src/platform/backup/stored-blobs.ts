@@ -1,10 +1,10 @@
 import { join } from "node:path";
 
-import type { Entry } from "../../machine/backup/backup-file.ts";
-import { hasUsedBucket } from "../../machine/store/bucket-names.ts";
-import { FolderBlobs } from "../../machine/store/folder-blobs.ts";
-import { BLOCK_BYTES, padded } from "../../machine/store/tar-header.ts";
 import type { Blobs } from "../../model/interfaces/blobs.ts";
+import { hasUsedBucket } from "../../storage/bucket-names.ts";
+import { FolderBlobs } from "../../storage/folder-blobs.ts";
+import { BLOCK_BYTES, padded } from "../../storage/tar-header.ts";
+import type { Entry } from "./backup-file.ts";
 
 /** A part of a backup. */
 export interface FarBlobs {

@@ -5,9 +5,9 @@ import { after, before, describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
+import { lacksMariadb, MariadbServer } from "../../../test-servers/mariadb-server.ts";
 import { sqliteDialect } from "../../database/database.ts";
 import { FaultyLine } from "../../database/mysql/testing/faulty-line.ts";
-import { lacksMariadb, MariadbServer } from "../../machine/servers/mariadb-server.ts";
 import { controlOf, fetchPage, startLive, TestData } from "../../testing/slipway-process.ts";
 
 const PASSWORD = "hush@:/?#";

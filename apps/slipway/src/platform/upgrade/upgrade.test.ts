@@ -7,9 +7,9 @@ import { test } from "node:test";
 import { temporaryDirectory } from "@holdfast/testkit";
 
 import { Database, sqliteDialect } from "../../database/database.ts";
-import { DirectoryStore } from "../../machine/store/directory-store.ts";
 import { parsePlan } from "../../model/plan.ts";
 import { deleteOld } from "../../operations/retention.ts";
+import { DirectoryStore } from "../../storage/directory-store.ts";
 import { unpackGolden } from "./testing/golden.ts";
 import { upgradeData } from "./upgrade.ts";
 

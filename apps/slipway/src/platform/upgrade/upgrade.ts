@@ -11,9 +11,9 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
+import { BuildCache } from "../../builders/build-cache.ts";
+import { findSource, placeInSource } from "../../builders/source.ts";
 import type { Database } from "../../database/database.ts";
-import { BuildCache } from "../../machine/build/build-cache.ts";
-import { findSource, placeInSource } from "../../machine/build/source.ts";
 import { DEFAULT_SETTINGS } from "../../model/app-settings.ts";
 import { hostLabel } from "../../model/host-label.ts";
 import type { Built } from "../../model/interfaces/builder.ts";

@@ -4,9 +4,9 @@ import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { Hono, type Context } from "hono";
 
 import { DatabaseError } from "../../database/database-error.ts";
-import { listenNear } from "../../machine/listen.ts";
 import type { Role } from "../../model/roles.ts";
 import type { Scope } from "../../model/scope.ts";
+import { listenNear } from "../../network/listen.ts";
 import { Access, unknownToken, type Visitor } from "./access.ts";
 import { commandRoutes } from "./command-routes.ts";
 import { deploymentRoutes } from "./deployment-routes.ts";

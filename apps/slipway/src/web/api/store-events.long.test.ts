@@ -6,7 +6,7 @@ import { it } from "node:test";
 import { openBucket } from "@holdfast/server/backup";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { S3_MISSING, s3Program, S3Server } from "../../machine/servers/s3-server.ts";
+import { S3_MISSING, s3Program, S3Server } from "../../../test-servers/s3-server.ts";
 import { Tokens } from "../../operations/tokens.ts";
 import { ApiRig } from "./testing/api-rig.ts";
 

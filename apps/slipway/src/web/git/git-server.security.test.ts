@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { Repositories } from "../../machine/repositories.ts";
+import { Repositories } from "../../sources/repositories.ts";
 import { GitServer } from "./git-server.ts";
 
 test("a web page cannot push, and no name leads out of the folder of repositories", async () => {

@@ -3,10 +3,10 @@ import { createGunzip } from "node:zlib";
 
 import { reasonOf } from "@holdfast/protocol";
 
-import { PackError } from "../../machine/repositories.ts";
-import { NoGitError } from "../../machine/run-git.ts";
 import { hostLabel } from "../../model/host-label.ts";
 import { outsideScope, type Scope } from "../../model/scope.ts";
+import { PackError } from "../../sources/repositories.ts";
+import { NoGitError } from "../../sources/run-git.ts";
 import { banded, Band, FLUSH, packet } from "./packets.ts";
 import { readRequest, writeRefs, writeReport, type PushRequest, type Ref } from "./push-protocol.ts";
 

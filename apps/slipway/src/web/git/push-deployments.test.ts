@@ -8,9 +8,9 @@ import { promisify } from "node:util";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { NO_OBJECT, Repositories } from "../../machine/repositories.ts";
 import { Deployments } from "../../operations/deployments.ts";
 import { Variables } from "../../operations/variables.ts";
+import { NO_OBJECT, Repositories } from "../../sources/repositories.ts";
 import { World } from "../../testing/world.ts";
 import { ApiServer } from "../api/api-server.ts";
 import { productOf } from "../api/testing/api-rig.ts";

@@ -1,6 +1,5 @@
 import { reasonOf } from "@holdfast/protocol";
 
-import { NO_OBJECT, type RefUpdate, type Repositories } from "../../machine/repositories.ts";
 import { UNDER_WAY } from "../../model/deployment-status.ts";
 import { PRODUCTION } from "../../model/production.ts";
 import { MAIN, type Branch, type Push } from "../../operations/branches.ts";
@@ -10,6 +9,7 @@ import type { Environments } from "../../operations/environments.ts";
 import { follow, pause } from "../../operations/follow.ts";
 import type { Logs } from "../../operations/logs.ts";
 import type { DeploymentDetail, DeploymentView, Views } from "../../operations/views.ts";
+import { NO_OBJECT, type RefUpdate, type Repositories } from "../../sources/repositories.ts";
 import { printable } from "../../text/printable.ts";
 import { ProgressView } from "../../text/progress-view.ts";
 import { deploymentTitle, endReport } from "../../text/report.ts";

@@ -1,6 +1,6 @@
 /** The three messages of a push: which refs the server has, what the client wants of them, and what has become of that. */
 
-import { NO_OBJECT, type RefUpdate } from "../../machine/repositories.ts";
+import { NO_OBJECT, type RefUpdate } from "../../sources/repositories.ts";
 import { FLUSH, packet, readPart } from "./packets.ts";
 
 const CAPABILITIES = "report-status delete-refs side-band-64k quiet atomic ofs-delta object-format=sha1";

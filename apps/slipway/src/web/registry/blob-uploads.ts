@@ -2,8 +2,8 @@ import { createHash, randomUUID, type Hash } from "node:crypto";
 import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import type { ImageShelf } from "../../machine/images/image-shelf.ts";
-import { requireFreeSpace } from "../../machine/store/free-space.ts";
+import type { ImageShelf } from "../../images/image-shelf.ts";
+import { requireFreeSpace } from "../../storage/free-space.ts";
 import { RegistryError } from "./registry-error.ts";
 
 const MB = 1024 * 1024;

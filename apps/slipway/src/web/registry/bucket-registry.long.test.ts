@@ -3,10 +3,10 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { digestOf } from "../../machine/images/manifests.ts";
-import { S3_MISSING, s3Program } from "../../machine/servers/s3-server.ts";
-import { BucketBlobs } from "../../machine/store/bucket-blobs.ts";
-import { FolderBlobs } from "../../machine/store/folder-blobs.ts";
+import { S3_MISSING, s3Program } from "../../../test-servers/s3-server.ts";
+import { digestOf } from "../../images/manifests.ts";
+import { BucketBlobs } from "../../storage/bucket-blobs.ts";
+import { FolderBlobs } from "../../storage/folder-blobs.ts";
 import { BucketRig } from "../../testing/bucket-rig.ts";
 import { openImages } from "../../testing/image-rig.ts";
 import { makeImage, pushImage } from "../../testing/made-images.ts";

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { digestOf } from "../../machine/images/manifests.ts";
+import { digestOf } from "../../images/manifests.ts";
 import { UNDER_WAY } from "../../model/deployment-status.ts";
 import { readImageName } from "../../model/image-name.ts";
 import { openImages } from "../../testing/image-rig.ts";

@@ -5,8 +5,8 @@ import { describe, it } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { DatabaseRecorder } from "../../database/database-recorder.ts";
-import { PLATFORM } from "../../machine/images/inspect-image.ts";
-import { digestOf } from "../../machine/images/manifests.ts";
+import { PLATFORM } from "../../images/inspect-image.ts";
+import { digestOf } from "../../images/manifests.ts";
 import { UNDER_WAY } from "../../model/deployment-status.ts";
 import { StoreUnavailableError } from "../../model/interfaces/blobs.ts";
 import { RegistryUnavailableError } from "../../model/interfaces/images.ts";

@@ -3,10 +3,7 @@ import { writeFileSync } from "node:fs";
 
 import { postgresPrograms, PostgresServer, TemporaryDirectory } from "@holdfast/testkit";
 
-import {
-  lacksMariadb,
-  MariadbServer,
-} from "../../../../../apps/slipway/src/machine/servers/mariadb-server.ts";
+import { lacksMariadb, MariadbServer } from "../../../../../apps/slipway/test-servers/mariadb-server.ts";
 
 export const PASSWORD = "secret-of-the-test";
 

@@ -2,10 +2,10 @@ import { join } from "node:path";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { systemClock } from "../../../machine/system-clock.ts";
 import { Logs } from "../../../operations/logs.ts";
 import { viewMachine } from "../../../operations/machine.ts";
 import { Operations } from "../../../operations/operations.ts";
+import { systemClock } from "../../../platform/system-clock.ts";
 import { World } from "../../../testing/world.ts";
 import { ApiServer, type ApiOptions } from "../api-server.ts";
 import { SlipwayClient } from "../client.ts";

@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+
+import { play } from "../demos.ts";
+import { connectors } from "./connectors.ts";
+import { missingPrograms } from "./servers.ts";
+
+const PAGE = join(import.meta.dirname, "../../../../docs/slipway/connectors.md");
+const MAIN = join(import.meta.dirname, "../../src/main.ts");
+
+/** The first object in the text, without its ports and the folders of its paths. */
+const fileIn = (text) =>
+  JSON.parse(
+    /\{[^}]*\}/
+      .exec(text)[0]
+      .replaceAll(/(?<=127\.0\.0\.1:)\d+/g, "PORT")
+      .replaceAll(/(?<==)\/[^"]*\//g, "FOLDER/")
+      .replaceAll(/(?<=unix:\/\/)[^"]*/g, "SOCKET"),
+  );
+
+test(
+  "22 connectors, with the file of its page",
+  { skip: missingPrograms().join("; ") || false },
+  async (t) => {
+    const lines = [];
+    await play(connectors, (line) => {
+      lines.push(line);
+      t.diagnostic(line);
+    });
+    // It prints the file as it reads it from the data directory.
+    assert.deepEqual(fileIn(lines.join("\n")), fileIn(readFileSync(PAGE, "utf8")));
+  },
+);
+
+test("it names the programs that are missing, and how to get them", () => {
+  const options = { env: { PATH: "/nowhere" }, encoding: "utf8" };
+  const { status, stdout } = spawnSync(process.execPath, [MAIN, "demo", "connectors"], options);
+  assert.equal(status, 1);
+  assert.match(stdout, /needs versitygw: go install /);
+  assert.match(stdout, /needs docker-registry: apt-get install /);
+  assert.match(stdout, /needs buildah: apt-get install /);
+});

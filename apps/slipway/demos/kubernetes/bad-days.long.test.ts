@@ -1,0 +1,137 @@
+// One application in two real clusters, with visitors all the time. Each day finds it live in both, and leaves it so.
+
+import { join } from "node:path";
+import { test } from "node:test";
+
+import { readRunFacts } from "../../src/platform/data-lock.ts";
+import { KubernetesNode } from "../../test-servers/kubernetes-node.ts";
+import { enterOwnNetwork } from "../../test-servers/own-network.ts";
+import { RegistryServer } from "../../test-servers/registry-server.ts";
+import { signal, Stage } from "../stage.ts";
+import {
+  configure,
+  deleteShop,
+  isHealthyIn,
+  issueTokens,
+  makeNamespace,
+  makeShop,
+  missingPrograms,
+  objectsIn,
+  PROJECT,
+  readyPods,
+  shopAt,
+  startCluster,
+} from "./scene.ts";
+
+const skip = missingPrograms().join("; ") || false;
+if (!skip) await enterOwnNetwork();
+
+/** Begins a deployment, which has to say `reason`. After `mend`, it has to go live by itself. */
+async function deployThrough(scene, reason, mend) {
+  const { stage, visitors, places } = scene;
+  const version = String(++scene.version);
+  const { id } = await stage.client.deploy({ directory: shopAt(stage, version) });
+  await stage.awaitThat(`A deployment says what it waits for: ${reason}`, async () => {
+    const { endedAt, failure, notes = [] } = await stage.client.deployment(id);
+    if (endedAt !== undefined) throw new Error(`It has not waited. ${failure?.message ?? ""}`);
+    return notes.some((note) => reason.test(note));
+  });
+  const seen = visitors.visits.length;
+  await stage.until("Visitors go on coming.", () => visitors.visits.length > seen + 20);
+  stage.see("The version before serves meanwhile.", visitors.latest.version, String(scene.version - 1));
+  await mend();
+  const { isLive, failure } = await stage.ended(id);
+  stage.see("It goes live by itself.", failure?.message ?? isLive);
+  await stage.awaitThat("Visitors get it, and the version before has ended.", async () => {
+    const pods = await Promise.all(places.map(readyPods));
+    return visitors.latest.version === version && pods.every(({ length }) => length === 1);
+  });
+}
+
+const DAYS = {
+  "a node disappears": async ({ stage, places: [east] }) => {
+    const spare = await stage.own(() => KubernetesNode.start(east.cluster, "spare"));
+    await east.node.kill();
+    await stage.awaitThat(
+      "Slipway counts no healthy instance there.",
+      async () => !(await isHealthyIn(stage, [east])),
+    );
+    await stage.awaitThat(
+      "Another node gets the pod.",
+      async () => (await readyPods(east))[0]?.node === spare.name,
+    );
+  },
+
+  "a token expires": async (scene) => {
+    await issueTokens(scene.stage, scene.places, -1);
+    await deployThrough(scene, /refuses Slipway's credentials/, () => issueTokens(scene.stage, scene.places));
+  },
+
+  "a namespace is deleted by hand": async (scene) => {
+    const west = scene.places[1];
+    await west.cluster.kubectl(["delete", "namespace", "west"]);
+    await deployThrough(scene, /namespace.*west/, () => makeNamespace(west));
+  },
+
+  "the API server restarts": async (scene) => {
+    const { cluster } = scene.places[0];
+    await cluster.killApiServer();
+    await deployThrough(scene, /east.*does not answer/, () => cluster.restartApiServer());
+  },
+
+  "the API server has forgotten a watch": async ({ stage, places: [, west] }) => {
+    const { cluster } = west;
+    const path = "/api/v1/namespaces/west/pods";
+    const { resourceVersion } = JSON.parse(await cluster.read(path)).metadata;
+    const { pid } = readRunFacts(stage.data);
+    // Slipway stands still. The first restart cuts its watches before the change, and the second forgets the change.
+    signal(pid, "SIGSTOP");
+    await cluster.restartApiServer();
+    const [old] = await readyPods(west);
+    await cluster.kubectl(["-n", "west", "delete", "pod", old.name]);
+    const pod = await stage.until("Another pod is ready.", async () => (await readyPods(west))[0]);
+    await cluster.restartApiServer();
+    const watched = await cluster.read(`${path}?watch=1&timeoutSeconds=5&resourceVersion=${resourceVersion}`);
+    stage.see("A pod was replaced, and no watch can be resumed.", watched.includes('"code":410'));
+    signal(pid, "SIGCONT");
+    await stage.awaitThat("Slipway knows the new pod, and not the old one.", async () => {
+      const { instances } = await stage.client.deployment((await stage.environment(PROJECT)).live);
+      const hosts = instances.filter(({ region }) => region === "west").map(({ address }) => address?.host);
+      return hosts.join() === pod.address;
+    });
+  },
+
+  "one of two clusters is gone": async (scene) => {
+    const { cluster, node } = scene.places[1];
+    await Promise.all([cluster.killApiServer(), node.kill()]);
+    await deployThrough(scene, /west.*does not answer/, async () => {
+      await cluster.restartApiServer();
+      await scene.stage.own(() => KubernetesNode.start(cluster, node.name));
+    });
+  },
+};
+
+test("what is live in clusters stays live on bad days", { skip }, async (t) => {
+  await using stage = new Stage((line) => t.diagnostic(`${Math.round(performance.now() / 1_000)} s${line}`));
+  const regions = ["east", "west"];
+  const [registry, , ...places] = await Promise.all([
+    stage.own(() => RegistryServer.start(join(stage.folder, "registry"))),
+    makeShop(stage, { regions }),
+    ...regions.map(async (name) => ({ ...(await startCluster(stage, name)), namespace: name })),
+  ]);
+  for (const place of places) await makeNamespace(place);
+  await configure(stage, places, registry);
+  await stage.start();
+  const before = await objectsIn(places[0]);
+  shopAt(stage, "1");
+  await stage.command("deploy", PROJECT);
+  const scene = { stage, places, visitors: stage.visit(PROJECT, 20), version: 1 };
+  for (const [name, day] of Object.entries(DAYS)) {
+    stage.tell(`A bad day: ${name}.`);
+    await day(scene);
+    await stage.awaitThat("It is healthy in both clusters.", () => isHealthyIn(stage, places));
+    stage.see(`None of ${scene.visitors.visits.length} visits has failed.`, scene.visitors.failures, []);
+  }
+  await scene.visitors.leave();
+  await deleteShop(stage, places, before);
+});

@@ -1,0 +1,161 @@
+/** What a company has that deploys to Kubernetes, started for the demonstration and the tests beside it. */
+
+import { execFile, spawnSync } from "node:child_process";
+import { cpSync, mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+
+import { CONFIG_FILE } from "../../src/platform/config-file.ts";
+import { conditionOf, type ClusterObject } from "../../src/runtimes/kubernetes/kinds.ts";
+import { kubeconfigOf, KubernetesCluster } from "../../test-servers/kubernetes-cluster.ts";
+import { KubernetesNode, nodeMissing } from "../../test-servers/kubernetes-node.ts";
+import { OWN_ADDRESS } from "../../test-servers/own-network.ts";
+import { registryMissing, type RegistryServer } from "../../test-servers/registry-server.ts";
+import type { Stage } from "../stage.ts";
+
+export const MANIFEST = join(import.meta.dirname, "../../../../deploy/kubernetes/slipway.yaml");
+export const PROJECT = "shop";
+/** Of the manifest's service account, and of its namespace. */
+const ACCOUNT = "slipway";
+const DAY_SECONDS = 86_400;
+
+/** A namespace, and the name of its region. */
+export interface Place {
+  readonly cluster: KubernetesCluster;
+  readonly namespace: string;
+}
+
+/** What the demonstration lacks here, each with the way to get it. */
+export function missingPrograms(): readonly string[] {
+  const lacks = (program: string, word: string, how: string): string | undefined =>
+    spawnSync(program, [word]).status === 0 ? undefined : `needs ${program}: ${how}`;
+  return [
+    lacks("go", "version", "install Go 1.21 or newer"),
+    nodeMissing(),
+    registryMissing(),
+    lacks("buildah", "--version", "apt-get install buildah"),
+  ].filter((reason) => reason !== undefined);
+}
+
+/** With a node, and with the account and the role of the manifest. */
+export async function startCluster(
+  stage: Stage,
+  name: string,
+): Promise<{ readonly cluster: KubernetesCluster; readonly node: KubernetesNode }> {
+  const options = { name, address: OWN_ADDRESS };
+  const cluster = await stage.own(() => KubernetesCluster.start(join(stage.folder, name), options));
+  await cluster.kubectl(["apply", "--filename", MANIFEST, "--selector", "slipway=rights"]);
+  return { cluster, node: await stage.own(() => KubernetesNode.start(cluster, `${name}-1`)) };
+}
+
+/** What the cluster's administrator does for a region. */
+export async function makeNamespace({ cluster, namespace }: Place): Promise<void> {
+  await cluster.kubectl(["create", "namespace", namespace]);
+  const binding = ["--clusterrole=slipway-region", `--serviceaccount=${ACCOUNT}:${ACCOUNT}`];
+  await cluster.kubectl(["--namespace", namespace, "create", "rolebinding", ACCOUNT, ...binding]);
+}
+
+/** Gives Slipway these regions and the registry, and returns the text of its configuration file. */
+export async function configure(
+  stage: Stage,
+  places: readonly Place[],
+  registry: RegistryServer,
+): Promise<string> {
+  const regions = places.map(({ cluster, namespace }) => [
+    namespace,
+    { kubeconfig: "kubeconfig", context: cluster.name, namespace },
+  ]);
+  const file = {
+    kubernetes: Object.fromEntries(regions) as unknown,
+    registry: `${registry.host}/team`,
+    registryAuth: registry.authFile,
+  };
+  const text = JSON.stringify(file, undefined, 2);
+  mkdirSync(stage.data, { recursive: true });
+  writeFileSync(join(stage.data, CONFIG_FILE), text);
+  await issueTokens(stage, places);
+  return text;
+}
+
+/** Writes Slipway's kubeconfig, with tokens that hold for `seconds`. */
+export async function issueTokens(
+  stage: Stage,
+  places: readonly Place[],
+  seconds = DAY_SECONDS,
+): Promise<void> {
+  const entries = [...new Set(places.map(({ cluster }) => cluster))].map(async (cluster) => ({
+    cluster,
+    user: { token: await cluster.tokenOf(ACCOUNT, ACCOUNT, seconds) },
+  }));
+  writeFileSync(join(stage.data, "kubeconfig"), kubeconfigOf(await Promise.all(entries)));
+}
+
+/** Copies the Go service in `shop/` into the stage's folder, and compiles it. `settings` are its slipway.json. */
+export async function makeShop(stage: Stage, settings: object): Promise<void> {
+  const folder = join(stage.folder, PROJECT);
+  cpSync(join(import.meta.dirname, PROJECT), folder, { recursive: true });
+  writeFileSync(join(folder, "slipway.json"), JSON.stringify(settings));
+  const env = { ...process.env, CGO_ENABLED: "0" };
+  await promisify(execFile)("go", ["build", "-ldflags=-s", "-o", PROJECT, "main.go"], { cwd: folder, env });
+}
+
+/** Makes the folder that version of the service, and returns it. */
+export function shopAt(stage: Stage, version: string): string {
+  writeFileSync(join(stage.folder, PROJECT, "version"), version);
+  return join(stage.folder, PROJECT);
+}
+
+/** "kind/name" of all objects in the namespace, of every kind that the cluster has, but events. */
+export async function objectsIn({ cluster, namespace }: Place): Promise<readonly string[]> {
+  const lines = async (...words: readonly string[]) =>
+    (await cluster.kubectl([...words, "--output=name"])).split("\n").filter(Boolean);
+  const kinds = (await lines("api-resources", "--namespaced", "--verbs=list")).filter(
+    (kind) => !kind.startsWith("events"),
+  );
+  return lines("--namespace", namespace, "get", kinds.join(","));
+}
+
+export interface Pod {
+  readonly name: string;
+  readonly node: string;
+  readonly address: string | undefined;
+}
+
+/** The pods that are ready, and not asked to end. */
+export async function readyPods({ cluster, namespace }: Place): Promise<readonly Pod[]> {
+  const list = (await cluster.read(`/api/v1/namespaces/${namespace}/pods`)) ?? "{}";
+  const { items = [] } = JSON.parse(list) as { items?: readonly ClusterObject[] };
+  return items
+    .filter(
+      (pod) => pod.metadata.deletionTimestamp === undefined && conditionOf(pod, "Ready")?.status === "True",
+    )
+    .map(({ metadata, spec, status }) => ({
+      name: metadata.name,
+      address: status?.podIP,
+      node: String(spec?.["nodeName"]),
+    }));
+}
+
+/** Whether the live version has a healthy instance in each of these regions, as Slipway sees it. */
+export async function isHealthyIn(stage: Stage, places: readonly Place[]): Promise<boolean> {
+  const { instances } = await stage.client.deployment((await stage.environment(PROJECT)).live ?? "");
+  return places.every(({ namespace }) =>
+    instances.some(({ region, status }) => region === namespace && status === "healthy"),
+  );
+}
+
+/** Deletes the project, and sees each namespace as it was `before`. */
+export async function deleteShop(
+  stage: Stage,
+  places: readonly Place[],
+  before: readonly string[],
+): Promise<void> {
+  await stage.command("delete", PROJECT, "--after", "1s", "--yes");
+  await stage.awaitThat("The project is gone.", async () => (await stage.client.projects()).length === 0);
+  for (const place of places)
+    stage.see(
+      `The namespace ${place.namespace} has no object that it did not have before.`,
+      await objectsIn(place),
+      before,
+    );
+}

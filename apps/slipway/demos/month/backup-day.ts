@@ -1,0 +1,31 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+
+import { ExitCode } from "../../src/cli/exit-code.ts";
+import { Company } from "./company.ts";
+
+/** A backup is made while visitors write. A second Slipway is restored from it, and has to pass the checks of any day. */
+export async function backUpAndRestore(company: Company, tell: (sentence: string) => void): Promise<void> {
+  tell("A backup is made while visitors write, and restored beside the original.");
+  const sites = Object.values(company.production);
+  const before = new Map(sites.map((site) => [site, [...site.items]]));
+  const [greeting = ""] = await company.read(company.production.api, "/greeting");
+  const file = join(company.stage.folder, "backup.tar");
+  await company.team.command("backup", file);
+
+  await using stage = company.stage.beside();
+  const { code, text } = await stage.slipway("restore", file);
+  assert.equal(code, ExitCode.ok, `The backup cannot be restored:\n${text}`);
+  await stage.start();
+  await using restored = new Company(stage, 0);
+  for (const { name, url, live } of sites) {
+    const site = restored.production[name];
+    site.url = `http://${new URL(url).hostname}:${stage.edgePort}`;
+    if (live !== undefined) site.saidLive(live, 0);
+    await restored.welcome(site);
+  }
+  await restored.endDay();
+  await restored.expectGreeting(restored.production.api, greeting);
+  for (const [{ name, keepsFiles }, items] of before)
+    if (keepsFiles) await restored.expectItems(restored.production[name], items);
+}

@@ -1,0 +1,62 @@
+/** The implementation of `slipway demo`. The command loads this file by its path, because only a clone contains it. */
+
+import { fileURLToPath } from "node:url";
+
+import { reasonOf } from "@holdfast/protocol";
+
+import type { RunDemos } from "../src/cli/commands/demo.ts";
+import { ExitCode } from "../src/cli/exit-code.ts";
+import { UsageError } from "../src/platform/config.ts";
+import { isInOwnNetwork, ownNetworkMissing, runInOwnNetwork } from "../test-servers/own-network.ts";
+import { connectors } from "./connectors/connectors.ts";
+import type { Demo } from "./demo.ts";
+import { DEMOS, play } from "./demos.ts";
+import { kubernetes } from "./kubernetes/kubernetes.ts";
+import { month } from "./month/month.ts";
+import { soak } from "./soak.ts";
+
+const MAIN = fileURLToPath(new URL("../src/main.ts", import.meta.url));
+const END_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+const ALL = "all";
+const SOAK_MINUTES = 10;
+
+export const runDemos: RunDemos = async (context, name, seed) => {
+  // "all" omits these four: they take long, and the last two need other programs.
+  const demos = [...DEMOS, soak(SOAK_MINUTES), month({ seed, judgesWaits: true }), connectors, kubernetes];
+  const print = (line: string): void => context.print(line);
+  if (name === undefined) {
+    for (const demo of demos) print(`${demo.name.padEnd(20)} ${demo.promise}`);
+    return ExitCode.ok;
+  }
+  const chosen = name === ALL ? DEMOS : demos.filter((demo) => demo.name === name);
+  if (chosen.length === 0)
+    throw new UsageError(`There is no demonstration "${name}". ${context.command("demo")} lists them.`);
+  // If a network namespace is not available, the demo reports that itself.
+  if (chosen[0]?.needsOwnNetwork && !isInOwnNetwork() && ownNetworkMissing() === undefined)
+    return (await runInOwnNetwork([MAIN, "demo", name])) as ExitCode;
+  return playAll(chosen, print);
+};
+
+/** A demo stops its applications and deletes its folder even after Ctrl-C. */
+async function playAll(demos: readonly Demo[], print: (line: string) => void): Promise<ExitCode> {
+  const { promise: interrupted, resolve } = Promise.withResolvers<void>();
+  let isInterrupted = false;
+  const interrupt = (): void => {
+    isInterrupted = true;
+    resolve();
+  };
+  const tell = (line: string): void => void (isInterrupted || print(line));
+  for (const signal of END_SIGNALS) process.on(signal, interrupt);
+  let code: ExitCode = ExitCode.ok;
+  for (const demo of demos) {
+    if (isInterrupted) break;
+    try {
+      await play(demo, tell, interrupted);
+    } catch (error) {
+      tell(`  ✗ ${reasonOf(error)}`);
+      code = ExitCode.failed;
+    }
+  }
+  for (const signal of END_SIGNALS) process.off(signal, interrupt);
+  return isInterrupted ? ExitCode.interrupted : code;
+}

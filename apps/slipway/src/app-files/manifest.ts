@@ -1,0 +1,70 @@
+import { join } from "node:path";
+
+import { TerminalError } from "@holdfast/sdk";
+
+import { jsonFault } from "../model/json-fault.ts";
+import { properties } from "../model/properties.ts";
+import { readText } from "./text-files.ts";
+
+/** A folder's package.json. What it does not have, or has with another type, is empty. */
+export interface Manifest {
+  readonly name: string | undefined;
+  readonly version: string | undefined;
+  readonly main: string | undefined;
+  readonly scripts: Readonly<Record<string, string>>;
+  /** Names of all packages that it depends on, also to develop. */
+  readonly dependencies: readonly string[];
+  readonly packageManager: string | undefined;
+  /** Patterns of the folders with the packages of a workspace. */
+  readonly workspaces: readonly string[];
+  readonly engines: Readonly<Record<string, string>>;
+  readonly config: Readonly<Record<string, string>>;
+}
+
+const DEPENDENCIES = ["dependencies", "devDependencies", "optionalDependencies"];
+
+/** Undefined if the folder has none. Throws TerminalError "build_detect_failed" if it cannot be read. */
+export function readManifest(folder: string): Manifest | undefined {
+  const content = readText(join(folder, "package.json"));
+  if (content === undefined) return undefined;
+  const manifest = properties(parseManifest(content));
+  const { name, version, main, scripts, packageManager, workspaces, engines, config } = manifest;
+  const patterns = Array.isArray(workspaces) ? workspaces : properties(workspaces)["packages"];
+  return {
+    name: textOf(name),
+    version: textOf(version),
+    main: textOf(main),
+    scripts: textsOf(scripts),
+    dependencies: DEPENDENCIES.flatMap((key) => Object.keys(properties(manifest[key]))),
+    packageManager: textOf(packageManager),
+    workspaces: Array.isArray(patterns) ? patterns.filter((pattern) => typeof pattern === "string") : [],
+    engines: textsOf(engines),
+    config: textsOf(config),
+  };
+}
+
+function parseManifest(content: string): unknown {
+  try {
+    return JSON.parse(content);
+  } catch {
+    const fault =
+      jsonFault(content, { disallowComments: true }) ?? "it has a character that JSON does not allow.";
+    throw detectFailed(`package.json is not valid JSON: ${fault}`);
+  }
+}
+
+/** For an application that nothing can be done with as it is. */
+export function detectFailed(message: string): TerminalError {
+  return new TerminalError(message, { code: "build_detect_failed", status: 422 });
+}
+
+function textOf(value: unknown): string | undefined {
+  return typeof value === "string" && value !== "" ? value : undefined;
+}
+
+function textsOf(value: unknown): Readonly<Record<string, string>> {
+  const texts = Object.entries(properties(value)).flatMap(([key, text]) =>
+    typeof text === "string" ? [[key, text] as const] : [],
+  );
+  return Object.fromEntries(texts);
+}

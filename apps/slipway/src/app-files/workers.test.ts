@@ -1,0 +1,68 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+
+import { temporaryDirectory } from "@holdfast/testkit";
+
+import { planBuild } from "../builders/plan.ts";
+import { parseSettings } from "../model/app-settings.ts";
+
+function workersOf(t, files, settings = {}) {
+  const root = temporaryDirectory(t);
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(root, name), text);
+  const { build } = parseSettings(JSON.stringify(settings, null, 2));
+  const { workers, findStart } = planBuild({ root, folder: "", settings: build });
+  findStart();
+  return workers.map(({ name, count, start }) => `${count} ${name}: ${start}`);
+}
+
+describe("the workers of an application", () => {
+  const Procfile = "web: ./serve\nrelease: ./migrate\nQueue: ./queue\nclock: ./clock\nconsole: ./repl\n";
+
+  it("are the other lines of its Procfile, of which those for people are off", (t) => {
+    assert.deepEqual(workersOf(t, { Procfile }), [
+      "1 queue: ./queue",
+      "1 clock: ./clock",
+      "0 console: ./repl",
+    ]);
+  });
+
+  it("are counted, replaced and added by slipway.json", (t) => {
+    const processes = { queue: 3, clock: 0, console: "./tick", mail: { start: "./mail", instances: 2 } };
+    assert.deepEqual(workersOf(t, { Procfile }, { processes }), [
+      "3 queue: ./queue",
+      "0 clock: ./clock",
+      "1 console: ./tick",
+      "2 mail: ./mail",
+    ]);
+  });
+
+  it("are refused with the cause, which quotes no command", (t) => {
+    for (const [processes, cause] of [
+      [["./mail hunter2"], /has to be an object/],
+      [{ mail: 2 }, /"mail" in slipway.json has no command/],
+      [{ queue: 1, mail: ["hunter2"] }, /"mail" has to have a command line.* line 4/],
+      [{ mail: " " }, /has to have a command line/],
+      [{ queue: -1 }, /from 0 to 20/],
+      [{ queue: { count: 2 } }, /no setting "count"/],
+      [{ "../mail": "./mail" }, /needs a name/],
+      [{ web: "./serve" }, /"start" and "instances"/],
+    ]) {
+      assert.throws(
+        () => workersOf(t, { Procfile }, { processes }),
+        ({ message }) => cause.test(message) && !message.includes("hunter2"),
+        JSON.stringify(processes),
+      );
+    }
+  });
+
+  it("need a web process, which is never one of them", (t) => {
+    const alone = /the worker "bot", and no web process/;
+    assert.throws(() => workersOf(t, { Procfile: "bot: ./bot" }), alone);
+    assert.throws(() => workersOf(t, { Procfile: "bot: node ./index.js", "index.js": "" }), alone);
+    const manifest = JSON.stringify({ scripts: { start: "node main.js" } });
+    assert.throws(() => workersOf(t, { Procfile: "bot: npm start", "package.json": manifest }), alone);
+    assert.deepEqual(workersOf(t, { Procfile: "bot: ./bot", "package.json": manifest }), ["1 bot: ./bot"]);
+  });
+});

@@ -1,0 +1,61 @@
+import type { BuildSettings } from "../model/app-settings.ts";
+import { WORKER_NAME, type Worker } from "../model/workers.ts";
+import { detectFailed } from "./manifest.ts";
+import type { Procfile } from "./procfile.ts";
+
+const NO_WORKERS = new Set(["web", "release"]);
+/** Procfiles have such lines for people to run by hand. Kept running, they would seed a database every ten seconds. */
+const BY_HAND = new Set([
+  "console",
+  "shell",
+  "rake",
+  "test",
+  "dev",
+  "migrate",
+  "seed",
+  "setup",
+  "postdeploy",
+]);
+
+/**
+ * The workers of an application. Its slipway.json decides first, then its Procfile.
+ *
+ * @throws TerminalError "build_detect_failed" for one without a command, or with a name that cannot be used.
+ */
+export function findWorkers(
+  procfile: Procfile,
+  processes: BuildSettings["processes"] = [],
+): readonly Worker[] {
+  const names = new Set([...procfile.keys(), ...processes.map(({ name }) => name)]);
+  return [...names]
+    .filter((name) => !NO_WORKERS.has(name))
+    .map((name) => {
+      if (!WORKER_NAME.test(name))
+        throw detectFailed(`Procfile: the name "${name}" has more than 40 letters.`);
+      const own = processes.find((each) => each.name === name);
+      const start = own?.start ?? procfile.get(name);
+      if (start !== undefined)
+        return { name, start, count: own?.count ?? (own === undefined && BY_HAND.has(name) ? 0 : 1) };
+      throw detectFailed(
+        `The process "${name}" in slipway.json has no command. Give it a "start", or a line in the Procfile.`,
+      );
+    });
+}
+
+/**
+ * `web` is what was found to start, without anybody having said so. If that is a worker's program, it would do the worker's work until
+ * its deployment fails for want of an answer.
+ *
+ * @throws TerminalError "build_detect_failed" if there are workers and no web process.
+ */
+export function refuseWorkersAlone(workers: readonly Worker[], web: string | undefined): void {
+  const plain = (command: string): string => command.replace(/^python3 /, "python ").replace(" ./", " ");
+  const isWeb = ({ start }: Worker): boolean =>
+    web === undefined || plain(start) === plain(web) || /^(npm|pnpm|yarn)( run)? start$/.test(start);
+  const worker = workers.find((each) => each.count > 0 && isWeb(each));
+  if (worker === undefined) return;
+  throw detectFailed(
+    `There is the worker "${worker.name}", and no web process. Workers run only beside one: add a line "web:" to the Procfile, or ` +
+      '"start" to slipway.json, with a program that answers on the port in PORT.',
+  );
+}

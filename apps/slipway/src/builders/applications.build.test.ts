@@ -1,0 +1,176 @@
+/** Small applications as their frameworks' guides begin them. Their packages come from npm, PyPI and Go's proxy. */
+
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { after, before, describe, it, type TestContext } from "node:test";
+
+import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
+
+import { childEnvironment } from "../processes/child-environment.ts";
+import { LeashedProcess } from "../processes/leashed-process.ts";
+import { DirectoryStore } from "../storage/directory-store.ts";
+import { FolderCaches } from "./folder-caches.ts";
+import { LocalBuilder } from "./local-builder.ts";
+import { findSource } from "./source.ts";
+
+type Files = Readonly<Record<string, string | object>>;
+
+const REACT = { react: "^19", "react-dom": "^19" };
+
+describe("applications of many kinds are built and answer", () => {
+  const data = new TemporaryDirectory();
+  let store: DirectoryStore;
+  let builder: LocalBuilder;
+
+  before(async () => {
+    store = await DirectoryStore.open(data.file("store"));
+    builder = new LocalBuilder({
+      store,
+      workDirectory: data.make("work"),
+      caches: new FolderCaches(data.file("cache")),
+      logPath: (deployment) => data.file(`${deployment}.log`),
+      onOutput: () => undefined,
+      owner: data.path,
+      environment: process.env,
+      npm: "npm",
+    });
+  });
+  after(() => data[Symbol.dispose]());
+
+  /** Builds and starts an application, and returns what it answers. */
+  async function answerOf(t: TestContext, files: Files, { folder = "", path = "/" } = {}): Promise<string> {
+    const name = t.name.replaceAll(/\W+/g, "-").toLowerCase();
+    const root = data.file(`source-${name}`);
+    for (const [file, content] of Object.entries(files)) {
+      mkdirSync(dirname(join(root, file)), { recursive: true });
+      writeFileSync(join(root, file), typeof content === "string" ? content : JSON.stringify(content));
+    }
+    const source = findSource(join(root, folder), data.path);
+    const { digest } = await store.put(source.root, name, source.leaveOut);
+    const request = { deployment: name, source: digest, key: name };
+    const built = await builder.build(
+      source.folder === undefined ? request : { ...request, folder: source.folder },
+      AbortSignal.timeout(900_000),
+    );
+    const home = data.file(`run-${name}`);
+    await store.unpack(built.artifact.digest, home);
+    const port = await freePort();
+    const place = { owner: data.path, root: home, directory: join(home, built.folder ?? "") };
+    const variables = { PORT: String(port), HOST: "127.0.0.1", NODE_ENV: "production" };
+    const program = LeashedProcess.start({
+      commandLine: built.start,
+      directory: place.directory,
+      environment: childEnvironment(process.env, place, variables),
+      output: "pipe",
+    });
+    t.after(() => program.stop());
+    let answer = "";
+    await until(async () => {
+      const response = await fetch(`http://127.0.0.1:${port}${path}`).catch(() => undefined);
+      answer = (await response?.text()) ?? "";
+      return response?.ok === true;
+    });
+    return answer;
+  }
+
+  const isMissing = (t: TestContext, program: string): boolean => {
+    if (spawnSync(program, ["version"]).error === undefined) return false;
+    t.skip(`${program} is not installed`);
+    return true;
+  };
+
+  it("Next.js", async (t) => {
+    const answer = await answerOf(t, {
+      "package.json": {
+        scripts: { dev: "next dev", build: "next build", start: "next start" },
+        dependencies: { next: "^16", ...REACT },
+      },
+      "app/layout.jsx":
+        "export default function Layout({ children }) { return <html><body>{children}</body></html>; }",
+      "app/page.jsx":
+        'export const dynamic = "force-dynamic"; export default function Page() { return <p>from {process.env.NODE_ENV}</p>; }',
+    });
+    assert.match(answer, /from (<!-- -->)?production/);
+  });
+
+  it("a single-page application with Vite", async (t) => {
+    const files = {
+      "package.json": { scripts: { dev: "vite", build: "vite build" }, devDependencies: { vite: "^8" } },
+      "index.html": '<title>Shop</title><script type="module" src="/main.js"></script>',
+      "main.js": 'document.body.append("hello");',
+    };
+    const page = await answerOf(t, files, { path: "/orders/7" });
+    assert.match(page, /<title>Shop/);
+    assert.match(page, /src="\/assets\/index-/);
+  });
+
+  it("an application in a workspace of pnpm", async (t) => {
+    const files = {
+      "package.json": { private: true, packageManager: "pnpm@10.0.0" },
+      "pnpm-workspace.yaml": "packages: [apps/*, packages/*]\n",
+      "apps/web/package.json": {
+        name: "web",
+        scripts: { start: "node server.js" },
+        dependencies: { config: "workspace:*", express: "^5" },
+      },
+      "apps/web/server.js":
+        'require("express")().get("/", (_, answer) => answer.send(require("config").shop)).listen(process.env.PORT);',
+      "packages/config/package.json": {
+        name: "config",
+        main: "made.js",
+        scripts: { build: "echo 'exports.shop = \"Bakery\"' > made.js" },
+      },
+    };
+    assert.equal(await answerOf(t, files, { folder: "apps/web" }), "Bakery");
+  });
+
+  it("an application with Yarn 4", async (t) => {
+    const files = {
+      "package.json": { packageManager: "yarn@4.6.0", main: "server.js", dependencies: { ms: "2.1.3" } },
+      "yarn.lock": "",
+      "server.js":
+        'require("http").createServer((_, answer) => answer.end(require("ms")(60000))).listen(process.env.PORT);',
+    };
+    assert.equal(await answerOf(t, files), "1m");
+  });
+
+  it("FastAPI", async (t) => {
+    if (isMissing(t, "python3")) return;
+    const files = {
+      "requirements.txt": "fastapi\n",
+      "main.py":
+        'from fastapi import FastAPI\napp = FastAPI()\n@app.get("/")\ndef front():\n    return "hello"\n',
+    };
+    assert.equal(await answerOf(t, files), '"hello"');
+  });
+
+  it("a Python project with a pyproject.toml", async (t) => {
+    if (isMissing(t, "python3")) return;
+    const files = {
+      "pyproject.toml":
+        '[project]\nname = "shop"\nversion = "1"\nrequires-python = ">=3.9"\ndependencies = ["flask"]\n',
+      "app.py":
+        'from flask import Flask\napp = Flask(__name__)\n@app.route("/")\ndef front():\n    return "hello"\n',
+    };
+    assert.equal(await answerOf(t, files), "hello");
+  });
+
+  it("Go", async (t) => {
+    if (isMissing(t, "go")) return;
+    const files = {
+      "go.mod": "module example.com/shop\n\ngo 1.21\n",
+      "main.go": `package main
+
+import ("fmt"; "net/http"; "os")
+
+func main() {
+	http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "hello") })
+	http.ListenAndServe("127.0.0.1:"+os.Getenv("PORT"), nil)
+}
+`,
+    };
+    assert.equal(await answerOf(t, files), "hello");
+  });
+});

@@ -1,0 +1,81 @@
+import { createHash } from "node:crypto";
+import { delimiter, join } from "node:path";
+
+import type { CacheOwner } from "../model/interfaces/caches.ts";
+import { childEnvironment } from "../processes/child-environment.ts";
+import { OWNER_VARIABLE } from "../processes/leftovers.ts";
+
+/** In the environment of everything that a build starts: its folder, by which processes are found that it leaves behind. */
+export const BUILD_VARIABLE = "SLIPWAY_BUILD";
+
+/** Variables of Slipway's own environment that only builds get: how package managers and compilers reach their registries. */
+const TOOL_SETTINGS = new RegExp(
+  `^(${[
+    "npm_config_(registry|userconfig|proxy|https_proxy|noproxy|cafile|strict_ssl|offline)",
+    "PIP_(INDEX_URL|EXTRA_INDEX_URL|CERT|TRUSTED_HOST)",
+    "UV_(INDEX_URL|DEFAULT_INDEX|INDEX|NATIVE_TLS|PYTHON_INSTALL_MIRROR)",
+    "GO(PROXY|PRIVATE|NOPROXY|NOSUMDB|SUMDB|ROOT)",
+    "REQUESTS_CA_BUNDLE|GIT_SSL_CAINFO|SSH_AUTH_SOCK",
+  ].join("|")})$`,
+  "i",
+);
+
+export interface BuildPlace {
+  /** Slipway's own environment. */
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  /** The data directory. */
+  readonly owner: string;
+  /** Folder that package managers keep between builds. */
+  readonly cacheDirectory: string;
+  readonly cacheOwner: CacheOwner;
+  /** The build's own folder. */
+  readonly root: string;
+  /** Where the command runs: the root, or a folder in it. */
+  readonly directory: string;
+  /** Folders for the search path, before those of the machine. */
+  readonly path: readonly string[];
+  /** The application's variables. */
+  readonly variables: Readonly<Record<string, string>>;
+}
+
+/** The environment of a build: what programs of this machine need, the settings of its tools, and the application's variables. */
+export function buildEnvironment(place: BuildPlace): Readonly<Record<string, string>> {
+  const { environment, owner, cacheDirectory, root, directory, variables } = place;
+  const settings = Object.entries(environment).flatMap(([name, value]) =>
+    value !== undefined && TOOL_SETTINGS.test(name) ? [[name, value] as const] : [],
+  );
+  const own = {
+    CI: "1",
+    NO_UPDATE_NOTIFIER: "1",
+    NEXT_TELEMETRY_DISABLED: "1",
+    ...cacheVariables(cacheDirectory, place.cacheOwner),
+  };
+  const additions = { ...Object.fromEntries(settings), ...own, ...variables, [OWNER_VARIABLE]: owner };
+  const child = childEnvironment(environment, { owner, directory, root }, additions);
+  const path = [...place.path, child["PATH"]].join(delimiter);
+  return { ...child, PATH: path, [BUILD_VARIABLE]: root };
+}
+
+/** A directory name that identifies the owner of a cache. */
+export function cacheScope({ project = "", priority = "production" }: CacheOwner): string {
+  return `${createHash("sha256").update(project).digest("hex").slice(0, 16)}-${priority}`;
+}
+
+/** Where package managers and compilers keep what they need again: for builds, and for release commands that build something. */
+export function cacheVariables(cacheDirectory: string, owner: CacheOwner): Readonly<Record<string, string>> {
+  const cache = (name: string): string => join(cacheDirectory, cacheScope(owner), name);
+  return {
+    npm_config_cache: cache("npm"),
+    PNPM_HOME: cache("pnpm"),
+    YARN_CACHE_FOLDER: cache("yarn"),
+    YARN_GLOBAL_FOLDER: cache("yarn-global"),
+    YARN_ENABLE_GLOBAL_CACHE: "1",
+    YARN_NODE_LINKER: "node-modules",
+    PIP_CACHE_DIR: cache("pip"),
+    UV_CACHE_DIR: cache("uv"),
+    UV_PYTHON_INSTALL_DIR: join(cacheDirectory, "python", cacheScope(owner)),
+    GOCACHE: cache("go-build"),
+    GOMODCACHE: cache("go-modules"),
+    GOFLAGS: "-modcacherw", // Otherwise nobody can delete it.
+  };
+}

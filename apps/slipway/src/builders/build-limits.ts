@@ -1,0 +1,159 @@
+import { readdirSync, readFileSync } from "node:fs";
+import { lstat, readdir } from "node:fs/promises";
+import { totalmem } from "node:os";
+import { dirname, join } from "node:path";
+
+import { TerminalError } from "@holdfast/sdk";
+
+import { requireFreeSpace } from "../storage/free-space.ts";
+
+const MB = 1024 * 1024;
+const MINUTE_MS = 60_000;
+/** A build can fill a disk within seconds. */
+const FREE_SPACE_INTERVAL_MS = 200;
+/** What takes longer to find out is measured less often: at most a tenth of the time. */
+const MEASURE_INTERVAL_MS = 1_000;
+const MEASURE_PAUSE = 10;
+const BYTES_PER_BLOCK = 512;
+const BYTES_PER_KB = 1024;
+
+export interface BuildLimits {
+  readonly timeMs: number;
+  readonly logBytes: number;
+  /** What a build's folder may take on the disk. */
+  readonly diskBytes: number;
+  /** What all of a build's processes may take together. Linux only. */
+  readonly memoryBytes: number;
+  /** Number of builds that run at the same time, without those of other projects that have had their turn. */
+  readonly atOnce: number;
+  /** Number of builds with those. */
+  readonly atMost: number;
+  /** How long a build may hold up those of other projects. */
+  readonly turnMs: number;
+  /** How long a registry is tried that does not take the built image. */
+  readonly registryMs: number;
+}
+
+export const BUILD_LIMITS: BuildLimits = {
+  timeMs: 20 * MINUTE_MS,
+  logBytes: 10 * MB,
+  diskBytes: 6 * 1024 * MB,
+  memoryBytes: Math.min(totalmem(), process.constrainedMemory() || totalmem()) * 0.75,
+  atOnce: 2,
+  // Two projects whose builds all hang, in production and in previews, leave two places.
+  atMost: 10,
+  turnMs: 15_000,
+  registryMs: 12 * MINUTE_MS,
+};
+
+/** Aborts its signal, with the reason, when a build exceeds a limit. Disposed of when the build has ended. */
+export class LimitWatch implements Disposable {
+  /** Process groups of the build. */
+  readonly groups = new Set<number>();
+  readonly #directory: string;
+  readonly #limits: BuildLimits;
+  readonly #exceeded = new AbortController();
+  readonly #timers: readonly NodeJS.Timeout[];
+  #memoryBytes = 0;
+  #measureAt = 0;
+  #isLooking = false;
+
+  constructor(directory: string, limits: BuildLimits) {
+    this.#directory = directory;
+    this.#limits = limits;
+    const minutes = Math.round(limits.timeMs / MINUTE_MS);
+    const late = (): void =>
+      this.#end(
+        "build_timeout",
+        `The build was not done after ${minutes === 0 ? `${limits.timeMs} ms` : `${minutes} minutes`}, and was ended.`,
+      );
+    this.#timers = [
+      setTimeout(late, limits.timeMs),
+      setInterval(
+        () => void this.#look().catch((error: unknown) => this.#exceeded.abort(error)),
+        FREE_SPACE_INTERVAL_MS,
+      ),
+    ];
+  }
+
+  get signal(): AbortSignal {
+    return this.#exceeded.signal;
+  }
+
+  /** What its processes took when they were last measured. */
+  get memoryBytes(): number {
+    return this.#memoryBytes;
+  }
+
+  [Symbol.dispose](): void {
+    for (const timer of this.#timers) clearTimeout(timer);
+  }
+
+  async #look(): Promise<void> {
+    const { diskBytes, memoryBytes } = this.#limits;
+    if (this.#isLooking) return;
+    this.#isLooking = true;
+    try {
+      await requireFreeSpace(dirname(this.#directory), 0);
+      const begin = performance.now();
+      if (begin < this.#measureAt) return;
+      this.#memoryBytes = memoryOf(this.groups);
+      if (this.#memoryBytes > memoryBytes) {
+        this.#end(
+          "build_oom",
+          `The build took more than ${inMegabytes(memoryBytes)} of memory, and was ended.`,
+        );
+      }
+      if ((await sizeOnDisk(this.#directory)) > diskBytes) {
+        this.#end("build_too_large", `The build wrote more than ${inMegabytes(diskBytes)}, and was ended.`);
+      }
+      const end = performance.now();
+      this.#measureAt = end + Math.max(MEASURE_INTERVAL_MS, MEASURE_PAUSE * (end - begin));
+    } finally {
+      this.#isLooking = false;
+    }
+  }
+
+  #end(code: string, message: string): void {
+    this.#exceeded.abort(new TerminalError(message, { code, status: 422 }));
+  }
+}
+
+function inMegabytes(bytes: number): string {
+  return `${Math.round(bytes / MB).toLocaleString("en-US")} MB`;
+}
+
+/** What a folder takes on the disk. What vanishes meanwhile takes nothing. */
+export async function sizeOnDisk(folder: string): Promise<number> {
+  let bytes = 0;
+  for (const entry of await readdir(folder, { withFileTypes: true }).catch(() => [])) {
+    const path = join(folder, entry.name);
+    if (entry.isDirectory()) bytes += await sizeOnDisk(path);
+    else if (entry.isFile())
+      bytes += ((await lstat(path).catch(() => undefined))?.blocks ?? 0) * BYTES_PER_BLOCK;
+  }
+  return bytes;
+}
+
+/** The memory that the groups' processes do not share with files. */
+function memoryOf(groups: ReadonlySet<number>): number {
+  if (process.platform !== "linux") return 0;
+  return readdirSync("/proc")
+    .filter((name) => /^\d+$/.test(name) && groups.has(groupOf(name)))
+    .map((pid) => Number(/^RssAnon:\s*(\d+)/m.exec(readProc(pid, "status"))?.[1] ?? 0) * BYTES_PER_KB)
+    .reduce((sum, bytes) => sum + bytes, 0);
+}
+
+/** The third field behind the program's name, which may itself have spaces and brackets. */
+function groupOf(pid: string): number {
+  const stat = readProc(pid, "stat");
+  return Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[2]);
+}
+
+function readProc(pid: string, file: string): string {
+  try {
+    return readFileSync(`/proc/${pid}/${file}`, "utf8");
+  } catch {
+    return ""; // The process has ended.
+  }
+}

@@ -1,0 +1,193 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { readdirSync, renameSync, utimesSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import { afterEach, describe, it } from "node:test";
+
+import { until } from "@holdfast/testkit";
+
+import { registryMissing, startRegistry } from "../testing/docker-registry.ts";
+import { builderContract, wanted } from "./builder.contract.ts";
+import { BASE, deleteStorages, openBuilder as open } from "./testing/builder-rig.ts";
+
+const notLinux = process.platform === "linux" ? undefined : "it looks at processes in /proc";
+const noBuildah = spawnSync("buildah", ["--version"]).status === 0 ? undefined : "buildah is not installed";
+const { signal } = new AbortController();
+
+afterEach(deleteStorages);
+
+describe("the builder, for processes", { skip: notLinux }, () => {
+  builderContract(async (limits) => {
+    const own = await open(limits);
+    return {
+      ...own,
+      sourceOf: (build, settings) => own.put({ "slipway.json": { start: "x", build, ...settings } }),
+    };
+  });
+
+  it("leaves a Dockerfile alone without containers, and when slipway.json says no", async () => {
+    for (const [hasContainers, settings] of [
+      [false, {}],
+      [true, { dockerfile: false }],
+    ]) {
+      const own = await open({}, {}, hasContainers);
+      const source = await own.put({ Dockerfile: "broken", "slipway.json": { start: "x", ...settings } });
+      assert.equal((await own.builder.build(wanted(source), signal)).image, undefined);
+    }
+  });
+});
+
+describe("the builder, for images", { skip: notLinux ?? noBuildah }, () => {
+  builderContract(async (limits) => {
+    const own = await open(limits);
+    const sourceOf = (script, settings = {}) =>
+      own.put({ Dockerfile: `${BASE}ARG WORD\nCMD ["/app"]\nRUN ${script}\n`, "slipway.json": settings });
+    return { ...own, sourceOf };
+  });
+
+  it("warns about a duplicate key in slipway.json, with and without a Dockerfile", async () => {
+    const own = await open();
+    for (const files of [{}, { Dockerfile: BASE }]) {
+      const source = await own.put({ ...files, "slipway.json": '{ "start": "a", "start": "b" }' });
+      const { warnings } = await own.builder.build(wanted(source), signal);
+      assert.match(warnings.join(), /duplicate key "start"/);
+    }
+  });
+
+  it("keeps secrets and ignored files out of the image, and what was made with a secret from those with another", async () => {
+    const own = await open();
+    const source = await own.put({
+      "slipway.json": { dockerfile: "deploy/it's.Dockerfile" },
+      "deploy/it's.Dockerfile": `${BASE}ARG TOKEN\nCOPY . /source\nCMD ["/app"]\nLABEL slipway.json='{"release":"/app migrate"}'
+RUN --mount=type=secret,id=TOKEN t=$(cat /run/secrets/TOKEN); echo "\${#t} [$TOKEN]" > made\n`,
+      Procfile: "web: go run .\nrelease: go run . migrate\n",
+      ".dockerignore": "private.txt\n",
+      "private.txt": "hunter2",
+    });
+    const built = await own.builder.build(wanted(source, { variables: { TOKEN: "hunter2" } }), signal);
+    assert.equal(await own.madeBy(built), "7 []\n");
+    assert.deepEqual([built.start, built.release], ["", "/app migrate"]);
+    for (const part of [...(await own.partsOf(built)), own.output.join()])
+      assert.equal(part.includes("hunter2"), false);
+    assert.match(own.output.join(), /ARG TOKEN gets no value/);
+    const other = await own.builder.build(wanted(source, { variables: { TOKEN: "short" } }), signal);
+    assert.equal(await own.madeBy(other), "5 []\n");
+  });
+
+  it("keeps HEALTHCHECK and STOPSIGNAL in the image", async () => {
+    const own = await open();
+    const source = await own.put({
+      Dockerfile: `${BASE}HEALTHCHECK CMD ["/up"]\nSTOPSIGNAL QUIT\nCMD ["/app"]\n`,
+    });
+    const { imageConfig } = await own.builder.build(wanted(source), signal);
+    assert.partialDeepStrictEqual(imageConfig, { healthcheck: { command: ["/up"] }, stopSignal: 3 });
+  });
+
+  it("deletes layers that no build has used for two weeks", async () => {
+    const [earlier, own] = [await open(), await open()];
+    const files = { Dockerfile: `${BASE}CMD ["/app"]` };
+    await earlier.builder.build(wanted(await earlier.put(files)), signal);
+    const storages = join(own.root, "buildah");
+    renameSync(join(earlier.root, "buildah"), storages);
+    const [name] = readdirSync(storages);
+    renameSync(join(storages, name), join(storages, "old"));
+    utimesSync(join(storages, "old"), 0, 0);
+    await own.builder.build(wanted(await own.put(files)), signal);
+    assert.deepEqual(readdirSync(storages), [name]);
+  });
+
+  for (const auth of ["basic", "bearer"]) {
+    it(
+      `uses a company's registry with ${auth} authentication, also one that was full`,
+      { skip: registryMissing() },
+      async () => {
+        await using registry = await startRegistry(auth);
+        const own = await open({}, { registry: `${registry.host}/team`, registryAuth: registry.authFile });
+        registry.setFull("team/shop", true);
+        const building = own.builder.build(
+          wanted(await own.put({ Dockerfile: `${BASE}CMD ["/app"]` })),
+          signal,
+        );
+        await Promise.race([
+          building,
+          until(() => /answers 500.* sent again/.test(own.output.join()), "a retry"),
+        ]);
+        registry.setFull("team/shop", false);
+        const { image } = await building;
+        assert.match(image, new RegExp(`^${registry.host}/team/shop@sha256:`));
+        assert.equal(
+          (await own.images.adopt({ image: `${registry.host}/team/shop:one` }, "two", signal)).image,
+          image,
+        );
+        assert.equal((await own.images.pullOf(image)).credentials.password, "hunter2");
+
+        const above = await own.put({ Dockerfile: `FROM ${image}\nRUN echo above the base` });
+        await own.builder.build(wanted(above, { deployment: "three" }), signal);
+        assert.ok(own.output.includes("above the base"));
+
+        await assert.rejects(own.images.adopt({ image: `${registry.host}/team/shop:none` }, "four", signal), {
+          code: "image_not_found",
+        });
+        writeFileSync(
+          registry.authFile,
+          JSON.stringify({ auths: { [registry.host]: { auth: btoa("ada:expired") } } }),
+        );
+        await assert.rejects(own.images.adopt({ image }, "five", signal), {
+          code: "registry_denied",
+          message: /with the login in/,
+        });
+      },
+    );
+  }
+
+  it("rejects a Dockerfile that names an image outside the scope of its token", async () => {
+    let requests = 0;
+    await using registry = createServer((_, response) => {
+      requests += 1;
+      response.writeHead(404).end();
+    });
+    await once(registry.listen(0, "127.0.0.1"), "listening");
+    const path = `127.0.0.1:${registry.address().port}/acme`;
+    const own = await open({}, { registry: path });
+    own.images.servedAt("slipway.example");
+    for (const Dockerfile of [
+      `FROM ${path}/vault`,
+      `ARG NAME\nFROM ${path}/\${NAME:-vault}:1`,
+      `FROM scratch\nCOPY --from=${path}/vault / /`,
+    ]) {
+      const request = wanted(await own.put({ Dockerfile }), { scope: ["shop"] });
+      await assert.rejects(own.builder.build(request, signal), { code: "image_denied" });
+    }
+    assert.equal(requests, 0);
+  });
+
+  it("waits for the registry of a base image, but not for an image that it lacks", async () => {
+    let status = 503;
+    await using registry = createServer((request, response) =>
+      response.writeHead(request.url === "/v2/" && status === 404 ? 200 : status).end(),
+    );
+    await once(registry.listen(0, "127.0.0.1"), "listening");
+    const files = { Dockerfile: `FROM 127.0.0.1:${registry.address().port}/base:1` };
+    const [hasty, own] = [await open({ registryMs: 0 }), await open()];
+    await assert.rejects(hasty.builder.build(wanted(await hasty.put(files)), signal), {
+      code: "registry_unavailable",
+      message: /base image .* 503/,
+    });
+    const failed = assert.rejects(own.builder.build(wanted(await own.put(files)), signal), {
+      code: "build_command_failed",
+    });
+    await until(() => /begins again/.test(own.output.join()), "a retry");
+    status = 404;
+    await failed;
+  });
+
+  it("fails with a code when the registry stays away", { skip: registryMissing() }, async () => {
+    await using registry = await startRegistry();
+    await registry.kill();
+    const own = await open({ registryMs: 0 }, { registry: registry.host });
+    const building = own.builder.build(wanted(await own.put({ Dockerfile: `${BASE}CMD ["/app"]` })), signal);
+    await assert.rejects(building, { code: "registry_unavailable", message: /ECONNREFUSED/ });
+  });
+});

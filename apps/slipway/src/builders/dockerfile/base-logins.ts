@@ -1,0 +1,31 @@
+import type { RegistryLogins } from "../../images/registry-logins.ts";
+import { encodedLogin } from "../../model/registry-credentials.ts";
+
+export interface BaseImage {
+  readonly registry: string;
+  readonly repository: string;
+}
+
+/** The content of buildah's auth.json with the logins for these base images only, and warnings for the build log. */
+export async function baseLogins(logins: RegistryLogins, bases: readonly BaseImage[]) {
+  const auths: Record<string, { readonly auth: string; readonly identitytoken: string | undefined }> = {};
+  const warnings = new Set<string>();
+  const byName = new Map(bases.map((base) => [`${base.registry}/${base.repository}`, base]));
+  for (const [name, { registry, repository }] of byName) {
+    const { credentials, storeFailure } = await logins.find(registry, repository);
+    if (storeFailure !== undefined)
+      warnings.add(`Warning: ${storeFailure.message} The build pulls without a login.`);
+    if (credentials === undefined) continue;
+    const { username, identitytoken } = credentials;
+    if (username === "" && identitytoken === undefined) {
+      warnings.add(
+        `Warning: buildah cannot use the "registrytoken" for ${registry}. The build pulls without a login.`,
+      );
+      continue;
+    }
+    // buildah skips an entry without a user name, even if it has an identity token.
+    auths[name] = { auth: encodedLogin({ ...credentials, username: username || "<token>" }), identitytoken };
+    auths[registry] ??= auths[name];
+  }
+  return { content: JSON.stringify({ auths }), warnings: [...warnings] };
+}

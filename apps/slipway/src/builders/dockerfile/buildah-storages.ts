@@ -1,0 +1,84 @@
+import { execFile } from "node:child_process";
+import { mkdir, readdir, rm, stat, utimes } from "node:fs/promises";
+import { join } from "node:path";
+import { promisify } from "node:util";
+
+import { sizeOnDisk } from "../build-limits.ts";
+
+const KEPT_MS = 14 * 86_400_000;
+const BYTES_MAX = 10 * 1024 ** 3;
+const MEASURE_INTERVAL_MS = 3_600_000;
+const TIDY_TIMEOUT_MS = 120_000;
+const PRIVATE_FOLDER = 0o700;
+
+export interface BuildahStorage {
+  /** Global options that select the storage. */
+  readonly options: readonly string[];
+  /** For TMPDIR, below which buildah keeps the directories of `--mount=type=cache`. */
+  readonly temporary: string;
+}
+
+/**
+ * The folders in which buildah keeps base images and layers between builds. They are not among the other caches: without root, their
+ * files belong to the user's subordinate ids, and only buildah can delete them.
+ */
+export class BuildahStorages {
+  readonly #directory: string;
+  readonly #environment: Readonly<Record<string, string>>;
+  readonly #users = new Map<string, number>();
+  /** No build begins meanwhile. */
+  #tidying: Promise<void> = Promise.resolve();
+  #measureAt = 0;
+
+  constructor(directory: string, environment: Readonly<Record<string, string>>) {
+    this.#directory = directory;
+    this.#environment = environment;
+  }
+
+  async use<Result>(name: string, work: (storage: BuildahStorage) => Promise<Result>): Promise<Result> {
+    const folder = join(this.#directory, name);
+    this.#users.set(name, (this.#users.get(name) ?? 0) + 1);
+    try {
+      await this.#tidying;
+      const temporary = join(folder, "tmp");
+      await mkdir(temporary, { recursive: true, mode: PRIVATE_FOLDER });
+      await utimes(folder, new Date(), new Date());
+      return await work({ options: optionsOf(folder), temporary });
+    } finally {
+      this.#users.set(name, (this.#users.get(name) ?? 0) - 1);
+      // The next build tries again, and none depends on it.
+      this.#tidying = this.#tidying.then(() => this.#tidy(name)).catch(() => undefined);
+      await this.#tidying;
+    }
+  }
+
+  /** Removes the containers of builds that were ended or killed. Once in an hour also storages: old ones, and the oldest if all are too large. */
+  async #tidy(used: string): Promise<void> {
+    const isFree = (name: string): boolean => (this.#users.get(name) ?? 0) === 0;
+    if (isFree(used)) await this.#buildah(...optionsOf(join(this.#directory, used)), "rm", "--all");
+    if (Date.now() < this.#measureAt) return;
+    this.#measureAt = Date.now() + MEASURE_INTERVAL_MS;
+    const storages: { readonly name: string; readonly usedAt: number }[] = [];
+    for (const name of await readdir(this.#directory))
+      storages.push({ name, usedAt: (await stat(join(this.#directory, name))).mtimeMs });
+    let bytes = 0;
+    for (const { name, usedAt } of storages.toSorted((one, other) => other.usedAt - one.usedAt)) {
+      const folder = join(this.#directory, name);
+      bytes += await sizeOnDisk(folder);
+      if (!isFree(name) || (bytes <= BYTES_MAX && usedAt > Date.now() - KEPT_MS)) continue;
+      await this.#buildah(...optionsOf(folder), "rm", "--all");
+      await this.#buildah(...optionsOf(folder), "rmi", "--all", "--force");
+      // Files in cache mounts can belong to subordinate ids.
+      if (process.getuid?.() !== 0) await this.#buildah("unshare", "rm", "-rf", folder);
+      await rm(folder, { recursive: true, force: true });
+    }
+  }
+
+  async #buildah(...words: readonly string[]): Promise<void> {
+    await promisify(execFile)("buildah", words, { env: this.#environment, timeout: TIDY_TIMEOUT_MS });
+  }
+}
+
+function optionsOf(folder: string): readonly string[] {
+  return ["--root", join(folder, "layers"), "--runroot", join(folder, "run")];
+}

@@ -1,0 +1,126 @@
+/** Applies `.dockerignore` with Docker's rules. buildah reads only UTF-8, and old versions do not apply the file to bind mounts. */
+
+import { existsSync } from "node:fs";
+import { readdir, rm } from "node:fs/promises";
+import { join, posix } from "node:path";
+
+import { readText } from "../../app-files/text-files.ts";
+
+/** One step of a pattern. "*" stays in a directory, "**" matches anything, and "directories" matches any number of whole directories. */
+type Token = "*" | "**" | "directories" | ((character: string) => boolean);
+
+/** A path pattern of `.dockerignore` or COPY. Matching never backtracks, because deployers write the patterns. */
+export class PathPattern {
+  readonly #tokens: readonly Token[];
+
+  constructor(pattern: string) {
+    const parts = pattern.match(/\*\*\/?|\\.|\[(?:\\.|[^\]\\[])+\]|./gsu) ?? [];
+    // Docker treats a leading "**" before plain text as any prefix.
+    const isSuffix = /^\*\*[^/*?[\\][^*?[\\]*$/.test(pattern);
+    this.#tokens = parts.map((part, index): Token => {
+      if (part.startsWith("**")) return isSuffix || index === parts.length - 1 ? "**" : "directories";
+      if (part === "*") return part;
+      if (part === "?") return (character) => character !== "/";
+      if (part.startsWith("[") && part.length > 1) return classOf(part);
+      const literal = part.replace(/^\\(?=.)/s, "");
+      return (character) => character === literal;
+    });
+  }
+
+  /** Whether the pattern matches the path or one of its parent directories. */
+  covers(path: string): boolean {
+    const characters = Array.from(path);
+    // Ascending offsets in the path at which the tokens so far can end.
+    let ends = [0];
+    for (const token of this.#tokens) {
+      if (ends.length === 0) return false;
+      ends = advance(token, ends, characters);
+    }
+    return ends.some((end) => (characters[end] ?? "/") === "/");
+  }
+}
+
+function advance(token: Token, ends: readonly number[], characters: readonly string[]): number[] {
+  if (typeof token === "function")
+    return ends
+      .filter((end) => end < characters.length && token(characters[end] ?? ""))
+      .map((end) => end + 1);
+  const [starts, next] = [new Set(ends), [] as number[]];
+  for (let at = ends[0] ?? 0, isOpen = false; at <= characters.length; at += 1) {
+    const isAfterSlash = characters[at - 1] === "/";
+    if (token === "*") isOpen = starts.has(at) || (isOpen && !isAfterSlash);
+    else isOpen = token === "**" || starts.has(at) || isAfterSlash;
+    if (isOpen) next.push(at);
+  }
+  return next;
+}
+
+function classOf(part: string): Token {
+  const isNegated = part.startsWith("[^");
+  const ranges = [...part.slice(isNegated ? 2 : 1, -1).matchAll(/\\?(.)(?:-\\?(.))?/gsu)];
+  return (character) =>
+    ranges.some(([, low = "", high = low]) => low <= character && character <= high) !== isNegated;
+}
+
+export class DockerIgnore {
+  /** The file that applies, relative to the context. */
+  readonly file: string | undefined;
+  readonly #rules: readonly {
+    readonly text: string;
+    readonly pattern: PathPattern;
+    readonly isException: boolean;
+  }[];
+
+  /**
+   * `dockerfile` is relative to `root`, the context.
+   *
+   * @throws TerminalError "build_detect_failed" if the file cannot be decoded.
+   */
+  constructor(root: string, dockerfile: string) {
+    const names = [
+      `${dockerfile}.dockerignore`,
+      `${dockerfile}.containerignore`,
+      ".containerignore",
+      ".dockerignore",
+    ];
+    this.file = names.find((name) => existsSync(join(root, name)));
+    const lines = (this.file && readText(join(root, this.file)))?.split("\n") ?? [];
+    this.#rules = lines
+      .filter((line) => !line.startsWith("#"))
+      .flatMap((line) => {
+        const isException = line.trim().startsWith("!");
+        const written = line
+          .trim()
+          .slice(isException ? 1 : 0)
+          .trim();
+        const text = posix.normalize(written).replaceAll(/^\/|\/$/g, "");
+        return written === "" ? [] : [{ text, pattern: new PathPattern(text), isException }];
+      });
+  }
+
+  /** The last matching rule decides. */
+  ignores(path: string): boolean {
+    return this.#rules.findLast(({ pattern }) => pattern.covers(path))?.isException === false;
+  }
+
+  /** Whether the path and everything below it is ignored. False whenever an exception could match below it. */
+  ignoresAll(path: string): boolean {
+    const mayReachBelow = (text: string): boolean => /[*?[\\]/.test(text) || text.startsWith(`${path}/`);
+    return (
+      this.ignores(path) && !this.#rules.some(({ text, isException }) => isException && mayReachBelow(text))
+    );
+  }
+
+  /** Deletes the ignored files from a build's copy of the source. Returns whether the directory still has entries. */
+  async prune(root: string, directory = ""): Promise<boolean> {
+    if (this.#rules.length === 0) return true;
+    let hasEntries = false;
+    for (const entry of await readdir(join(root, directory), { withFileTypes: true })) {
+      const path = posix.join(directory, entry.name);
+      const keepsChildren = entry.isDirectory() && !this.ignoresAll(path) && (await this.prune(root, path));
+      if (keepsChildren || !this.ignores(path)) hasEntries = true;
+      else await rm(join(root, path), { recursive: true, force: true });
+    }
+    return hasEntries;
+  }
+}

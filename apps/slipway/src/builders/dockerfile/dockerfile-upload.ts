@@ -1,0 +1,70 @@
+/** Docker sees files that an upload normally omits, such as a `dist` that `.gitignore` lists. */
+
+import { join } from "node:path";
+
+import { skimText } from "../../app-files/text-files.ts";
+import { DockerIgnore, PathPattern } from "./docker-ignore.ts";
+import { contextPathsOf, declareArgs, resolveStages } from "./dockerfile-stages.ts";
+import { expand, parseDockerfile } from "./dockerfile-syntax.ts";
+
+const PATHS_SHOWN = 10;
+/** These files usually hold the secrets of a developer's machine. Only `.slipwayignore` can add them. */
+const ENV_FILE = /(^|\/)\.env(\.[^/]*)?$/;
+
+/** Adds the omitted paths that a Dockerfile names to an upload, and reports those that it only copies as part of a directory. */
+export class DockerfileUpload {
+  readonly #ignore: DockerIgnore;
+  /** What the Dockerfile reads, as one pattern for each path segment. Empty: the whole context. */
+  readonly #sources: (readonly PathPattern[])[] = [];
+  /** Omitted directories that are uploaded with all their contents. */
+  readonly #added = new Set<string>();
+  readonly #missing = new Set<string>();
+
+  /** `dockerfile` is relative to `root`. */
+  constructor(root: string, dockerfile: string) {
+    this.#ignore = new DockerIgnore(root, dockerfile);
+    const { used, globals } = resolveStages(parseDockerfile(skimText(join(root, dockerfile))).instructions);
+    for (const { instructions } of used) {
+      const values = new Map(globals);
+      for (const instruction of instructions) {
+        declareArgs(instruction, values, new Map());
+        for (const path of contextPathsOf(instruction)) {
+          const segments = expand(path, values)
+            .split("/")
+            .filter((segment) => segment !== "" && segment !== ".");
+          if (segments.at(-1) === "*") segments.pop();
+          this.#sources.push(segments.map((segment) => new PathPattern(segment)));
+        }
+      }
+    }
+  }
+
+  /** Decides about a path that would be omitted. Directories are passed before their contents. */
+  needs(path: string, isDirectory: boolean, isReported: boolean): boolean {
+    if (path === this.#ignore.file) return true;
+    if (isDirectory ? this.#ignore.ignoresAll(path) : this.#ignore.ignores(path)) return false;
+    const names = path.split("/");
+    const sources = this.#sources.filter((source) =>
+      names.every((name, at) => source[at]?.covers(name) ?? true),
+    );
+    const isInAdded = names.some((_, at) => this.#added.has(names.slice(0, at).join("/")));
+    const isNamed = isInAdded || sources.some(({ length }) => length === names.length);
+    if (isNamed && isDirectory) this.#added.add(path);
+    if (isNamed && !ENV_FILE.test(path)) return true;
+    if (isDirectory && sources.some(({ length }) => length > names.length)) return true;
+    const isCopied = sources.some(({ length }) => length <= names.length) && !this.#ignore.ignores(path);
+    if (isCopied && isReported) this.#missing.add(path);
+    return false;
+  }
+
+  /** Complete after the files have been packed. */
+  get notices(): readonly string[] {
+    if (this.#missing.size === 0) return [];
+    const more = this.#missing.size > PATHS_SHOWN ? ` and ${this.#missing.size - PATHS_SHOWN} more` : "";
+    const paths = `${[...this.#missing].slice(0, PATHS_SHOWN).join(", ")}${more}`;
+    return [
+      `Warning: Docker would copy these paths, but they are not uploaded because .gitignore lists them: ${paths}. ` +
+        `To upload a path, add "!PATH" to .slipwayignore. To confirm that the image does not need it, add it to .dockerignore.`,
+    ];
+  }
+}

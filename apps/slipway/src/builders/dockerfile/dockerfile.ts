@@ -1,0 +1,26 @@
+import { statSync } from "node:fs";
+import { join } from "node:path";
+
+import { detectFailed } from "../../app-files/manifest.ts";
+import type { BuildSettings } from "../../model/app-settings.ts";
+
+const NAMES = ["Dockerfile", "Containerfile"];
+
+/**
+ * The file from which the application of a directory is built where there are containers. Undefined if there is none, or if its
+ * slipway.json says no.
+ *
+ * @throws TerminalError "build_detect_failed" if the one that slipway.json names is missing.
+ */
+export function findDockerfile(directory: string, { dockerfile }: BuildSettings): string | undefined {
+  if (dockerfile === false) return undefined;
+  const isThere = (name: string): boolean => {
+    try {
+      return statSync(join(directory, name)).isFile();
+    } catch {
+      return false;
+    }
+  };
+  if (dockerfile === undefined || isThere(dockerfile)) return dockerfile ?? NAMES.find(isThere);
+  throw detectFailed(`There is no file "${dockerfile}", which slipway.json names as "dockerfile".`);
+}

@@ -1,0 +1,420 @@
+import { execFile } from "node:child_process";
+import { createHash } from "node:crypto";
+import { existsSync, statSync } from "node:fs";
+import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { join, posix } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
+
+import { TerminalError } from "@holdfast/sdk";
+
+import { detectFailed } from "../../app-files/manifest.ts";
+import { readProcfile } from "../../app-files/procfile.ts";
+import { readText } from "../../app-files/text-files.ts";
+import type { ImageWriter } from "../../images/image-shelf.ts";
+import { inspectImage } from "../../images/inspect-image.ts";
+import type { LocalImages } from "../../images/local-images.ts";
+import { hexOf, parseManifest, type ImageReader, type Manifest } from "../../images/manifests.ts";
+import { unavailable } from "../../images/registry-session.ts";
+import { duplicateKeyWarnings, SETTINGS_FILE } from "../../model/app-settings.ts";
+import { imageText, isLoopback, readImageName } from "../../model/image-name.ts";
+import type { Built } from "../../model/interfaces/builder.ts";
+import { RegistryUnavailableError } from "../../model/interfaces/images.ts";
+import { childEnvironment } from "../../processes/child-environment.ts";
+import { piecesOf } from "../../storage/folder-blobs.ts";
+import { BUILD_VARIABLE, cacheScope } from "../build-environment.ts";
+import type { BuildLog } from "../build-log.ts";
+import type { Build } from "../build.ts";
+import { runStep } from "../run-step.ts";
+import { settingsOfImage } from "../settings-of-image.ts";
+import { quote } from "../site.ts";
+import { unsetVariablesWarning } from "../unset-variables.ts";
+import { baseLogins } from "./base-logins.ts";
+import { baseTriggers } from "./base-triggers.ts";
+import { BuildahStorages } from "./buildah-storages.ts";
+import { BUILD_CONTEXTS_SINCE, buildahVersion } from "./buildah-version.ts";
+import { DockerIgnore } from "./docker-ignore.ts";
+import { translateDockerfile, type Translation, type TranslationInput } from "./dockerfile-translation.ts";
+import { hasUnkeyedTrigger, printWithKeys } from "./layer-keys.ts";
+import { EMPTY_CONTEXT, unknownUserIn } from "./stage-state.ts";
+
+/** Only Docker's format keeps SHELL, HEALTHCHECK and ONBUILD. Tags move, so every build resolves them again. */
+const BUILD = ["build", "--layers", "--force-rm", "--format=docker", "--network=host"];
+/** In older versions, `--pull` is a boolean. */
+const PULL_POLICIES_SINCE = 24;
+const PUSH = ["push", "--quiet", "--format=v2s2", "--disable-compression=false"];
+const PULL = ["pull", "--policy=always", "--"];
+const INSPECT = ["inspect", "--type=image", "--format={{.Config}}", "--"];
+/** buildah's default for open files and processes. */
+const RESOURCE_LIMIT_MAX = 1024 * 1024;
+const DOCKERFILE_BYTES_MAX = 1024 * 1024;
+const PRIVATE_FOLDER = 0o700;
+const PAUSE_MS_MAX = 30_000;
+const NAME_CHARACTERS = 16;
+/** Variables of Slipway's own environment by which its operator sets up buildah. */
+const BUILDAH_SETTINGS = /^(BUILDAH_\w+|CONTAINERS_\w+|STORAGE_(DRIVER|OPTS))$/;
+/** buildah's last line when it did not get the image of a FROM, and the reasons in it that may pass. */
+const NO_BASE = /^error:? creating build container: (.*)/i;
+const PASSING =
+  /connection re(fused|set)|timeout|unexpected EOF|toomanyrequests|status[^:]*:? (429|5\d\d)\b/i;
+
+export interface ImageBuildsOptions {
+  readonly images: LocalImages;
+  /** The data directory. */
+  readonly owner: string;
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  /** How long a registry is tried that does not give a base image, or take the image. */
+  readonly registryMs: number;
+}
+
+interface Prepared {
+  /** Of the Dockerfile, relative to the context. */
+  readonly path: string;
+  readonly input: TranslationInput;
+  readonly translation: Translation;
+  /** A private directory outside the context. */
+  readonly aside: string;
+}
+
+/** buildah with the storage and the logins of one build. */
+interface Buildah {
+  /** `command` is the text for the log. */
+  run(command: string, ...words: readonly string[]): Promise<void>;
+  /** Returns the image's JSON configuration. Undefined if the pull fails: the build then pulls again and reports the reason. */
+  pull(image: string): Promise<string | undefined>;
+}
+
+interface Pulled {
+  readonly buildah: Buildah;
+  /** Unlike the prepared translation, it accounts for `configs`. */
+  readonly translation: Translation;
+  readonly configs: ReadonlyMap<string, string | undefined>;
+}
+
+/** Builds images from Dockerfiles with buildah, and puts them into the registry. */
+export class ImageBuilds {
+  readonly #options: ImageBuildsOptions;
+  readonly #environment: Readonly<Record<string, string>>;
+  readonly #storages: BuildahStorages;
+
+  constructor(options: ImageBuildsOptions) {
+    const { owner, environment } = options;
+    this.#options = options;
+    const own = Object.entries(environment).flatMap(([name, value]) =>
+      value !== undefined && BUILDAH_SETTINGS.test(name) ? [[name, value] as const] : [],
+    );
+    // It needs no runtime, no control groups and no network of its own, so it works without root and in a container.
+    const settings = { BUILDAH_ISOLATION: "chroot", ...Object.fromEntries(own) };
+    this.#environment = childEnvironment(environment, { owner, directory: owner }, settings);
+    this.#storages = new BuildahStorages(join(owner, "buildah"), this.#environment);
+  }
+
+  /** `dockerfile` is relative to the application's folder. */
+  async build(build: Build, dockerfile: string): Promise<Built> {
+    const { request, root, log } = build;
+    const { deployment, folder = "", projectName = deployment } = request;
+    const { images } = this.#options;
+    const directory = join(root, folder);
+    const settings = settingsOfImage(directory);
+    const procfile = readProcfile(directory, (warning) => log.write([`Warning: ${warning}`]));
+    const unset = unsetVariablesWarning(directory, Object.keys(request.variables ?? {}));
+    const path = posix.join(folder, dockerfile);
+    const input = await this.#inputOf(build, path);
+    const translation = translateDockerfile(input);
+    const ignore = new DockerIgnore(root, path);
+    const early = [
+      ...duplicateKeyWarnings(readText(join(directory, SETTINGS_FILE))),
+      ...translation.warnings,
+      ...unusedIgnoreFiles(root, path, ignore),
+      ...(unset ? [unset] : []),
+    ];
+    log.write(early.map((warning) => `Warning: ${warning}`));
+    await ignore.prune(root);
+    // Beside the source, where no COPY finds it.
+    const aside = `${root}.image`;
+    try {
+      await mkdir(aside, { mode: PRIVATE_FOLDER });
+      const signal = AbortSignal.any([build.signal, build.watch.signal]);
+      const ofBases = await this.#patiently(log, signal, "The build begins again", () =>
+        this.#runBuildah(build, { path, input, translation, aside }).catch(throwWithBase),
+      );
+      const layout = new Layout(join(aside, "layout"));
+      const manifest = await layout.top();
+      const how = await inspectImage(layout, manifest, { image: "The image", settings }, procfile);
+      const { name, writer } = await images.placeFor(projectName, deployment, signal);
+      await this.#patiently(log, signal, "The image is sent again", () => layout.copyTo(writer, manifest));
+      const image = imageText({ ...name, reference: manifest.digest });
+      log.write([`The image is ${image}`]);
+      const run = await images.withLoginWarnings(how, name);
+      const warnings = [...early, ...ofBases, ...(run.warnings ?? [])];
+      return {
+        ...run,
+        ...(warnings.length > 0 && { warnings }),
+        image,
+        artifact: await images.artifactOf(image, deployment),
+        isCached: false,
+      };
+    } finally {
+      await rm(aside, { recursive: true, force: true });
+    }
+  }
+
+  async #inputOf({ request, root }: Build, name: string): Promise<TranslationInput> {
+    const version = await buildahVersion(this.#environment);
+    if (version === undefined)
+      throw new TerminalError(
+        `${name} cannot be built, because buildah is not installed. Install it on Slipway's machine.`,
+        {
+          code: "build_command_failed",
+          status: 422,
+        },
+      );
+    if (statSync(join(root, name)).size > DOCKERFILE_BYTES_MAX)
+      throw detectFailed(`${name} is larger than 1 MB. Move its scripts and data into files.`);
+    const { variables = {}, plain = [] } = request;
+    const isChroot = this.#environment["BUILDAH_ISOLATION"] === "chroot";
+    return { name, isChroot, text: readText(join(root, name)) ?? "", version, variables, plain };
+  }
+
+  /** Returns the warnings that depend on the base images. */
+  async #runBuildah(build: Build, prepared: Prepared): Promise<readonly string[]> {
+    const configs = new Map<string, string | undefined>();
+    const unknownUsers = new Set<string>();
+    for (let { translation } = prepared; ;) {
+      const known = translation;
+      const warnings = await this.#withBuildah(build, known, prepared.aside, async (buildah) => {
+        for (const base of known.bases) configs.set(base, await buildah.pull(base));
+        translation = translateDockerfile({ ...prepared.input, configs, unknownUsers });
+        // An ONBUILD trigger can add a stage, whose images and secrets need other logins and another storage.
+        if (inputCount(translation) > inputCount(known)) return undefined;
+        return buildImage(build, prepared, { buildah, translation, configs }).catch((error: unknown) => {
+          // Only buildah can tell whether the stage's /etc/passwd has the USER at a WORKDIR.
+          const user = unknownUserIn(lastLineOf(error));
+          if (user === undefined || unknownUsers.has(user)) throw error;
+          unknownUsers.add(user);
+          build.log.write([
+            `The user ${user} does not exist at a WORKDIR. Retrying with root as the directory's owner.`,
+          ]);
+          return undefined;
+        });
+      });
+      if (warnings !== undefined) return warnings;
+    }
+  }
+
+  async #withBuildah<Result>(
+    { request, root, log, watch, signal }: Build,
+    translation: Translation,
+    aside: string,
+    work: (buildah: Buildah) => Promise<Result>,
+  ): Promise<Result> {
+    const secrets = [...translation.secrets].toSorted(([a], [b]) => (a < b ? -1 : 1));
+    for (const [name, value] of secrets) await writeFile(join(aside, `secret-${name}`), value);
+    for (const name of [...translation.images].flatMap(nameOfBase))
+      await this.#options.images.requireAccess(request.scope, name);
+    const bases = await this.#basesFor(translation.images, aside, log);
+    // buildah's cache key omits secrets, so each set of values has a storage of its own.
+    const digest = createHash("sha256").update(JSON.stringify(secrets)).digest("hex");
+    const storage = `${cacheScope(request)}-${digest.slice(0, NAME_CHARACTERS)}`;
+    return this.#storages.use(storage, async ({ options, temporary }) => {
+      const environment = { ...bases, ...this.#environment, TMPDIR: temporary, [BUILD_VARIABLE]: root };
+      const run = (command: string, ...more: readonly string[]): Promise<void> => {
+        const commandLine = ["buildah", ...options, ...more].map(quote).join(" ");
+        return runStep({ command, commandLine, directory: root, environment, log, watch, signal });
+      };
+      const pull = (image: string): Promise<string | undefined> =>
+        run(`buildah pull ${image}`, ...PULL, image).then(
+          () => configOf(image, options, environment),
+          () => undefined,
+        );
+      return work({ run, pull });
+    });
+  }
+
+  /** Variables that tell buildah how to get the base images. It is given the logins of their registries alone. */
+  async #basesFor(images: ReadonlySet<string>, aside: string, log: BuildLog) {
+    const bases = [...images].flatMap(nameOfBase);
+    const registries = new Set(bases.map(({ registry }) => registry));
+    const logins = await baseLogins(this.#options.images.logins, bases);
+    log.write(logins.warnings);
+    const plain = [...registries]
+      .filter(isLoopback)
+      .map((host) => `[[registry]]\nlocation = "${host}"\ninsecure = true\n`);
+    const files = {
+      REGISTRY_AUTH_FILE: join(aside, "auth.json"),
+      CONTAINERS_REGISTRIES_CONF: join(aside, "registries.conf"),
+    };
+    await writeFile(files.REGISTRY_AUTH_FILE, logins.content);
+    await writeFile(
+      files.CONTAINERS_REGISTRIES_CONF,
+      ['unqualified-search-registries = ["docker.io"]\n', ...plain].join(""),
+    );
+    return files;
+  }
+
+  /** Tries again while a registry is away. `again` says so in the log. */
+  async #patiently<Result>(
+    log: BuildLog,
+    signal: AbortSignal,
+    again: string,
+    work: () => Promise<Result>,
+  ): Promise<Result> {
+    const until = performance.now() + this.#options.registryMs;
+    for (let pauseMs = 1_000; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+      try {
+        return await work();
+      } catch (error) {
+        if (!(error instanceof RegistryUnavailableError)) throw error;
+        if (performance.now() >= until) throw unavailable(error.message);
+        log.write([`${error.message} ${again} in ${pauseMs / 1_000} s.`]);
+      }
+      await sleep(pauseMs, undefined, { signal }).catch(() => signal.throwIfAborted());
+    }
+  }
+}
+
+function inputCount({ images, bases, secrets }: Translation): number {
+  return images.size + bases.size + secrets.size;
+}
+
+/** Writes the image to "layout" in `aside`. Returns the warnings that the prepared translation did not have. */
+async function buildImage(
+  { request, root, log }: Build,
+  { path, aside, input, translation: early }: Prepared,
+  { buildah, translation, configs }: Pulled,
+): Promise<readonly string[]> {
+  const triggers = baseTriggers(configs, translation, request.variables ?? {});
+  const warnings = [
+    ...translation.warnings.filter((each) => !early.warnings.includes(each)),
+    ...triggers.warnings,
+  ];
+  log.write(warnings.map((warning) => `Warning: ${warning}`));
+  const [file, ignoreFile, id] = [join(aside, "Dockerfile"), join(aside, "ignore"), join(aside, "id")];
+  const args = new Map([...translation.args, ...triggers.args]);
+  await writeFile(ignoreFile, ""); // The context is already pruned.
+  await mkdir(join(aside, "empty"), { recursive: true });
+  await writeFile(file, await printWithKeys(translation, { root, source: request.source, args, configs }));
+  const isFresh = request.isFresh === true || hasUnkeyedTrigger(translation) || !triggers.allowsCache;
+  await buildah.run(
+    `buildah build --file ${path}`,
+    ...BUILD,
+    input.version.minor < PULL_POLICIES_SINCE ? "--pull-always" : "--pull=always",
+    ...(await resourceLimits()),
+    ...[...translation.secrets.keys()].map(
+      (name) => `--secret=id=${name},src=${join(aside, `secret-${name}`)}`,
+    ),
+    ...[...args].map(([name, value]) => `--build-arg=${name}=${value}`),
+    ...(isFresh ? ["--no-cache"] : []),
+    ...(translation.needsAllStages ? ["--skip-unused-stages=false"] : []),
+    ...(input.version.minor < BUILD_CONTEXTS_SINCE
+      ? []
+      : [`--build-context=${EMPTY_CONTEXT}=${join(aside, "empty")}`]),
+    `--iidfile=${id}`,
+    `--ignorefile=${ignoreFile}`,
+    `--file=${file}`,
+    root,
+  );
+  const image = (await readFile(id, "utf8")).trim().replace("sha256:", "");
+  await buildah.run("buildah push", ...PUSH, image, `dir:${join(aside, "layout")}`);
+  return warnings;
+}
+
+/** The last line of a failed command's output. Empty for any other error. */
+function lastLineOf(error: unknown): string {
+  const data = error instanceof TerminalError ? error.data : undefined;
+  return (data as { readonly lastLines?: string[] } | undefined)?.lastLines?.at(-1) ?? "";
+}
+
+/** Throws what has ended a build, as `RegistryUnavailableError` if that was the absence of a base image's registry. */
+function throwWithBase(error: unknown): never {
+  const reason = NO_BASE.exec(lastLineOf(error))?.[1] ?? "";
+  throw PASSING.test(reason)
+    ? new RegistryUnavailableError(`A base image was not pulled: ${reason}.`)
+    : error;
+}
+
+/** Warnings about a `.dockerignore` that the deployer may expect to apply. */
+function unusedIgnoreFiles(root: string, dockerfile: string, { file }: DockerIgnore): readonly string[] {
+  const nearby = posix.join(posix.dirname(dockerfile), ".dockerignore");
+  if (file === ".containerignore" && existsSync(join(root, ".dockerignore")))
+    return [".dockerignore is not applied, because .containerignore takes precedence."];
+  if (nearby === ".dockerignore" || file?.startsWith(dockerfile) || !existsSync(join(root, nearby)))
+    return [];
+  return [
+    `${nearby} is not applied, because it is not in the root of the build context. Name it ${dockerfile}.dockerignore, with paths relative to that root.`,
+  ];
+}
+
+/**
+ * Keeps RUN within the limits of buildah's own process. As root, current versions try to raise them, which fails in a container.
+ * buildah lowers its own limits to those of the kernel.
+ */
+async function resourceLimits(): Promise<readonly string[]> {
+  const read = (path: string): Promise<string> => readFile(`/proc/${path}`, "utf8").catch(() => "");
+  const [limits, pids] = [await read("self/limits"), Number(await read("sys/kernel/pid_max"))];
+  const option = (name: string, label: string, max: number): string => {
+    const own = new RegExp(`^Max ${label} +\\S+ +(\\d+)`, "m").exec(limits)?.[1];
+    const limit = Math.min(Number(own ?? max), max, RESOURCE_LIMIT_MAX);
+    return `--ulimit=${name}=${limit}:${limit}`;
+  };
+  return [option("nofile", "open files", Infinity), option("nproc", "processes", pids || Infinity)];
+}
+
+/** The JSON configuration of a pulled image. Undefined if the image cannot be inspected. */
+function configOf(
+  image: string,
+  options: readonly string[],
+  env: Readonly<Record<string, string>>,
+): Promise<string | undefined> {
+  return promisify(execFile)("buildah", [...options, ...INSPECT, image], { env }).then(
+    ({ stdout }) => stdout,
+    () => undefined,
+  );
+}
+
+/** None for what is no name of an image. buildah says so. */
+function nameOfBase(base: string): readonly ReturnType<typeof readImageName>[] {
+  try {
+    return [readImageName(base)];
+  } catch (error) {
+    if (error instanceof TerminalError) return [];
+    throw error;
+  }
+}
+
+/** A folder with one image, as buildah writes it for the transport "dir". */
+class Layout implements ImageReader {
+  readonly #directory: string;
+
+  constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  async top(): Promise<Manifest> {
+    const manifest = parseManifest(await readFile(join(this.#directory, "manifest.json")));
+    if (manifest === undefined) throw new Error("buildah has written no image.");
+    return manifest;
+  }
+
+  async manifest(digest: string): Promise<Manifest | undefined> {
+    return parseManifest(await this.document(digest));
+  }
+
+  document(digest: string): Promise<Uint8Array> {
+    return readFile(this.#pathOf(digest));
+  }
+
+  get(digest: string): Promise<AsyncIterable<Uint8Array>> {
+    return Promise.resolve(piecesOf(this.#pathOf(digest)));
+  }
+
+  async copyTo(writer: ImageWriter, manifest: Manifest): Promise<void> {
+    for (const part of manifest.parts)
+      if (!(await writer.has(part.digest))) await writer.put(part, piecesOf(this.#pathOf(part.digest)));
+    await writer.putManifest(manifest);
+  }
+
+  #pathOf(digest: string): string {
+    return join(this.#directory, hexOf(digest));
+  }
+}

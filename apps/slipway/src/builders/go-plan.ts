@@ -1,0 +1,50 @@
+import { existsSync, readdirSync } from "node:fs";
+import { join, posix } from "node:path";
+
+import { detectFailed } from "../app-files/manifest.ts";
+import { readText, skimText } from "../app-files/text-files.ts";
+import type { LanguagePlan, Place } from "./language-plan.ts";
+import { OWN_FOLDER, quote } from "./site.ts";
+
+const PROGRAM = `${OWN_FOLDER}/program`;
+
+/** Undefined without a go.mod. The program keeps the files beside it, such as its templates. */
+export function planGo({ root, folder }: Place): LanguagePlan | undefined {
+  const directory = join(root, folder);
+  const module = readText(join(directory, "go.mod"));
+  if (module === undefined) return undefined;
+  return {
+    install: [],
+    build: [{ command: `go build -o ${PROGRAM} ${quote(mainPackage(directory, module))}`, folder }],
+    isServer: true,
+    findStart: () => ({ command: `./${PROGRAM}` }),
+  };
+}
+
+/** The folder with the program: the root, or one in `cmd`. */
+function mainPackage(directory: string, module: string): string {
+  if (isMain(directory)) return ".";
+  const commands = existsSync(join(directory, "cmd"))
+    ? readdirSync(join(directory, "cmd")).filter((name) => isMain(join(directory, "cmd", name)))
+    : [];
+  const [, path = ""] = /^module\s+(\S+)/m.exec(module) ?? [];
+  const preferred = ["server", "web", "api", posix.basename(path)].find((name) => commands.includes(name));
+  const [only] = commands.length === 1 ? commands : [preferred];
+  if (only !== undefined) return `./cmd/${only}`;
+  throw detectFailed(
+    commands.length === 0
+      ? 'The Go module has no program: neither its root nor a folder in cmd has a "package main".'
+      : `The Go module has several programs (${commands.join(", ")}). Name one in slipway.json: ` +
+          `{ "build": "go build -o app ./cmd/${commands[0]}", "start": "./app" }.`,
+  );
+}
+
+function isMain(folder: string): boolean {
+  return readdirSync(folder, { withFileTypes: true }).some(
+    (entry) =>
+      entry.isFile() &&
+      entry.name.endsWith(".go") &&
+      !entry.name.endsWith("_test.go") &&
+      /^package main\b/m.test(skimText(join(folder, entry.name))),
+  );
+}

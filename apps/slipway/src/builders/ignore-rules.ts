@@ -1,0 +1,110 @@
+import { existsSync } from "node:fs";
+import { basename, dirname, join, posix } from "node:path";
+import { createContext, runInContext, type Context } from "node:vm";
+
+import { TerminalError } from "@holdfast/sdk";
+import ignore, { type Ignore } from "ignore";
+
+import { readLines } from "../app-files/text-files.ts";
+
+export const OWN_IGNORE_FILE = ".slipwayignore";
+/** Read in this order: what the second says counts more. */
+const IGNORE_FILES = [".gitignore", OWN_IGNORE_FILE];
+/** Git does the same on systems whose file names have no letter case. */
+const hasLetterCase = process.platform !== "win32" && process.platform !== "darwin";
+const MATCH_MS_MAX = 1_000;
+/** A match within these limits is quick, and skips the cost of a timeout. */
+const SIMPLE = { lines: 2_000, wildcards: 2, pathLength: 256 };
+
+type Matcher = Ignore["test"];
+
+/** Shared, because matching is synchronous and a context is expensive. */
+let timedContext: Context | undefined;
+
+/**
+ * Which files of a folder are left out by the `.gitignore` and `.slipwayignore` files in it, in the folders inside, and in those
+ * above it up to the repository's root. As with Git, the closest file decides.
+ */
+export class IgnoreRules {
+  /** About lines that could not be read, in the files that were needed so far. */
+  readonly warnings: string[] = [];
+  readonly #root: string;
+  readonly #files: readonly string[];
+  /** Folders above the root, from the inside out, with the path from there to the root. */
+  readonly #above: readonly { readonly folder: string; readonly path: string }[];
+  readonly #rules = new Map<string, Matcher | undefined>();
+
+  constructor(root: string, above = foldersAbove(root), files = IGNORE_FILES) {
+    this.#root = root;
+    this.#files = files;
+    // What is built is often ignored, and may be deployed as it is: then the rules above say nothing about its contents.
+    const isIgnored = above.some(({ folder, path }) => this.#judge(folder, `${path}/`) === true);
+    this.#above = isIgnored ? [] : above;
+  }
+
+  /** Folders are asked about before what they contain, which nobody asks about when they are ignored. */
+  ignores(path: string, isFolder: boolean): boolean {
+    const name = isFolder ? `${path}/` : path;
+    for (let folder = posix.dirname(path); ; folder = posix.dirname(folder)) {
+      const verdict = this.#judge(
+        join(this.#root, folder),
+        folder === "." ? name : name.slice(folder.length + 1),
+      );
+      if (verdict !== undefined) return verdict;
+      if (folder === ".") break;
+    }
+    for (const { folder, path: between } of this.#above) {
+      const verdict = this.#judge(folder, `${between}/${name}`);
+      if (verdict !== undefined) return verdict;
+    }
+    return false;
+  }
+
+  #judge(folder: string, path: string): boolean | undefined {
+    if (!this.#rules.has(folder)) this.#rules.set(folder, this.#read(folder));
+    const verdict = this.#rules.get(folder)?.(path);
+    if (verdict?.ignored === true) return true;
+    return verdict?.unignored === true ? false : undefined;
+  }
+
+  #read(folder: string): Matcher | undefined {
+    const warn = (warning: string): void => void this.warnings.push(warning);
+    const lines = this.#files.flatMap((name) => readLines(join(folder, name), warn));
+    return lines.length === 0 ? undefined : matcherOf(lines);
+  }
+}
+
+/** Patterns become regular expressions, and one with many wildcards can backtrack for hours. Only a `vm` timeout interrupts that. */
+function matcherOf(lines: readonly string[]): Matcher {
+  const rules = ignore({ ignorecase: !hasLetterCase }).add(lines.join("\n"));
+  const isSimple = (line: string): boolean => line.split(/\*+/).length - 1 <= SIMPLE.wildcards;
+  const areSimple = lines.length <= SIMPLE.lines && lines.every(isSimple);
+  return (path) => {
+    if (areSimple && path.length <= SIMPLE.pathLength) return rules.test(path);
+    const context = (timedContext ??= createContext());
+    context["rules"] = rules;
+    context["path"] = path;
+    try {
+      return runInContext("rules.test(path)", context, { timeout: MATCH_MS_MAX }) as ReturnType<Matcher>;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "ERR_SCRIPT_EXECUTION_TIMEOUT") throw error;
+      throw new TerminalError(
+        `Matching ${path} against the ignore files takes too long. Use fewer patterns, or fewer wildcards in a pattern.`,
+        { code: "source_invalid", status: 400 },
+      );
+    }
+  };
+}
+
+/** None if the root is not inside of a repository. */
+function foldersAbove(root: string): readonly { readonly folder: string; readonly path: string }[] {
+  const above: { folder: string; path: string }[] = [];
+  let path = "";
+  for (let folder = root; !existsSync(join(folder, ".git")); folder = dirname(folder)) {
+    const parent = dirname(folder);
+    if (parent === folder) return [];
+    path = path === "" ? basename(folder) : `${basename(folder)}/${path}`;
+    above.push({ folder: parent, path });
+  }
+  return above;
+}

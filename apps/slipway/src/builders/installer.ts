@@ -1,0 +1,62 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+
+import type { Manifest } from "../app-files/manifest.ts";
+import { readText } from "../app-files/text-files.ts";
+
+export interface Installer {
+  /** Package of npm's registry that has it, such as "pnpm@10.0.0". Undefined for npm itself. */
+  readonly tool: string | undefined;
+  readonly install: string;
+  /** Runs a package's script with what belongs to it, such as `prebuild`. */
+  readonly run: (script: string) => string;
+}
+
+const PNPM = "pnpm";
+const YARN = "yarn";
+const YARN_BERRY = "@yarnpkg/cli-dist";
+
+/** The package manager that a package, or a workspace's root, is made for: in `packageManager`, or by its lock file. */
+export function installerOf(root: string, manifest: Manifest | undefined): Installer {
+  const has = (name: string): boolean => existsSync(join(root, name));
+  const [, name, version] = /^(npm|pnpm|yarn)@(\d[^+]*)/.exec(manifest?.packageManager ?? "") ?? [];
+  if (name === PNPM || (name === undefined && (has("pnpm-lock.yaml") || has("pnpm-workspace.yaml")))) {
+    // Updates a lock file that does not fit, as on a developer's machine.
+    const install = "pnpm install --no-frozen-lockfile";
+    return {
+      tool: `${PNPM}@${version ?? pnpmVersion(root)}`,
+      install,
+      run: (script) => `pnpm run ${script}`,
+    };
+  }
+  if (name === YARN || (name === undefined && has("yarn.lock"))) return yarn(root, version);
+  const isLocked = has("package-lock.json") || has("npm-shrinkwrap.json");
+  return {
+    tool: undefined,
+    install: isLocked ? "npm ci" : "npm install",
+    run: (script) => `npm run ${script}`,
+  };
+}
+
+/** The newest major version that reads the lock file as it is. */
+function pnpmVersion(root: string): string {
+  const [, lockVersion = "9"] =
+    /^lockfileVersion: *'?(\d+)/m.exec(readText(join(root, "pnpm-lock.yaml")) ?? "") ?? [];
+  const versions: Readonly<Record<string, string>> = { "5": "7", "6": "8" };
+  return versions[lockVersion] ?? "10";
+}
+
+function yarn(root: string, version: string | undefined): Installer {
+  const lock = readText(join(root, "yarn.lock"));
+  const isFirst = version === undefined ? !(lock ?? "").includes("__metadata:") : version.startsWith("1.");
+  const isLocked = lock !== undefined && lock.trim() !== "";
+  // In builds, newer versions refuse to write a lock file unless they are told to.
+  const [first, later] = isLocked ? [" --frozen-lockfile", " --immutable"] : ["", " --no-immutable"];
+  // Without a lock file, newer versions look for the project in the folders above.
+  const mark = lock === undefined && !isFirst ? "touch yarn.lock && " : "";
+  return {
+    tool: isFirst ? `${YARN}@${version ?? "1"}` : `${YARN_BERRY}@${version ?? "4"}`,
+    install: `${mark}yarn install${isFirst ? first : later}`,
+    run: (script) => `yarn run ${script}`,
+  };
+}

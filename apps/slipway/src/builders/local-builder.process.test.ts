@@ -1,0 +1,222 @@
+import assert from "node:assert/strict";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { afterEach, beforeEach, describe, it } from "node:test";
+
+import { TerminalError } from "@holdfast/sdk";
+import { until, TemporaryDirectory } from "@holdfast/testkit";
+
+import type { BuildRequest } from "../model/interfaces/builder.ts";
+import { findAllWithin, killLeftovers } from "../processes/leftovers.ts";
+import { DirectoryStore } from "../storage/directory-store.ts";
+import type { BuildLimits } from "./build-limits.ts";
+import { FolderCaches } from "./folder-caches.ts";
+import { LocalBuilder } from "./local-builder.ts";
+
+const HUNGRY = `node -e "globalThis.kept = Buffer.alloc(200e6, 1); setInterval(() => {}, 1000)"`;
+
+describe("the builder", () => {
+  let root = "";
+  let store: DirectoryStore;
+  let builder: LocalBuilder;
+  const output: string[] = [];
+  const { signal } = new AbortController();
+
+  beforeEach(async () => {
+    root = new TemporaryDirectory().path;
+    mkdirSync(join(root, "work"));
+    output.length = 0;
+    store = await DirectoryStore.open(join(root, "store"));
+    builder = newBuilder();
+  });
+  afterEach(() => {
+    killLeftovers(root);
+  });
+
+  function newBuilder(limits: Partial<BuildLimits> = {}): LocalBuilder {
+    return new LocalBuilder({
+      store,
+      workDirectory: join(root, "work"),
+      caches: new FolderCaches(join(root, "cache")),
+      logPath: (deployment) => join(root, `${deployment}.log`),
+      onOutput: (_deployment, line) => output.push(line),
+      owner: root,
+      environment: { ...process.env, BILLING_DB: "the platform's own", NODE_ENV: "production" },
+      npm: "npm",
+      limits,
+    });
+  }
+
+  async function build(
+    files: Readonly<Record<string, string>>,
+    abort: AbortSignal = signal,
+    rest: Partial<BuildRequest> = {},
+  ) {
+    const source = mkdtempSync(join(root, "source-"));
+    for (const [path, content] of Object.entries(files)) {
+      mkdirSync(dirname(join(source, path)), { recursive: true });
+      writeFileSync(join(source, path), content);
+    }
+    const { digest } = await store.put(source, "shop-1", () => false);
+    return builder.build({ deployment: "shop-1", source: digest, key: "key", ...rest }, abort);
+  }
+
+  /** An application whose build is one command. */
+  const command = (line: string): Readonly<Record<string, string>> => ({
+    "slipway.json": JSON.stringify({ build: line, start: "./serve" }),
+  });
+
+  it("warns before the build of variables that only the example has, also when it builds nothing", async () => {
+    const files = {
+      ...command("echo building"),
+      ".env.example": "Copy this file.\nPORT=3000\nDB=\nMAIL=<yours>\n# OPTIONAL=\nCOLOR=\n",
+      ".env": "COLOR=red",
+    };
+    for (const isCached of [false, true]) {
+      output.length = 0;
+      assert.equal((await build(files, signal, { variables: { DB: "" } })).isCached, isCached);
+      assert.match(output[Number(isCached)] ?? "", /^Warning: \.env\.example .* not set: MAIL\. /);
+    }
+  });
+
+  it("builds again for another project only if the source mentions its address", async () => {
+    const isReused = async (variables: Record<string, string>, links = Object.keys(variables)) =>
+      (await build({ ...command("true"), "src/page.js": "env.API_URL" }, signal, { variables, links }))
+        .isCached;
+    assert.equal(await isReused({}), false);
+    assert.equal(await isReused({ BLOG_URL: "1" }), true);
+    assert.equal(await isReused({ BLOG_URL: "1", API_URL: "2" }), false);
+    assert.equal(await isReused({ API_URL: "2" }), true);
+    assert.equal(await isReused({ API_URL: "3" }), false);
+    assert.equal(await isReused({ API_URL: "3", OWN_URL: "4" }, ["API_URL"]), false);
+  });
+
+  it("runs the application's own build, keeps what it prints, and stores what it makes", async () => {
+    const scripts = {
+      prebuild: "echo before",
+      build: "echo made > made.txt && echo done >&2",
+      start: "node x.js",
+    };
+    const { artifact, start } = await build({ "package.json": JSON.stringify({ name: "shop", scripts }) });
+    assert.match(start, /; node x\.js$/);
+    await store.unpack(artifact.digest, join(root, "out"));
+    assert.equal(readFileSync(join(root, "out", "made.txt"), "utf8"), "made\n");
+    assert.ok(output.includes("$ npm run build") && output.includes("before") && output.includes("done"));
+    assert.equal(readFileSync(join(root, "shop-1.log"), "utf8"), `${output.join("\n")}\n`);
+    assert.deepEqual(readdirSync(join(root, "work")), []);
+  });
+
+  it("installs dependencies, and only where there are any", async () => {
+    const manifest = { name: "shop", version: "1.0.0", dependencies: { sail: "file:sail" } };
+    const lock = {
+      name: "shop",
+      version: "1.0.0",
+      lockfileVersion: 3,
+      requires: true,
+      packages: {
+        "": manifest,
+        "node_modules/sail": { resolved: "sail", link: true },
+        sail: { version: "1.0.0" },
+      },
+    };
+    const scripts = { build: "node build.js", start: "node build.js" };
+    await build({
+      "package.json": JSON.stringify({ ...manifest, scripts }),
+      "package-lock.json": JSON.stringify(lock),
+      "sail/package.json": JSON.stringify({ name: "sail", version: "1.0.0" }),
+      "sail/index.js": "module.exports = 'hoisted';",
+      "build.js": "console.log(require('sail'))",
+    });
+    assert.ok(output.includes("$ npm ci"));
+    assert.ok(output.includes("hoisted"));
+  });
+
+  it("fails with the last lines of a build that fails", async () => {
+    const scripts = { build: "echo leak in the hull && exit 4", start: "x" };
+    await assert.rejects(build({ "package.json": JSON.stringify({ scripts }) }), (error) => {
+      assert.ok(error instanceof Error);
+      assert.equal(error.message, "npm run build ended with exit code 4.");
+      assert.match(JSON.stringify("data" in error ? error.data : undefined), /leak in the hull/);
+      return true;
+    });
+    assert.deepEqual(readdirSync(join(root, "work")), []);
+  });
+
+  it("ends what a build has left behind", async () => {
+    const leave = `require("node:child_process").spawn("sleep", ["1000"], { detached: true, stdio: "inherit" }).unref()`;
+    const scripts = { build: "node leave.cjs && echo built", start: "x" };
+    await build({ "package.json": JSON.stringify({ scripts }), "leave.cjs": leave });
+    assert.ok(output.includes("built"));
+    assert.deepEqual(findAllWithin(root), []);
+  });
+
+  it("ends the build and all it has started when it is no longer wanted", async () => {
+    const abort = new AbortController();
+    const scripts = { build: "echo rowing && sleep 1000", start: "x" };
+    const outcome = build({ "package.json": JSON.stringify({ scripts }) }, abort.signal);
+    await until(() => output.includes("rowing"));
+    abort.abort(new Error("no longer wanted"));
+    await assert.rejects(outcome, /no longer wanted/);
+    assert.deepEqual(findAllWithin(root), []);
+  });
+
+  it("uses what was built before from the same source with the same variables", async () => {
+    const files = command("echo $COLOUR; echo $COLOUR > made.txt; date >> made.txt");
+    const first = await build(files, signal, { variables: { COLOUR: "red" } });
+    let begun = 0;
+    const onBegin = (): void => void (begun += 1);
+    const again = { deployment: "shop-2", variables: { COLOUR: "red" }, onBegin };
+    const second = await build(files, signal, again);
+    assert.deepEqual([second.artifact, second.start, second.isCached], [first.artifact, first.start, true]);
+    assert.equal(begun, 1);
+    const fresh = await build(files, signal, { ...again, isFresh: true });
+    assert.equal(fresh.isCached, false);
+    await store.release("shop-1");
+    await store.unpack(first.artifact.digest, join(root, "out"));
+
+    assert.equal((await build(files, signal, { variables: { COLOUR: "blue" } })).isCached, false);
+    assert.ok(output.includes("red") && output.includes("blue"));
+    await store.release("shop-2");
+    assert.equal((await build(files, signal, { variables: { COLOUR: "red" } })).isCached, false);
+  });
+
+  it("does not begin when the request is not wanted any more at its turn", async () => {
+    const onBegin = (): Promise<void> => Promise.reject(new Error("superseded"));
+    await assert.rejects(build(command("echo built"), signal, { onBegin }), /superseded/);
+    assert.deepEqual(output, []);
+  });
+
+  it("shows a build the application's variables, and none of Slipway's", async () => {
+    const show = "echo db=$BILLING_DB, env=$NODE_ENV, colour=$COLOUR";
+    await build(command(show), signal, { variables: { COLOUR: "red" } });
+    assert.ok(output.includes("db=, env=, colour=red"), output.join("\n"));
+  });
+
+  it("cuts the log of a loud build, and keeps the build", async () => {
+    builder = newBuilder({ logBytes: 10_000 });
+    await build(command("yes | head -c 2000000; head -c 2000000 /dev/zero | tr '\\0' x; echo; echo built"));
+    assert.ok(statSync(join(root, "shop-1.log")).size < 30_000);
+    assert.equal(output.at(-1), "built");
+  });
+
+  it("ends a build that exceeds a limit, for good", async (t) => {
+    const exceeds = async (limits: Partial<BuildLimits>, line: string, code: string): Promise<void> => {
+      builder = newBuilder(limits);
+      await assert.rejects(
+        build(command(line)),
+        (error) => error instanceof TerminalError && error.code === code,
+      );
+      assert.deepEqual(findAllWithin(root), []);
+      assert.deepEqual(readdirSync(join(root, "work")), []);
+    };
+    await exceeds({ timeMs: 500 }, "sleep 1000", "build_timeout");
+    await exceeds(
+      { diskBytes: 1_000_000 },
+      "head -c 3000000 /dev/zero > large; sleep 1000",
+      "build_too_large",
+    );
+    await exceeds({}, "truncate -s 3G disk.img", "build_too_large");
+    if (process.platform !== "linux") t.skip("memory is only measured on Linux");
+    else await exceeds({ memoryBytes: 100_000_000 }, HUNGRY, "build_oom");
+  });
+});

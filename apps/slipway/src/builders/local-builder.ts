@@ -1,0 +1,262 @@
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+
+import { TerminalError } from "@holdfast/sdk";
+
+import { readText, recodeForTools } from "../app-files/text-files.ts";
+import type { LocalImages } from "../images/local-images.ts";
+import { duplicateKeyWarnings, parseSettings, SETTINGS_FILE } from "../model/app-settings.ts";
+import type { Builder, BuildRequest, Built, QueuePlace } from "../model/interfaces/builder.ts";
+import type { TreeStore } from "../model/interfaces/tree-store.ts";
+import { diskFull, isDiskFull, requireFreeSpace } from "../storage/free-space.ts";
+import { BuildCache, type EarlierBuild } from "./build-cache.ts";
+import { buildEnvironment, cacheScope } from "./build-environment.ts";
+import { BUILD_LIMITS, type BuildLimits, LimitWatch, sizeOnDisk } from "./build-limits.ts";
+import { BuildLog } from "./build-log.ts";
+import { BuildQueue } from "./build-queue.ts";
+import type { Build } from "./build.ts";
+import { findDockerfile } from "./dockerfile/dockerfile.ts";
+import type { ImageBuilds } from "./dockerfile/image-build.ts";
+import type { FolderCaches } from "./folder-caches.ts";
+import type { Step } from "./language-plan.ts";
+import { mentionsAny } from "./mentions.ts";
+import { explainMissingFiles } from "./missing-files.ts";
+import { type Plan, planBuild } from "./plan.ts";
+import { runStep } from "./run-step.ts";
+import { addStartFiles } from "./start-environment.ts";
+import { Toolbox } from "./toolbox.ts";
+import { unsetVariablesWarning } from "./unset-variables.ts";
+
+/** Made by a build, and not needed to run: at any depth. */
+const NOT_IN_ARTIFACTS = /(^|\/)(\.git|\.next\/cache|node_modules\/\.cache)$/;
+
+const NOT_IN_SITES = /(^|\/)(\.git|\.next|node_modules)$/;
+
+export interface LocalBuilderOptions {
+  readonly store: TreeStore;
+  /** Directory for builds. The program clears it at its start. */
+  readonly workDirectory: string;
+  /** What is kept between builds. Their folder also has which artifact was built from what. */
+  readonly caches: FolderCaches;
+  readonly logPath: (deployment: string) => string;
+  /** Called with every line of a build's log. */
+  readonly onOutput: (deployment: string, line: string) => void;
+  /** The data directory. */
+  readonly owner: string;
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  /** The npm to use, as a command line. */
+  readonly npm: string;
+  /** Where images are kept. Undefined: none can run, and no Dockerfile is used. */
+  readonly images?: LocalImages | undefined;
+  readonly limits?: Partial<BuildLimits>;
+}
+
+/** Builds applications on this machine with the tools of their languages or as images, in a new directory for each execution. */
+export class LocalBuilder implements Builder {
+  readonly #options: LocalBuilderOptions;
+  readonly #limits: BuildLimits;
+  readonly #queue: BuildQueue;
+  readonly #cache: BuildCache;
+  /** Of the builds that run. */
+  readonly #watches = new Set<LimitWatch>();
+  #imageBuilds: ImageBuilds | undefined = undefined;
+  #builds = 0;
+
+  constructor(options: LocalBuilderOptions) {
+    this.#options = options;
+    this.#limits = { ...BUILD_LIMITS, ...options.limits };
+    this.#queue = new BuildQueue({ ...this.#limits, hasRoom: () => this.#hasRoom() });
+    this.#cache = new BuildCache(
+      join(options.caches.directory, "builds"),
+      options.store,
+      options.images !== undefined,
+    );
+  }
+
+  placeOf(deployment: string): QueuePlace | undefined {
+    return this.#queue.placeOf(deployment);
+  }
+
+  async build(request: BuildRequest, signal: AbortSignal): Promise<Built> {
+    const known = await this.#findEarlier(request);
+    if (known !== undefined) return known;
+    return this.#queue.run(request, signal, async (whileWanted) => {
+      // The same may have been built while this waited.
+      const built = await this.#findEarlier(request);
+      if (built !== undefined) return built;
+      await request.onBegin?.();
+      return this.#options.caches.use(request, () => this.#buildNow(request, whileWanted));
+    });
+  }
+
+  /** Together, the builds that run take less than half of the memory that one may take. */
+  #hasRoom(): boolean {
+    const bytes = [...this.#watches].reduce((sum, watch) => sum + watch.memoryBytes, 0);
+    return bytes < this.#limits.memoryBytes / 2;
+  }
+
+  async #findEarlier(request: BuildRequest): Promise<Built | undefined> {
+    const earlier = await this.#earlier(request);
+    if (earlier === undefined || earlier.changedLinks.length > 0) return undefined;
+    await request.onBegin?.();
+    return reuse(earlier.built, this.#openLog(request.deployment));
+  }
+
+  async #earlier(request: BuildRequest): Promise<EarlierBuild | undefined> {
+    return request.isFresh === true ? undefined : this.#cache.find(request);
+  }
+
+  async #buildNow(request: BuildRequest, signal: AbortSignal): Promise<Built> {
+    const { store, workDirectory } = this.#options;
+    this.#builds += 1;
+    const root = join(workDirectory, `${request.deployment}.${this.#builds}`);
+    const log = this.#openLog(request.deployment);
+    using watch = new LimitWatch(root, this.#limits);
+    this.#watches.add(watch);
+    try {
+      await requireFreeSpace(workDirectory, 0);
+      await store.unpack(request.source, root);
+      const earlier = await this.#earlier(request);
+      const isGood = earlier !== undefined && !(await mentionsAny(root, earlier.changedLinks));
+      const built = isGood
+        ? reuse(earlier.built, log)
+        : await this.#buildIn({ request, root, log, watch, signal });
+      // A registry may delete an image. buildah has a cache of its own.
+      if (built.image === undefined) await this.#cache.add(request, built);
+      return built;
+    } catch (error) {
+      throw isDiskFull(error) ? diskFull(`The disk with ${workDirectory} is full.`) : error;
+    } finally {
+      this.#watches.delete(watch);
+      log.end();
+      await rm(root, { recursive: true, force: true, maxRetries: 5 });
+    }
+  }
+
+  async #buildIn(build: Build): Promise<Built> {
+    const { request, root, log } = build;
+    const { folder = "" } = request;
+    const { store, workDirectory, images } = this.#options;
+    const directory = join(root, folder);
+    const text = readText(join(directory, SETTINGS_FILE));
+    const settings = parseSettings(text);
+    const dockerfile = images && findDockerfile(directory, settings.build);
+    if (images !== undefined && dockerfile !== undefined) return this.#buildImage(build, dockerfile, images);
+    const plan = planBuild({ root, folder, settings: settings.build });
+    const unset = unsetVariablesWarning(directory, Object.keys(request.variables ?? {}));
+    const warnings = [
+      ...duplicateKeyWarnings(text),
+      ...plan.warnings,
+      ...(unset === undefined ? [] : [unset]),
+    ];
+    warn(log, warnings);
+    const recoded = [root, directory].flatMap(recodeForTools);
+    if (recoded.length > 0) log.write([`Converted to plain UTF-8 for this build: ${recoded.join(", ")}`]);
+    await this.#runSteps(build, plan);
+
+    const { command, release, files = {}, isSite = false } = plan.findStart();
+    explainMissingFiles(root, folder, command);
+    const before = addStartFiles(directory, plan, files);
+    const workers = plan.workers.map((worker) => ({ ...worker, start: before + worker.start }));
+    const isLeftOut =
+      isSite && release === undefined && workers.length === 0 ? NOT_IN_SITES : NOT_IN_ARTIFACTS;
+    const leaveOut = (path: string): boolean => isLeftOut.test(path);
+    // Its own size: a copy of it goes into the store.
+    await requireFreeSpace(workDirectory, await sizeOnDisk(root));
+    const artifact = await store
+      .put(root, request.deployment, leaveOut, { linksOut: "keep" })
+      .catch((error: unknown) => {
+        throw error instanceof TerminalError && error.code === "upload_too_large" ? tooLarge(error) : error;
+      });
+    return {
+      artifact,
+      start: before + command,
+      ...(folder === "" ? {} : { folder }),
+      ...(release === undefined ? {} : { release: before + release }),
+      ...(workers.length === 0 ? {} : { workers }),
+      ...(warnings.length === 0 ? {} : { warnings }),
+      settings: settings.app,
+      isCached: false,
+    };
+  }
+
+  async #buildImage(build: Build, dockerfile: string, images: LocalImages): Promise<Built> {
+    const loaded = await import("./dockerfile/image-build.ts");
+    this.#imageBuilds ??= new loaded.ImageBuilds({
+      ...this.#options,
+      images,
+      registryMs: this.#limits.registryMs,
+    });
+    return this.#imageBuilds.build(build, dockerfile);
+  }
+
+  async #runSteps(build: Build, plan: Plan): Promise<void> {
+    const { environment, caches, workDirectory } = this.#options;
+    const machine = environment["PATH"] ?? "";
+    // Tools are installed with the project's variables, which can name another package registry.
+    const toolbox = new Toolbox(join(caches.directory, cacheScope(build.request), "tools"), workDirectory);
+    const tools = await toolbox.prepare(plan.tools, machine, (command, directory) =>
+      this.#run(build, { command, folder: "", isInstall: true }, [], directory),
+    );
+    const { folder = "" } = build.request;
+    const programs = plan.path.map((path) => join(build.root, folder, path));
+    for (const step of plan.steps) await this.#run(build, step, [...programs, ...tools]);
+  }
+
+  async #run(
+    build: Build,
+    step: Step,
+    path: readonly string[],
+    directory = join(build.root, step.folder),
+  ): Promise<void> {
+    const { request, root, log, watch, signal } = build;
+    const { environment, owner, caches, npm } = this.#options;
+    const variables = { ...request.variables };
+    // With NODE_ENV=production, package managers would leave out what the build needs.
+    if (step.isInstall === true) delete variables["NODE_ENV"];
+    await runStep({
+      command: step.command,
+      commandLine: step.command.replace(/^npm (?=ci|install|run)/, `${npm} `),
+      directory,
+      environment: buildEnvironment({
+        environment,
+        owner,
+        cacheDirectory: caches.directory,
+        cacheOwner: request,
+        root,
+        directory,
+        path,
+        variables,
+      }),
+      log,
+      watch,
+      signal,
+    });
+  }
+
+  #openLog(deployment: string): BuildLog {
+    const { logPath, onOutput } = this.#options;
+    return new BuildLog({
+      path: logPath(deployment),
+      bytesMax: this.#limits.logBytes,
+      onLine: (line) => onOutput(deployment, line),
+    });
+  }
+}
+
+function reuse(built: Built, log: BuildLog): Built {
+  log.write(["The same source was built before with the same variables: that build is used."]);
+  warn(log, built.warnings);
+  return built;
+}
+
+function warn(log: BuildLog, warnings: readonly string[] = []): void {
+  for (const warning of warnings) log.write([`Warning: ${warning}`]);
+}
+
+function tooLarge({ message }: TerminalError): TerminalError {
+  return new TerminalError(`What was built is too large: ${message}`, {
+    code: "build_too_large",
+    status: 422,
+  });
+}

@@ -1,0 +1,146 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+
+import { type Manifest, readManifest } from "../app-files/manifest.ts";
+import { skimText } from "../app-files/text-files.ts";
+import { installerOf } from "./installer.ts";
+import type { LanguagePlan, Place, Start, Step } from "./language-plan.ts";
+import { otherNodeWarnings } from "./node-version.ts";
+import { findSite, quote } from "./site.ts";
+import { neededPackages } from "./workspace.ts";
+
+/** Files to start if there is no start script, in this order. */
+const ENTRIES = ["server.js", "server.mjs", "server.ts", "index.js", "index.mjs", "index.ts"];
+/** Servers that frameworks build, each with a file that tells it from others of its name. */
+const BUILT_SERVERS = [
+  [".output/server/index.mjs", ".output/nitro.json"],
+  ["build/index.js", "build/handler.js"],
+  ["dist/server/entry.mjs", "dist/client"],
+  ["dist/main.js", "nest-cli.json"],
+] as const;
+/** Commands that begin a server for development, which no visitor should meet, without their options. The site is built instead. */
+const DEVELOPMENT_SERVER =
+  /^((react-scripts|craco|rescripts|react-app-rewired|docusaurus|nest) start|(ng|ember) (s|server?)|(vue-cli-service|webpack(-cli)?|rspack)( \S+)* serve|gatsby develop|(astro|next|nux[ti]|ng|quasar|rsbuild|snowpack|umi) dev|next(?= \d|$)|preact watch|vite|parcel|webpack-dev-server)(?![\w-])/;
+/** What stands in front of a command and only passes it on: variables, and programs that set them or find it. */
+const WRAPPERS =
+  /^(\w+=("[^"]*"|'[^']*'|\S*)\s+|(cross-env|env|npx|exec|(pnpm|npm|yarn) exec)\s+(-\S+\s+)*|(dotenv|env-cmd)\s+(-[ef]\s+\S+\s+)*(--\s+)?|(\.\/)?node_modules\/\.bin\/)+/;
+/** It takes PORT from its environment, but not HOST: and would be open to the whole network. */
+const NEXT = 'next start --hostname "${HOST:-127.0.0.1}"';
+/** The npm scripts of a build, as `npm run build` would run them. */
+const BUILD = "build";
+
+/** Undefined if nothing in the folder is for Node. */
+export function planNode(place: Place): LanguagePlan | undefined {
+  const { root, folder } = place;
+  const directory = join(root, folder);
+  const manifest = readManifest(directory);
+  const findStart = (): Start | undefined => startOf(directory, manifest);
+  const warnings = otherNodeWarnings([directory, root], manifest?.engines["node"]);
+  if (manifest === undefined) {
+    if (entryOf(directory, undefined) === undefined) return undefined;
+    // Without one, the package.json of a folder above would decide whether a `.js` is CommonJS.
+    const files = { "package.json": '{ "private": true }\n' };
+    return { install: [], build: [], files, warnings, isServer: true, findStart };
+  }
+  const rootManifest = folder === "" ? manifest : readManifest(root);
+  const installer = installerOf(root, rootManifest);
+  const needed = folder === "" ? [] : neededPackages(root, folder);
+  const hasDependencies =
+    manifest.dependencies.length > 0 ||
+    (rootManifest?.dependencies.length ?? 0) > 0 ||
+    (rootManifest?.workspaces.length ?? 0) > 0;
+  const builds: Step[] = [...needed, { folder, manifest }]
+    .filter((local) => local.manifest.scripts[BUILD] !== undefined)
+    .map((local) => ({ command: installer.run(BUILD), folder: local.folder }));
+  const start = startScript(manifest);
+  return {
+    tools: installer.tool === undefined ? [] : [installer.tool],
+    install: hasDependencies ? [{ command: installer.install, folder: "", isInstall: true }] : [],
+    build: builds,
+    warnings,
+    environment: start === undefined ? {} : scriptVariables(manifest, start),
+    isServer: start !== undefined || entryOf(directory, manifest) !== undefined,
+    findStart,
+  };
+}
+
+function startScript({ scripts, dependencies }: Manifest): string | undefined {
+  const { start } = scripts;
+  // What `react-scripts eject` leaves.
+  if (start?.endsWith("node scripts/start.js") === true && dependencies.includes("react-dev-utils"))
+    return undefined;
+  return start === undefined || isForDevelopment(start, scripts) ? undefined : start;
+}
+
+/** Whether a line only calls the start script, which is not used because the build makes something better. */
+export function callsUnusedStart(directory: string, line: string): boolean {
+  const manifest = /^(npm|pnpm|yarn)( run)? start$/.test(line) ? readManifest(directory) : undefined;
+  if (manifest?.scripts["start"] === undefined || manifest.scripts[BUILD] === undefined) return false;
+  return startScript(manifest) === undefined;
+}
+
+/** The last command of the line decides. One that starts several at once may have a real server among them. */
+function isForDevelopment(line: string, scripts: Manifest["scripts"]): boolean {
+  const commands = line.split(/&&|;/).filter((command) => !/^\s*(set|export) /i.test(command));
+  const last = (commands.at(-1) ?? "").trim().replace(WRAPPERS, "");
+  // What comes before a program with a server of its own may be its migration, which must not be passed over with it.
+  if (commands.length > 1 && /^(nest|next|nux[ti]|astro|npm|pnpm|yarn) /.test(last)) return false;
+  if (/[&|]/.test(line.replaceAll("&&", ""))) return false;
+  const [, name = ""] = /^(?:npm|pnpm|yarn)(?: run)? ([\w:-]+)/.exec(last) ?? [];
+  // Without itself, because scripts may call each other.
+  const { [name]: called, ...others } = scripts;
+  if (typeof called === "string") return isForDevelopment(called, others);
+  const words = last.split(/\s+/).filter((word) => !word.startsWith("-"));
+  const command = words.join(" ").replace(/^(?:npm|pnpm|yarn) /, "");
+  return DEVELOPMENT_SERVER.test(command) || /^(@11ty\/)?eleventy\b.* --serve\b/.test(last);
+}
+
+function startOf(directory: string, manifest: Manifest | undefined): Start | undefined {
+  const script = manifest === undefined ? undefined : startScript(manifest);
+  if (script !== undefined) {
+    if (/^next start\b/.test(script) && isExported(directory)) return undefined;
+    const before = manifest?.scripts["prestart"];
+    const command = script === "next start" ? NEXT : script;
+    return { command: before === undefined ? command : `(${before}) || exit; ${command}` };
+  }
+  for (const [server, mark] of BUILT_SERVERS) {
+    if (existsSync(join(directory, server)) && existsSync(join(directory, mark)))
+      return { command: `node ${server}` };
+  }
+  if (existsSync(join(directory, ".next", "BUILD_ID")) && !isExported(directory)) return { command: NEXT };
+  const entry = entryOf(directory, manifest);
+  return entry === undefined ? undefined : { command: `node ${quote(entry)}` };
+}
+
+/** Next.js can export a site, which `next start` then refuses to serve. */
+function isExported(directory: string): boolean {
+  return (
+    existsSync(join(directory, ".next", "export-detail.json")) && findSite(directory, ["out"]) !== undefined
+  );
+}
+
+/** Beside pages, a script may also be meant for them. Then only one that listens is a server. */
+function entryOf(directory: string, manifest: Manifest | undefined): string | undefined {
+  const names = manifest?.main === undefined ? ENTRIES : [manifest.main, ...ENTRIES];
+  const hasPages = findSite(directory) !== undefined;
+  return names.find((name) => {
+    const path = join(directory, name);
+    if (!/\.[cm]?[jt]s$/.test(name) || !existsSync(path)) return false;
+    return !hasPages || /\blisten\s*\(|\bcreateServer\s*\(/.test(skimText(path));
+  });
+}
+
+/** What `npm start` tells a program about its package. */
+function scriptVariables(manifest: Manifest, start: string): Readonly<Record<string, string>> {
+  const { name, version, config, engines } = manifest;
+  return {
+    npm_lifecycle_event: "start",
+    npm_lifecycle_script: start,
+    ...(name === undefined ? {} : { npm_package_name: name }),
+    ...(version === undefined ? {} : { npm_package_version: version }),
+    ...Object.fromEntries(Object.entries(config).map(([key, value]) => [`npm_package_config_${key}`, value])),
+    ...Object.fromEntries(
+      Object.entries(engines).map(([key, value]) => [`npm_package_engines_${key}`, value]),
+    ),
+  };
+}

@@ -1,0 +1,41 @@
+/** Applications run with Slipway's own Node. Those that ask for another one are told so. */
+
+import { join } from "node:path";
+
+import { skimText } from "../app-files/text-files.ts";
+
+const VERSION_FILES = [".nvmrc", ".node-version"];
+const COMPARISON = /(<=?|>=?)?\s*v?(\d+)((?:\.[\dx*]+)*)\S*/gi;
+
+/** Only major versions are compared. What is not understood, such as "lts/*", allows every one. */
+export function otherNodeWarnings(
+  directories: readonly string[],
+  engine: string | undefined,
+  own = process.versions.node,
+): readonly string[] {
+  const inFiles = directories.flatMap((directory) =>
+    VERSION_FILES.map(
+      (name) => [name, skimText(join(directory, name)).replaceAll(/#.*/g, "").trim()] as const,
+    ),
+  );
+  const major = Number.parseInt(own, 10);
+  return [['"engines" in package.json', engine ?? ""] as const, ...inFiles]
+    .filter(([, wanted]) => /^[\d\s.<>=^~|*vx-]+$/i.test(wanted))
+    .filter(([, wanted]) => !wanted.split("||").some((range) => allows(range, major)))
+    .slice(0, 1)
+    .map(
+      ([name, wanted]) =>
+        `${name} asks for Node ${wanted}, but Slipway builds and runs with its own, ${own}.`,
+    );
+}
+
+function allows(range: string, major: number): boolean {
+  const comparisons = range.replace(/(\S+)\s+-\s+/, ">=$1 <=").matchAll(COMPARISON);
+  return [...comparisons].every(([, operator = "", first, rest = ""]) => {
+    const named = Number(first);
+    if (operator === "") return major === named;
+    if (major !== named) return operator.startsWith(">") === major > named;
+    if (operator === "<") return /[1-9]/.test(rest);
+    return operator !== ">" || /\d/.test(rest);
+  });
+}

@@ -1,0 +1,116 @@
+/** Parses the YAML of a patch. The limits keep the time and memory that parsing takes small, whatever the file contains. */
+
+import {
+  isAlias,
+  isCollection,
+  isMap,
+  isPair,
+  isScalar,
+  Lexer,
+  parseAllDocuments,
+  Parser,
+  type Document,
+} from "yaml";
+
+import { invalidPatch } from "../model/cluster-patch.ts";
+import { DEPTH_MAX } from "../model/patch/read-patch.ts";
+
+const TOKENS_MAX = 120_000;
+const ALIASES_MAX = 500;
+/** Characters and nodes of all documents, with aliases expanded. */
+const EXPANDED_MAX = 1_000_000;
+/** kubectl reads YAML 1.1, in which `yes` and `off` are booleans. In other fields, Slipway has always read them as strings. */
+const BOOLEAN_FIELD =
+  /^(readOnly(RootFilesystem)?|optional|runAsNonRoot|privileged|allowPrivilegeEscalation|automountServiceAccountToken|enableServiceLinks|shareProcessNamespace|host(Users|Network|PID|IPC)|stdin|tty|paused)$/;
+const STRING_MAP = /^(labels|annotations|nodeSelector|matchLabels)$/;
+
+/** @throws TerminalError "settings_invalid". The message quotes nothing from the file, which may contain secrets. */
+export function parsePatchYaml(text: string): readonly unknown[] {
+  checkLimits(text);
+  // The library's own check for duplicate keys takes quadratic time.
+  const documents = parseAllDocuments(text, {
+    merge: true,
+    uniqueKeys: false,
+    logLevel: "error",
+    prettyErrors: false,
+  });
+  const lineAt = (offset: number): number => text.slice(0, offset).split("\n").length;
+  const invalid = (offset: number, code: string): Error => {
+    const advice = /\{\{-? ?[.a-z$]/.test(text)
+      ? ' If this is a Helm template, use the output of "helm template".'
+      : "";
+    return invalidPatch([`line ${lineAt(offset)} is not valid YAML (${code}).${advice}`]);
+  };
+  let size = 0;
+  for (const document of documents) {
+    const [error] = document.errors;
+    if (error !== undefined) throw invalid(error.pos[0], error.code);
+    size += prepare(document, invalid);
+    if (size > EXPANDED_MAX) throw invalidPatch(["the aliases expand to too much data. Use fewer aliases."]);
+  }
+  return documents.map(valueOf).filter((document) => document !== null);
+}
+
+/** Reads the text token by token, without recursion. */
+function checkLimits(text: string): void {
+  const parser = new Parser();
+  let [tokens, aliases] = [0, 0];
+  for (const token of new Lexer().lex(text)) {
+    Array.from(parser.next(token));
+    if (++tokens > TOKENS_MAX)
+      throw invalidPatch([`the file has more than ${TOKENS_MAX} YAML tokens. Shorten it.`]);
+    if (token.startsWith("*") && ++aliases > ALIASES_MAX)
+      throw invalidPatch([`the file has more than ${ALIASES_MAX} aliases. Use fewer aliases.`]);
+    if (parser.stack.length > DEPTH_MAX)
+      throw invalidPatch([`the file is nested more than ${DEPTH_MAX} levels deep.`]);
+  }
+}
+
+/** Rejects duplicate keys, reads `0644` and `yes` as kubectl does, and returns the size with aliases expanded. */
+function prepare(document: Document, invalid: (offset: number, code: string) => Error): number {
+  const anchors = new Map<string, number>();
+  const sizeOf = (node: unknown, holder = ""): number => {
+    if (isPair(node)) {
+      const field = isScalar(node.key) ? String(node.key.value) : "";
+      if (BOOLEAN_FIELD.test(field) && !STRING_MAP.test(holder)) readAsBoolean(node.value);
+      return sizeOf(node.key) + sizeOf(node.value, field);
+    }
+    if (isAlias(node)) {
+      const size = anchors.get(node.source);
+      if (size === undefined) throw invalid(node.range?.[0] ?? 0, "BAD_ALIAS");
+      return size;
+    }
+    if (!isScalar(node) && !isCollection(node)) return 0;
+    // An alias inside its own anchor never ends.
+    if (node.anchor !== undefined) anchors.delete(node.anchor);
+    const keys = new Set<unknown>();
+    for (const { key } of isMap(node) ? node.items : []) {
+      if (isScalar(key) && keys.has(key.value)) throw invalid(key.range?.[0] ?? 0, "DUPLICATE_KEY");
+      if (isScalar(key)) keys.add(key.value);
+    }
+    if (isScalar(node) && typeof node.value === "number" && /^0[0-7]+$/.test(node.source ?? ""))
+      node.value = Number.parseInt(node.source ?? "", 8);
+    const size = isScalar(node)
+      ? 1 + (node.source?.length ?? 0)
+      : node.items.reduce<number>((sum, item) => sum + sizeOf(item, holder), 1);
+    if (node.anchor !== undefined) anchors.set(node.anchor, size);
+    return size;
+  };
+  return sizeOf(document.contents);
+}
+
+function readAsBoolean(node: unknown): void {
+  if (!isScalar(node) || node.type !== "PLAIN") return;
+  if (/^(y|yes|on)$/i.test(node.source ?? "")) node.value = true;
+  if (/^(n|no|off)$/i.test(node.source ?? "")) node.value = false;
+}
+
+function valueOf(document: Document): unknown {
+  try {
+    return JSON.parse(JSON.stringify(document.toJS({ maxAliasCount: -1 }))) as unknown;
+  } catch {
+    throw invalidPatch([
+      'a merge key ("<<") refers to something other than a map, or aliases are nested too deeply.',
+    ]);
+  }
+}

@@ -1,0 +1,121 @@
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+
+import { detectFailed } from "../app-files/manifest.ts";
+import { readText, skimText } from "../app-files/text-files.ts";
+import type { LanguagePlan, Place, Start, Step } from "./language-plan.ts";
+
+/** The program that installs Python's packages. It also fetches a Python if the machine has none that fits. */
+export const UV = "uv";
+const ENVIRONMENT = ".venv";
+/** Its programs also start where the artifact is unpacked. */
+const CREATE = `uv venv --quiet --allow-existing --relocatable`;
+const ADDRESS = '"${HOST:-127.0.0.1}:$PORT"';
+const WSGI = `gunicorn --threads 8 --bind ${ADDRESS}`;
+
+/** A server for a kind of program, with the package that it comes from. */
+interface Server extends Start {
+  readonly needs?: string;
+}
+
+/** Undefined if nothing in the folder is for Python. */
+export function planPython({ root, folder, settings }: Place): LanguagePlan | undefined {
+  const directory = join(root, folder);
+  const has = (name: string): boolean => existsSync(join(directory, name));
+  const project = readText(join(directory, "pyproject.toml"));
+  const isPython = project !== undefined || ["requirements.txt", "manage.py", "Pipfile"].some(has);
+  const server = serverOf(directory);
+  if (!isPython && server === undefined) return undefined;
+
+  // Installations of the application's own may call pip.
+  const setup = [`${CREATE}${settings.install === undefined ? "" : " --seed"} ${ENVIRONMENT}`];
+  // Before the application's packages, which may name another version.
+  if (server?.needs !== undefined) setup.push(`uv pip install ${server.needs}`);
+  const install: string[] = [];
+  if (has("requirements.txt")) install.push("uv pip install -r requirements.txt");
+  else if (project !== undefined && /^\[project\]/m.test(project)) {
+    install.push(`uv sync --inexact --no-dev --no-editable${has("uv.lock") ? " --frozen" : ""}`);
+  } else if (
+    settings.install === undefined &&
+    (has("Pipfile") || project?.includes("[tool.poetry") === true)
+  ) {
+    throw detectFailed(
+      "Python's packages are installed from a requirements.txt, or from the [project] of a pyproject.toml. Poetry and Pipenv can " +
+        'write a requirements.txt. Or say in slipway.json how to "install".',
+    );
+  }
+  const steps = (commands: readonly string[]): readonly Step[] =>
+    commands.map((command) => ({ command, folder, isInstall: true }));
+  const hasStaticFiles = has("manage.py") && /^STATIC_ROOT\b/m.test(settingsOf(directory) ?? "");
+  const build: Step[] = hasStaticFiles
+    ? [{ command: "python manage.py collectstatic --noinput", folder }]
+    : [];
+  return {
+    tools: [UV],
+    setup: steps(setup),
+    install: steps(install),
+    build,
+    path: [`${ENVIRONMENT}/bin`],
+    // Files that a program writes are kept for its next version, and compiled modules are none of them.
+    environment: { PYTHONDONTWRITEBYTECODE: "1" },
+    isServer: server !== undefined,
+    findStart: () => server,
+  };
+}
+
+function serverOf(directory: string): Server | undefined {
+  const django = djangoModule(directory);
+  if (django !== undefined) {
+    return {
+      command: `${WSGI} ${django}.wsgi`,
+      release: "python manage.py migrate --noinput",
+      needs: "gunicorn",
+    };
+  }
+  for (const path of modules(directory)) {
+    const text = skimText(join(directory, path));
+    const module = path.replace(/(\/__init__)?\.py$/, "").replaceAll("/", ".");
+    const [, fast] = /^(\w+)\s*(?::[^=\n]+)?=\s*(?:fastapi\.)?FastAPI\(/m.exec(text) ?? [];
+    if (fast !== undefined) {
+      const command = `uvicorn --host "\${HOST:-127.0.0.1}" --port "$PORT" ${module}:${fast}`;
+      return { command, needs: "uvicorn" };
+    }
+    const [, flask] = /^(\w+)\s*(?::[^=\n]+)?=\s*(?:flask\.)?Flask\(/m.exec(text) ?? [];
+    if (flask !== undefined) return { command: `${WSGI} ${module}:${flask}`, needs: "gunicorn" };
+    if (/^def create_app\(/m.test(text) && /\bFlask\(/.test(text))
+      return { command: `${WSGI} '${module}:create_app()'`, needs: "gunicorn" };
+  }
+  const main = ["main.py", "app.py", "server.py"].find((name) => existsSync(join(directory, name)));
+  return main === undefined ? undefined : { command: `python ${main}` };
+}
+
+/** The package with a Django program's settings: "shop" for "shop.settings". */
+function djangoModule(directory: string): string | undefined {
+  const manage = skimText(join(directory, "manage.py"));
+  return /DJANGO_SETTINGS_MODULE["'],\s*["']([\w.]+?)\.settings/.exec(manage)?.[1];
+}
+
+function settingsOf(directory: string): string | undefined {
+  const module = djangoModule(directory);
+  return module === undefined
+    ? undefined
+    : readText(join(directory, module.replaceAll(".", "/"), "settings.py"));
+}
+
+/** Python files in which the program may be: of the folder itself, then of the packages in it. Usual names come first. */
+function modules(directory: string): readonly string[] {
+  const usual = ["main.py", "app.py", "server.py", "api.py", "wsgi.py", "asgi.py"];
+  const entries = readdirSync(directory, { withFileTypes: true });
+  const files = entries
+    .filter((entry) => entry.isFile() && entry.name.endsWith(".py"))
+    .map(({ name }) => name);
+  const packages = entries
+    .filter((entry) => entry.isDirectory() && !entry.name.startsWith("."))
+    .flatMap(({ name }) => [...usual, "__init__.py"].map((file) => `${name}/${file}`))
+    .filter((path) => existsSync(join(directory, path)));
+  return [
+    ...usual.filter((name) => files.includes(name)),
+    ...files.filter((name) => !usual.includes(name)),
+    ...packages,
+  ];
+}

@@ -1,0 +1,93 @@
+import type { Readable } from "node:stream";
+import { StringDecoder } from "node:string_decoder";
+
+import { TerminalError } from "@holdfast/sdk";
+
+import { LeashedProcess } from "../processes/leashed-process.ts";
+import { killMarked } from "../processes/leftovers.ts";
+import { BUILD_VARIABLE } from "./build-environment.ts";
+import type { LimitWatch } from "./build-limits.ts";
+import { type BuildLog, LineSplitter } from "./build-log.ts";
+
+/** How long to wait for the last output of a command that has ended, ms. */
+const LAST_WORDS_MS = 1_000;
+const NOT_FOUND = 127;
+const KILLED = 137;
+const UNPROCESSABLE = 422;
+/**
+ * Builds give way to the applications: they get less of the processor, and when memory runs out, the system ends them first. Systems
+ * and containers that do not allow it go on without.
+ */
+const GIVE_WAY = "{ renice -n 5 -p $$; echo 700 > /proc/self/oom_score_adj; } > /dev/null 2>&1; ";
+
+export interface RunOptions {
+  /** As the user knows it. */
+  readonly command: string;
+  readonly commandLine: string;
+  readonly directory: string;
+  readonly environment: Readonly<Record<string, string>>;
+  readonly log: BuildLog;
+  readonly watch: LimitWatch;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Runs one command of a build. When it has ended, or the signal or a limit has ended it, nothing that it has started is left.
+ *
+ * @throws TerminalError "build_command_failed" or "build_oom", with the lines that say why in `data`, or the signal's reason.
+ */
+export async function runStep(options: RunOptions): Promise<void> {
+  const { command, directory, environment, log, watch } = options;
+  const signal = AbortSignal.any([options.signal, watch.signal]);
+  signal.throwIfAborted();
+  log.write([`$ ${command}`]);
+  const child = LeashedProcess.start({
+    commandLine: process.platform === "win32" ? options.commandLine : GIVE_WAY + options.commandLine,
+    directory,
+    environment,
+    output: "pipe",
+  });
+  if (child.pid !== undefined) watch.groups.add(child.pid);
+  const reading = child.outputs.map((output) => readLines(output, log));
+  const stop = (): void => void child.stop(); // `exited` below tells when it has ended.
+  signal.addEventListener("abort", stop, { once: true });
+  const exitCode = await child.exited;
+  killMarked(`${BUILD_VARIABLE}=${environment[BUILD_VARIABLE]}`);
+  // On other systems, processes that the command has left behind may keep its outputs open for ever.
+  const lastWords = setTimeout(() => {
+    for (const output of child.outputs) output.destroy();
+  }, LAST_WORDS_MS);
+  await Promise.all(reading);
+  clearTimeout(lastWords);
+  signal.removeEventListener("abort", stop);
+  signal.throwIfAborted();
+  if (exitCode !== 0) throw commandFailed(exitCode, options);
+}
+
+function commandFailed(exitCode: number, { command, log }: RunOptions): TerminalError {
+  const lastLines = log.excerpt();
+  const isOutOfMemory = exitCode === KILLED || lastLines.some((line) => line.includes("heap out of memory"));
+  const reason = isOutOfMemory
+    ? "ran out of memory"
+    : `ended with exit code ${exitCode}${exitCode === NOT_FOUND ? ": a program that it needs is not installed" : ""}`;
+  return new TerminalError(`${command} ${reason}.`, {
+    code: isOutOfMemory ? "build_oom" : "build_command_failed",
+    status: UNPROCESSABLE,
+    data: { command, exitCode, lastLines },
+  });
+}
+
+/** Resolves when the output has ended or failed. */
+function readLines(output: Readable, log: BuildLog): Promise<void> {
+  const decoder = new StringDecoder("utf8"); // A character may come in two pieces.
+  const lines = new LineSplitter();
+  return new Promise((resolve) => {
+    output
+      .on("data", (chunk: Buffer) => log.write(lines.push(decoder.write(chunk))))
+      .on("error", () => undefined)
+      .once("close", () => {
+        log.write(lines.end());
+        resolve();
+      });
+  });
+}

@@ -1,0 +1,128 @@
+import { existsSync, readdirSync, statSync } from "node:fs";
+import { basename, join, posix, relative, resolve } from "node:path";
+
+import { TerminalError } from "@holdfast/sdk";
+
+import { readManifest } from "../app-files/manifest.ts";
+import { readText } from "../app-files/text-files.ts";
+import { duplicateKeyWarnings, parseSettings, SETTINGS_FILE } from "../model/app-settings.ts";
+import type { LeaveOut } from "../model/interfaces/tree-store.ts";
+import { DockerfileUpload } from "./dockerfile/dockerfile-upload.ts";
+import { findDockerfile } from "./dockerfile/dockerfile.ts";
+import { IgnoreRules, OWN_IGNORE_FILE } from "./ignore-rules.ts";
+import { planBuild } from "./plan.ts";
+import { EXAMPLES } from "./unset-variables.ts";
+import { workspaceRoot } from "./workspace.ts";
+
+/** Files and directories that are not part of an application's source, at any depth. */
+const NOT_SOURCE = new Set(".git .hg .svn .DS_Store .slipway .holdfast node_modules __pycache__".split(" "));
+/** Every virtual environment of Python has it, whatever its folder is called. */
+const PYTHON_ENVIRONMENT = "pyvenv.cfg";
+const ENV_IS_LEFT_OUT = `.env is not uploaded, because .gitignore lists it. To upload it, add "!.env" to .slipwayignore.`;
+
+/** What has to be uploaded to deploy the application of a directory. */
+export interface Source {
+  /** What the application calls itself, without the scope of a package's name. */
+  readonly name: string;
+  /** The directory to upload: the application's own, or the root of the workspace that it belongs to. */
+  readonly root: string;
+  /** The application's folder in it. Undefined: the root. */
+  readonly folder: string | undefined;
+  readonly leaveOut: LeaveOut;
+  /** What the user may not expect, in whole sentences. Complete when the files have been packed. */
+  readonly notices: readonly string[];
+}
+
+export interface SourceOptions {
+  /** The directory holds the files of a commit, so `.gitignore` and the parent directories do not apply. */
+  readonly isCommit?: boolean;
+  /** False if the server does not build Dockerfiles. A Dockerfile then adds no files to the source. Default: true. */
+  readonly buildsImages?: boolean | undefined;
+}
+
+/**
+ * Looks at an application before it is uploaded. `ownData` is Slipway's data directory, which may be inside of it.
+ *
+ * @throws TerminalError that says what is wrong, if it certainly cannot be deployed.
+ */
+export function findSource(directory: string, ownData: string, options: SourceOptions = {}): Source {
+  const { isCommit = false, buildsImages = true } = options;
+  requireDirectory(directory);
+  if (readdirSync(directory).length === 0) throw notFound(`The directory ${directory} is empty.`);
+
+  const { build } = parseSettings(readText(join(directory, SETTINGS_FILE)));
+  const dockerfile = findDockerfile(directory, build);
+  if (dockerfile === undefined) requirePlan(directory);
+  const name = build.name ?? readManifest(directory)?.name ?? basename(resolve(directory));
+  const { root, folder } = isCommit ? { root: directory, folder: undefined } : placeInSource(directory);
+  const ownRules = new IgnoreRules(root, [], [OWN_IGNORE_FILE]);
+  const rules = isCommit ? ownRules : new IgnoreRules(root);
+  // The build warns of what they name and nobody has set. Many a `.gitignore` has `.env*`, which is not meant for them.
+  const examples = EXAMPLES.map((example) => posix.join(folder ?? "", example));
+  const own = relative(root, ownData).replaceAll("\\", "/");
+  const upload =
+    dockerfile === undefined || !buildsImages
+      ? undefined
+      : new DockerfileUpload(root, posix.join(folder ?? "", dockerfile));
+  // A generated directory is entered if the Dockerfile may need something in it. Its other contents are still omitted.
+  const generated = new Set<string>();
+  const leaveOut: LeaveOut = (path, isFolder) => {
+    if (path === own) return true;
+    const isGenerated =
+      NOT_SOURCE.has(posix.basename(path)) ||
+      generated.has(posix.dirname(path)) ||
+      (isFolder && existsSync(join(root, path, PYTHON_ENVIRONMENT)));
+    if (isGenerated && isFolder) generated.add(path);
+    const isOmitted = isGenerated || (examples.includes(path) ? ownRules : rules).ignores(path, isFolder);
+    return (
+      isOmitted && (ownRules.ignores(path, isFolder) || upload?.needs(path, isFolder, !isGenerated) !== true)
+    );
+  };
+  return {
+    name: name.replace(/^@[^/]*\//, ""),
+    root,
+    folder,
+    leaveOut,
+    get notices() {
+      const env = posix.join(folder ?? "", ".env");
+      const isLeftOut =
+        existsSync(join(root, env)) && rules.ignores(env, false) && !ownRules.ignores(env, false);
+      return [...(isLeftOut ? [ENV_IS_LEFT_OUT] : []), ...rules.warnings, ...(upload?.notices ?? [])];
+    },
+  };
+}
+
+/** @throws TerminalError unless the application can be built without a Dockerfile. */
+export function requirePlan(directory: string): void {
+  const { build } = parseSettings(readText(join(directory, SETTINGS_FILE)));
+  planBuild({ root: directory, folder: "", settings: build });
+}
+
+/** See `settingsOfImage`. Only the parsed settings reach the server, so the caller has to show the warnings. */
+export async function settingsOfFolder(
+  directory: string,
+  onWarning: (warning: string) => void,
+): Promise<Readonly<Record<string, unknown>>> {
+  requireDirectory(directory);
+  const { settingsOfImage } = await import("./settings-of-image.ts");
+  const settings = settingsOfImage(directory);
+  for (const warning of duplicateKeyWarnings(readText(join(directory, SETTINGS_FILE)))) onWarning(warning);
+  return settings;
+}
+
+function requireDirectory(directory: string): void {
+  const status = statSync(directory, { throwIfNoEntry: false });
+  if (status === undefined) throw notFound(`There is no directory ${directory}.`);
+  if (!status.isDirectory()) throw notFound(`${directory} is a file. Name the directory that it is in.`);
+}
+
+/** Where the application is: the root of its workspace, or its own directory, and its folder in there. */
+export function placeInSource(directory: string): Pick<Source, "root" | "folder"> {
+  const root = workspaceRoot(resolve(directory));
+  const folder = relative(root, resolve(directory)).replaceAll("\\", "/");
+  return { root, folder: folder === "" ? undefined : folder };
+}
+
+function notFound(message: string): TerminalError {
+  return new TerminalError(message, { code: "source_not_found", status: 400 });
+}

@@ -1,0 +1,83 @@
+import { execFileSync, spawnSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { gunzipSync } from "node:zlib";
+
+import { storedImageName } from "../../model/image-name.ts";
+import type { Built } from "../../model/interfaces/builder.ts";
+import { openImages } from "../../testing/image-rig.ts";
+import { copyShell } from "../../testing/shell-files.ts";
+import type { BuildLimits } from "../build-limits.ts";
+import { FolderCaches } from "../folder-caches.ts";
+import { LocalBuilder } from "../local-builder.ts";
+
+/** Begins a stage that has sh, cat and sleep. */
+export const BASE = "FROM scratch\nCOPY shell/ /\n";
+
+type Files = Readonly<Record<string, string | object>>;
+
+const roots: string[] = [];
+
+/** Without root, only buildah can delete what buildah has stored. */
+export function deleteStorages(): void {
+  for (const root of roots.splice(0))
+    if (process.getuid?.() !== 0) spawnSync("buildah", ["unshare", "rm", "-rf", join(root, "buildah")]);
+}
+
+export async function openBuilder(
+  limits: Partial<BuildLimits> = {},
+  given: object = {},
+  hasContainers = true,
+  environment = process.env,
+) {
+  const { root, store, images } = await openImages({ database: undefined, ...given } as never);
+  const workDirectory = mkdtempSync(join(root, "work-"));
+  const output: string[] = [];
+  roots.push(root);
+  const builder = new LocalBuilder({
+    store,
+    workDirectory,
+    caches: new FolderCaches(join(root, "cache")),
+    logPath: (deployment) => join(root, `${deployment}.log`),
+    onOutput: (_, line) => output.push(line),
+    owner: root,
+    environment,
+    npm: "npm",
+    images: hasContainers ? images : undefined,
+    limits,
+  });
+  /** Stores a source. `change` can modify its directory first. */
+  async function put(files: Files, change?: (folder: string) => void): Promise<string> {
+    const folder = mkdtempSync(join(root, "source-"));
+    copyShell(join(folder, "shell"));
+    for (const [name, content] of Object.entries(files)) {
+      mkdirSync(dirname(join(folder, name)), { recursive: true });
+      const isRaw = typeof content === "string" || content instanceof Uint8Array;
+      writeFileSync(join(folder, name), isRaw ? content : JSON.stringify(content));
+    }
+    change?.(folder);
+    return (await store.put(folder, "test", () => false)).digest;
+  }
+  /** The image's configuration, and its layers as tar files. */
+  async function partsOf({ image = "" }: Built): Promise<Buffer[]> {
+    const { parts = [] } = (await images.shelf.manifest(storedImageName(image).reference)) ?? {};
+    const blobs = await Promise.all(parts.map(({ digest }) => images.shelf.document(digest)));
+    return blobs.map((blob = new Uint8Array(), index) =>
+      index === 0 ? Buffer.from(blob) : gunzipSync(blob),
+    );
+  }
+  async function madeBy(built: Built): Promise<string> {
+    if (built.image !== undefined)
+      return String(execFileSync("tar", ["-xO", "made"], { input: (await partsOf(built)).at(-1) ?? "" }));
+    const folder = join(mkdtempSync(join(root, "artifact-")), "app");
+    await store.unpack(built.artifact.digest, folder);
+    return readFileSync(join(folder, "made"), "utf8");
+  }
+  const leftovers = (): string[] => [
+    ...readdirSync(workDirectory),
+    ...readFileSync("/proc/self/mounts", "utf8")
+      .split("\n")
+      .filter((line) => line.includes(root)),
+  ];
+  return { root, images, builder, output, put, partsOf, madeBy, leftovers };
+}

@@ -1,0 +1,133 @@
+/** Decides which images a token that is limited to projects may read and deploy. */
+
+import { TerminalError } from "@holdfast/sdk";
+
+import { DIGEST, readImageName, type ImageName } from "../model/image-name.ts";
+import { isInScope, type Scope } from "../model/scope.ts";
+import { GRACE_MS, type ImageShelf } from "./image-shelf.ts";
+import { imageNotFound, type Manifest } from "./manifests.ts";
+
+export interface ImageAccessOptions {
+  readonly shelf: ImageShelf;
+  /** Digests of the manifests that the deployments of a project use. */
+  readonly usedBy: (project: string) => Promise<ReadonlySet<string>>;
+  /** See `LocalImagesOptions`. */
+  readonly registry: string | undefined;
+  readonly now: () => number;
+}
+
+/**
+ * Slipway's registry stores each blob once for all projects, so knowing a digest must not be enough to read it. A project has a blob if
+ * one of its deployments uses it, or if its content was recently uploaded to the project.
+ *
+ * Crash argument: recent uploads are only in memory. After a restart, a client is told that the blob is missing and uploads it again.
+ */
+export class ImageAccess {
+  readonly #options: ImageAccessOptions;
+  /** Time of the upload by "project digest", oldest first. */
+  readonly #uploadedAt = new Map<string, number>();
+  /** By project and manifest: the digests that the manifest consists of. Manifests are immutable. */
+  readonly #contents = new Map<string, ReadonlyMap<string, ReadonlySet<string>>>();
+
+  constructor(options: ImageAccessOptions) {
+    this.#options = options;
+  }
+
+  /** Call only after the sender has proved that it has the content. */
+  noteUpload(project: string, digest: string): void {
+    const now = this.#options.now();
+    const key = `${project} ${digest}`;
+    this.#uploadedAt.delete(key);
+    this.#uploadedAt.set(key, now);
+    for (const [oldest, at] of this.#uploadedAt) {
+      if (at > now - GRACE_MS) break;
+      this.#uploadedAt.delete(oldest);
+    }
+  }
+
+  /**
+   * Returns a part of the manifest that no project of the scope has. Nested manifests are checked too: a client can upload a blob whose
+   * content is a manifest with the layers of another project.
+   */
+  async hiddenPart(scope: Scope, manifest: Manifest): Promise<string | undefined> {
+    if (scope === undefined) return undefined;
+    const seen = new Set<string>();
+    const manifests = [manifest];
+    for (const { config, parts } of manifests) {
+      const digests = parts.map(({ digest }) => digest);
+      const hidden = await this.#firstHidden(scope, digests);
+      if (hidden !== undefined) return hidden;
+      for (const digest of config === undefined ? digests : []) {
+        if (seen.has(digest)) continue;
+        seen.add(digest);
+        const inner = await this.#options.shelf.manifest(digest);
+        if (inner === undefined) return digest;
+        manifests.push(inner);
+      }
+    }
+    return undefined;
+  }
+
+  async #firstHidden(scope: Scope, digests: readonly string[]): Promise<string | undefined> {
+    if (scope === undefined) return undefined;
+    let hidden = digests.filter((digest) => !scope.some((name) => this.#uploadedAt.has(`${name} ${digest}`)));
+    for (const project of scope) {
+      if (hidden.length === 0) break;
+      for (const parts of await this.#imagesOf(project)) hidden = hidden.filter((each) => !parts.has(each));
+    }
+    return hidden[0];
+  }
+
+  async canRead(scope: Scope, digest: string): Promise<boolean> {
+    return (await this.#firstHidden(scope, [digest])) === undefined;
+  }
+
+  /** @throws TerminalError if the image belongs to a project outside the scope. */
+  async require(scope: Scope, image: ImageName): Promise<void> {
+    if (scope === undefined) return;
+    const { registry, repository, reference } = image;
+    const project = this.#projectOf(image);
+    if (project !== undefined && !isInScope(scope, project))
+      throw new TerminalError(
+        `The image ${registry === undefined ? "" : `${registry}/`}${repository} is reserved for the project "${project}". ` +
+          `The token of this deployment is limited to: ${scope.join(", ")}.`,
+        { code: "image_denied", status: 403 },
+      );
+    if (registry !== undefined || !DIGEST.test(reference)) return;
+    const manifest = (await this.canRead(scope, reference))
+      ? await this.#options.shelf.manifest(reference)
+      : undefined;
+    if (manifest === undefined || (await this.hiddenPart(scope, manifest)) !== undefined)
+      throw imageNotFound(`There is no image ${repository}@${reference}.`);
+  }
+
+  /** Undefined for an image that is neither in Slipway's registry nor below `--registry`. */
+  #projectOf({ registry, repository }: ImageName): string | undefined {
+    if (registry === undefined) return repository;
+    if (this.#options.registry === undefined) return undefined;
+    // Two more path components, so that Docker Hub's "library/" is not added.
+    const sample = readImageName(`${this.#options.registry}/a/b`);
+    const prefix = sample.repository.slice(0, -"a/b".length);
+    if (canonicalHost(registry) !== canonicalHost(sample.registry) || !repository.startsWith(prefix))
+      return undefined;
+    return repository.slice(prefix.length).split("/")[0];
+  }
+
+  async #imagesOf(project: string): Promise<Iterable<ReadonlySet<string>>> {
+    const { shelf, usedBy } = this.#options;
+    const known = this.#contents.get(project);
+    const current = new Map<string, ReadonlySet<string>>();
+    for (const digest of await usedBy(project)) {
+      const parts = known?.get(digest) ?? (await shelf.digestsOf([digest]));
+      // Otherwise the manifest is missing, and may be pushed later.
+      if (parts.size > 1) current.set(digest, parts);
+    }
+    this.#contents.set(project, current);
+    return current.values();
+  }
+}
+
+/** One spelling for the names that lead to the same registry. */
+export function canonicalHost(host: string): string {
+  return new URL(`https://${host}`).host.replace(/^(localhost|\[::1\])(?=:|$)/, "127.0.0.1");
+}

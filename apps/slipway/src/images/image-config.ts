@@ -1,0 +1,142 @@
+/** Turns the configuration of an image into the `ImageConfig` that is stored in a plan. */
+
+import { z } from "zod";
+
+import { namesEntrypoint } from "../model/command-words.ts";
+import { entrypointUse, programPathsOf, type ProgramLookup } from "../model/entrypoint.ts";
+import { exposedPorts } from "../model/image-ports.ts";
+import { hasAccountName, resolveUser, unverifiedAccount, type ImageAccount } from "../model/image-user.ts";
+import type { ImageConfig, ImageHealthcheck } from "../model/interfaces/builder.ts";
+import { signalNumber } from "../model/stop-signal.ts";
+import { OWNER_VARIABLE } from "../processes/leftovers.ts";
+import type { ImageFiles } from "./image-files.ts";
+
+const RESERVED_VARIABLES = ["REGION", "DEPLOYMENT", OWNER_VARIABLE];
+const NS_PER_MS = 1_000_000;
+const DURATION_MS_MAX = 24 * 3_600_000;
+/** Docker's defaults. */
+const HEALTHCHECK = { intervalMs: 30_000, timeoutMs: 30_000, retries: 3 };
+
+const words = z.array(z.string()).nullish();
+const names = z.record(z.string(), z.unknown()).nullish();
+const amount = z.number().nullish();
+
+/** Fields with `catch` were not always validated. An image with a malformed one is left to the container engine. */
+export const configSchema = z.object({
+  Entrypoint: words,
+  Cmd: words,
+  User: z.string().nullish(),
+  ExposedPorts: names,
+  Labels: z.record(z.string(), z.string()).nullish(),
+  Env: words.catch(undefined),
+  Shell: words.catch(undefined),
+  WorkingDir: z.string().nullish().catch(undefined),
+  Volumes: names.catch(undefined),
+  StopSignal: z.string().nullish().catch(undefined),
+  Healthcheck: z
+    .object({ Test: words, Interval: amount, Timeout: amount, StartPeriod: amount, Retries: amount })
+    .nullish()
+    .catch(undefined),
+});
+
+type Config = z.infer<typeof configSchema>;
+
+export interface ImageUse {
+  /** The command lines of the web process, the release command and the workers. */
+  readonly commandLines: readonly string[];
+  /** The "entrypoint" setting. */
+  readonly entrypoint: boolean | undefined;
+}
+
+export async function imageConfigOf(
+  config: Config,
+  files: ImageFiles,
+  use: ImageUse,
+): Promise<{ readonly imageConfig: ImageConfig; readonly warnings: readonly string[] }> {
+  const { wrapper, warnings } = await wrapperOf(config, files, use);
+  const stopSignal = config.StopSignal ? signalNumber(config.StopSignal) : undefined;
+  if (config.StopSignal && stopSignal === undefined)
+    warnings.push(`The image's STOPSIGNAL "${config.StopSignal}" is not a signal. Slipway sends SIGTERM.`);
+  warnings.push(...overriddenVariables(config));
+  const user = config.User ?? "";
+  const account = await accountOf(user, files);
+  const [port, ...otherPorts] = exposedPorts(config.ExposedPorts);
+  const volumes = Object.keys(config.Volumes ?? {});
+  const healthcheck = healthcheckOf(config);
+  const urlVariables = (config.Env ?? []).flatMap((entry) => /^\w+_URL(?==)/.exec(entry) ?? []);
+  const imageConfig = {
+    ...(port !== undefined && { port }),
+    ...(otherPorts.length > 0 && { otherPorts }),
+    ...(user !== "" && { user }),
+    ...(account && { account }),
+    ...(wrapper.length > 0 && { wrapper, lookup: lookupOf(config) }),
+    ...(stopSignal !== undefined && { stopSignal }),
+    ...(healthcheck && { healthcheck }),
+    ...(volumes.length > 0 && { volumes }),
+    ...(urlVariables.length > 0 && { urlVariables }),
+    ...((await files.hasShell()) === true && { hasShell: true }),
+  };
+  return { imageConfig, warnings };
+}
+
+/** PORT, HOST and DATA_DIR are omitted: images define them so that a platform can override them. */
+function overriddenVariables({ Env }: Config): readonly string[] {
+  const valueOf = (name: string): string | undefined =>
+    Env?.findLast((each) => each.startsWith(`${name}=`))?.slice(name.length + 1);
+  const warnings = RESERVED_VARIABLES.filter((name) => valueOf(name) !== undefined).map(
+    (name) =>
+      `Slipway replaces the image's ${name} with its own value. To keep the image's value, rename the variable.`,
+  );
+  if ((valueOf("PYTHONUNBUFFERED") ?? "1") !== "1")
+    warnings.push(
+      "Slipway replaces the image's PYTHONUNBUFFERED with 1, unless the environment has that variable. To use another value, run: slipway env set PYTHONUNBUFFERED=VALUE",
+    );
+  return warnings;
+}
+
+/** The kubelet resolves a bare number correctly. It cannot verify a name, and it drops a group. */
+async function accountOf(user: string, files: ImageFiles): Promise<ImageAccount | undefined> {
+  if (!hasAccountName(user) && !user.includes(":")) return undefined;
+  const texts = await files.read(hasAccountName(user) ? ["/etc/passwd", "/etc/group"] : []);
+  if (texts === undefined) return unverifiedAccount(user);
+  return resolveUser(user, { passwd: texts.get("/etc/passwd") ?? "", group: texts.get("/etc/group") ?? "" });
+}
+
+async function wrapperOf(config: Config, files: ImageFiles, { commandLines, entrypoint: setting }: ImageUse) {
+  const entrypoint = config.Entrypoint?.[0] ? config.Entrypoint : [];
+  const lookup = lookupOf(config);
+  const paths = setting === undefined ? programPathsOf(entrypoint, lookup) : [];
+  const texts = await files.read(paths, 1);
+  const text = paths.map((path) => texts?.get(path)).find((each) => each !== undefined);
+  // A binary or a script in another language cannot be judged by its text.
+  const script = text !== undefined && /^(#!.*sh\b|(?!#!)[^\0]*$)/.test(text) ? text : undefined;
+  const { wrapper, isCertain } = entrypointUse({ entrypoint, cmd: config.Cmd ?? [], setting, script });
+  const skips = (line: string): boolean => line !== "" && !namesEntrypoint(line, entrypoint, lookup);
+  const warnings: string[] = [];
+  if (!isCertain && commandLines.some(skips)) {
+    warnings.push(
+      `Commands from slipway.json or the Procfile replace the image's ENTRYPOINT ${JSON.stringify(entrypoint)}. ` +
+        'Set "entrypoint": true in slipway.json to pass them to it as arguments, or "entrypoint": false to confirm the replacement.',
+    );
+  }
+  return { wrapper, warnings };
+}
+
+function lookupOf({ Env, WorkingDir }: Config): ProgramLookup {
+  const searchPath = Env?.findLast((each) => each.startsWith("PATH="))?.slice("PATH=".length);
+  return { ...(WorkingDir && { workingDir: WorkingDir }), ...(searchPath && { searchPath }) };
+}
+
+function healthcheckOf({ Healthcheck: check, Shell }: Config): ImageHealthcheck | undefined {
+  const [kind, ...command] = check?.Test ?? [];
+  if (!check || command.length === 0 || (kind !== "CMD" && kind !== "CMD-SHELL")) return undefined;
+  const ms = (ns: number | null | undefined): number =>
+    Math.min(Math.ceil(Math.max(ns ?? 0, 0) / NS_PER_MS), DURATION_MS_MAX);
+  return {
+    command: kind === "CMD" ? command : [...(Shell?.length ? Shell : ["/bin/sh", "-c"]), ...command],
+    intervalMs: ms(check.Interval) || HEALTHCHECK.intervalMs,
+    timeoutMs: ms(check.Timeout) || HEALTHCHECK.timeoutMs,
+    startPeriodMs: ms(check.StartPeriod),
+    retries: Math.max(check.Retries ?? 0, 0) || HEALTHCHECK.retries,
+  };
+}

@@ -1,0 +1,142 @@
+/** Reads small files from an image's layers, without a container engine. */
+
+import { posix } from "node:path";
+import { pipeline, Readable } from "node:stream";
+import { createGunzip, createZstdDecompress } from "node:zlib";
+
+import { padded, readerOf, readHeader, TarError } from "../storage/tar-header.ts";
+import type { Descriptor, ImageReader } from "./manifests.ts";
+
+/** The most uncompressed bytes and entries that are read from one image. */
+const READ_BYTES_MAX = 1024 * 1024 * 1024;
+const ENTRIES_MAX = 500_000;
+/** Only this much of a file is returned. */
+const FILE_BYTES_MAX = 256 * 1024;
+const SKIP_BYTES = 64 * 1024;
+const SHELLS = new Set(["/bin/sh", "/usr/bin/sh"]);
+const WHITEOUT = ".wh.";
+const OPAQUE = ".wh..wh..opq";
+
+interface Entry {
+  /** Absolute. */
+  readonly path: string;
+  /** Undefined unless the entry is a regular file that was asked for. */
+  readonly text: string | undefined;
+}
+
+/** A layer is missing, damaged, or beyond the limits. */
+class UnreadableLayer extends Error {}
+
+/** Every method resolves with undefined if the layers that it needs cannot be read. */
+export class ImageFiles {
+  readonly #reader: ImageReader;
+  readonly #layers: readonly Descriptor[];
+  #bytesLeft = READ_BYTES_MAX;
+  #entriesLeft = ENTRIES_MAX;
+
+  constructor(reader: ImageReader, layers: readonly Descriptor[]) {
+    this.#reader = reader;
+    this.#layers = layers;
+  }
+
+  /** The texts of those paths that are regular files. Stops after the layer in which `count` paths have been found. */
+  read(paths: readonly string[], count = paths.length): Promise<ReadonlyMap<string, string> | undefined> {
+    return unlessUnreadable(async () => {
+      const open = new Set(paths);
+      const texts = new Map<string, string>();
+      for (const layer of this.#layers.toReversed()) {
+        if (open.size === 0 || texts.size >= count) break;
+        const hidden = new Set<string>();
+        for await (const { path, text } of this.#entriesOf(layer, open)) {
+          if (open.delete(path) && text !== undefined) texts.set(path, text);
+          if (open.size === 0) break;
+          for (const each of open) if (hides(path, each)) hidden.add(each);
+        }
+        // A whiteout applies only to lower layers.
+        for (const path of hidden) open.delete(path);
+      }
+      return texts;
+    });
+  }
+
+  /** Starts at the base layer, which usually has the shell. */
+  hasShell(): Promise<boolean | undefined> {
+    return unlessUnreadable(async () => {
+      for (const layer of this.#layers)
+        for await (const { path } of this.#entriesOf(layer, new Set())) if (SHELLS.has(path)) return true;
+      return false;
+    });
+  }
+
+  async *#entriesOf({ digest, size }: Descriptor, wanted: ReadonlySet<string>): AsyncGenerator<Entry> {
+    const content = size > this.#bytesLeft ? undefined : await this.#reader.get(digest);
+    if (content === undefined) throw new UnreadableLayer();
+    const pieces = this.#uncompressed(content);
+    const read = readerOf(pieces);
+    try {
+      for (let longName: string | undefined; ;) {
+        // Some builders omit the blocks that end an archive.
+        const header = await readHeader(read).catch((error: unknown) =>
+          error instanceof TarError && error.isCut ? undefined : Promise.reject(error),
+        );
+        if (header === undefined) return;
+        if ((this.#entriesLeft -= 1) < 0) throw new UnreadableLayer();
+        const path = posix.resolve("/", longName ?? header.path.toString());
+        const isLongName = header.type === "L";
+        const isWanted = isLongName || (wanted.has(path) && /^0?$/.test(header.type));
+        const kept = isWanted ? Math.min(header.size, FILE_BYTES_MAX) : 0;
+        const text = isWanted ? Buffer.from(await read(kept)).toString() : undefined;
+        longName = isLongName ? text?.replace(/\0$/, "") : undefined;
+        if (!isLongName) yield { path, text };
+        for (let left = padded(header.size) - kept; left > 0; left -= SKIP_BYTES)
+          await read(Math.min(left, SKIP_BYTES));
+      }
+    } finally {
+      await pieces.return(undefined);
+    }
+  }
+
+  /** Detects the compression from the first bytes, because media types are often wrong. */
+  async *#uncompressed(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    const source = content[Symbol.asyncIterator]();
+    try {
+      const first = await source.next();
+      if (first.done === true) return;
+      const head: Uint8Array = first.value;
+      const whole = (async function* () {
+        yield head;
+        yield* { [Symbol.asyncIterator]: () => source };
+      })();
+      const magic = Buffer.from(head.subarray(0, 2)).toString("hex");
+      const create = magic === "1f8b" ? createGunzip : magic === "28b5" ? createZstdDecompress : undefined;
+      // The pipeline destroys its last stream with any error, so the loop below throws it.
+      const plain = create === undefined ? whole : pipeline(Readable.from(whole), create(), () => undefined);
+      for await (const piece of plain as AsyncIterable<Uint8Array>) {
+        if ((this.#bytesLeft -= piece.length) < 0) throw new UnreadableLayer();
+        yield piece;
+      }
+    } finally {
+      await source.return?.();
+    }
+  }
+}
+
+/** Whether the entry is a whiteout that deletes the path. */
+function hides(entry: string, path: string): boolean {
+  const { dir, base } = posix.parse(entry);
+  if (!base.startsWith(WHITEOUT)) return false;
+  const deleted = base === OPAQUE ? dir : posix.join(dir, base.slice(WHITEOUT.length));
+  return `${path}/`.startsWith(posix.join(deleted, "/"));
+}
+
+/** Errors of the registry or the store are passed on, so that the step is retried and always reaches the same decision. */
+async function unlessUnreadable<Result>(work: () => Promise<Result>): Promise<Result | undefined> {
+  try {
+    return await work();
+  } catch (error) {
+    const isDamaged =
+      error instanceof TarError || /^(Z_|ZSTD_)/.test((error as NodeJS.ErrnoException).code ?? "");
+    if (isDamaged || error instanceof UnreadableLayer) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { Readable } from "node:stream";
+import { it } from "node:test";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { FolderBlobs } from "../storage/folder-blobs.ts";
+import { makeImage, makeIndex } from "../testing/made-images.ts";
+import { ImageShelf } from "./image-shelf.ts";
+import { digestOf, parseManifest } from "./manifests.ts";
+
+it("looks up each part of an index once, however often it is listed", async (t) => {
+  const blobs = await FolderBlobs.open(new TemporaryDirectory().path);
+  const shelf = new ImageShelf(blobs);
+  const image = makeImage();
+  for (const blob of [...image.blobs, image.manifest])
+    await shelf.put({ digest: digestOf(blob), size: blob.length }, Readable.from([blob]));
+  const index = parseManifest(makeIndex(...Array.from({ length: 50 }, () => image)).manifest);
+  assert.ok(index);
+  const lookups = t.mock.method(blobs, "sizeOf");
+  await shelf.lacking({ ...index, parts: index.parts.slice(0, 1) });
+  const forOne = lookups.mock.callCount();
+  assert.equal(await shelf.lacking(index), undefined);
+  assert.equal(lookups.mock.callCount() - forOne, forOne);
+  const parts = [...index.parts, { digest: image.digest, size: 1 }];
+  assert.equal(await shelf.lacking({ ...index, parts }), image.digest);
+});

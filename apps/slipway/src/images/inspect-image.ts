@@ -1,0 +1,149 @@
+import { TerminalError } from "@holdfast/sdk";
+import { z } from "zod";
+
+import type { Procfile } from "../app-files/procfile.ts";
+import { findWorkers } from "../app-files/workers.ts";
+import { duplicateKeyWarnings, parseSettings, settingsIn, SETTINGS_FILE } from "../model/app-settings.ts";
+import type { Built } from "../model/interfaces/builder.ts";
+import type { WantedImage } from "../model/interfaces/images.ts";
+import { configSchema, imageConfigOf } from "./image-config.ts";
+import { ImageFiles } from "./image-files.ts";
+import { imageInvalid, imageNotFound, jsonIn, type ImageReader, type Manifest } from "./manifests.ts";
+
+const ARCHITECTURES: Readonly<Record<string, string>> = { x64: "amd64", ia32: "386", ppc64: "ppc64le" };
+/** Containers run on Linux, also where Slipway does not. */
+export const PLATFORM = `linux/${ARCHITECTURES[process.arch] ?? process.arch}`;
+
+const configuration = z.object({
+  os: z.string().min(1),
+  architecture: z.string().min(1),
+  config: configSchema.nullish(),
+});
+
+/** The interactive programs that base images have as their CMD. Without a terminal they exit immediately. */
+const BASE_COMMAND =
+  /^(\S*\/)?((ba|da|a|z)?sh|node|python[\d.]*|pypy3?|irb|jshell|iex|erl|php -a|perl[\d.]* -de0)$/;
+const IGNORED_WEB =
+  'The "web" line of the Procfile is not used, because the image has its own command. To use the line, copy it to "start" in slipway.json.';
+
+export type HowToRun = Pick<
+  Built,
+  "start" | "release" | "workers" | "settings" | "imageConfig" | "warnings" | "externalSettings"
+>;
+
+/**
+ * Finds out how an image is to run. The given settings decide first, then its label, then its own command and the Procfile.
+ * `wanted.image` is its name for messages.
+ *
+ * @throws TerminalError "image_invalid", "image_not_found" or "settings_invalid".
+ */
+export async function inspectImage(
+  reader: ImageReader,
+  top: Manifest,
+  wanted: WantedImage,
+  procfile: Procfile = new Map(),
+): Promise<HowToRun> {
+  const { config, layers } = await configurationOf(reader, top, wanted.image);
+  const label = labelSettings(config?.Labels?.[SETTINGS_FILE]);
+  const { app, build } = parseSettings(JSON.stringify({ ...wanted.inherited, ...label, ...wanted.settings }));
+  const hasCommand = [...(config?.Entrypoint ?? []), ...(config?.Cmd ?? [])].some((word) => word !== "");
+  const named = build.start ?? "";
+  const web = procfile.get("web");
+  const isInherited = web !== undefined && hasOnlyBaseCommand(config ?? {});
+  const start = named !== "" || (hasCommand && !isInherited) ? named : web;
+  if (start === undefined)
+    throw imageInvalid(
+      `${wanted.image} has no CMD and no ENTRYPOINT, and there is no "start" in slipway.json.`,
+    );
+  const release = build.release ?? procfile.get("release") ?? "";
+  const workers = findWorkers(procfile, build.processes);
+  const commandLines = [start, release, ...workers.map((worker) => worker.start)];
+  const { imageConfig, warnings } = await imageConfigOf(config ?? {}, new ImageFiles(reader, layers), {
+    commandLines,
+    entrypoint: build.entrypoint,
+  });
+  const all = [
+    ...duplicateKeyWarnings(config?.Labels?.[SETTINGS_FILE]).map((text) => `The image's label ${text}`),
+    ...warnings,
+    ...(web !== undefined && start === "" ? [IGNORED_WEB] : []),
+  ];
+  const isFromProcfile = workers.some(({ name }) => procfile.has(name));
+  const externalSettings = {
+    ...Object.fromEntries(
+      Object.entries(wanted.inherited ?? {}).filter(([name]) => label?.[name] === undefined),
+    ),
+    ...wanted.settings,
+    ...(start !== named && { start }),
+    ...(build.release === undefined && release !== "" && { release }),
+    ...(isFromProcfile && {
+      processes: Object.fromEntries(
+        workers.map((each) => [each.name, { start: each.start, instances: each.count }]),
+      ),
+    }),
+  };
+  return {
+    start,
+    ...(Object.keys(externalSettings).length === 0 ? {} : { externalSettings }),
+    ...(Object.keys(imageConfig).length === 0 ? {} : { imageConfig }),
+    settings: app,
+    ...(all.length === 0 ? {} : { warnings: all }),
+    ...(release === "" ? {} : { release }),
+    ...(workers.length === 0 ? {} : { workers }),
+  };
+}
+
+/** Whether the command is one that a Dockerfile without CMD inherits from its base image. */
+function hasOnlyBaseCommand({ Entrypoint, Cmd }: z.infer<typeof configSchema>): boolean {
+  const command = Cmd?.join(" ") ?? "";
+  const entrypoint = Entrypoint?.join(" ") ?? "";
+  if (command === "")
+    return /(^|\/)(__cacert_entrypoint\.sh|tini( -\w)*( --)?|dumb-init( --)?)$/.test(entrypoint);
+  return BASE_COMMAND.test(command);
+}
+
+async function configurationOf(reader: ImageReader, top: Manifest, image: string) {
+  const { config, parts } = top.config === undefined ? await ownPlatform(reader, top, image) : top;
+  const bytes = config === undefined ? new Uint8Array() : await reader.document(config.digest);
+  if (bytes === undefined) throw imageNotFound(`The registry lacks the configuration of ${image}.`);
+  const { data } = configuration.safeParse(jsonIn(bytes));
+  if (data === undefined)
+    throw imageInvalid(`${image} is no image that can run. Is it a chart, or a signature?`);
+  if (platformOf(data) !== PLATFORM) throw otherPlatform(image, [platformOf(data)]);
+  return { ...data, layers: parts.slice(1) };
+}
+
+async function ownPlatform(reader: ImageReader, index: Manifest, image: string): Promise<Manifest> {
+  const platforms = index.parts.map(({ platform }) =>
+    platform === undefined ? PLATFORM : platformOf(platform),
+  );
+  const part = index.parts[platforms.indexOf(PLATFORM)];
+  // Attestations are in an index as "unknown/unknown".
+  if (part === undefined)
+    throw otherPlatform(
+      image,
+      platforms.filter((each) => !each.startsWith("unknown/")),
+    );
+  const manifest = await reader.manifest(part.digest);
+  if (manifest === undefined) throw imageNotFound(`The registry lacks the part of ${image} for ${PLATFORM}.`);
+  return manifest;
+}
+
+function platformOf({ os, architecture }: { readonly os: string; readonly architecture: string }): string {
+  return `${os}/${architecture}`;
+}
+
+function otherPlatform(image: string, platforms: readonly string[]): TerminalError {
+  const own = platforms.join(", ") || "no platform";
+  return imageInvalid(
+    `${image} is for ${own}, and this machine runs ${PLATFORM}. Build it with --platform ${PLATFORM}.`,
+  );
+}
+
+function labelSettings(label: string | undefined): WantedImage["settings"] {
+  try {
+    return settingsIn(label);
+  } catch (error) {
+    if (!(error instanceof TerminalError)) throw error;
+    throw new TerminalError(`The image's label ${error.message}`, { code: error.code, status: error.status });
+  }
+}

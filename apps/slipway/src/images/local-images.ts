@@ -1,0 +1,185 @@
+import { randomBytes } from "node:crypto";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import type { Database } from "../database/database.ts";
+import { imagesInUse, tagsOf } from "../database/pushed-images.ts";
+import { DIGEST, imageText, readImageName, storedImageName, type ImageName } from "../model/image-name.ts";
+import type { Blobs } from "../model/interfaces/blobs.ts";
+import type { Built } from "../model/interfaces/builder.ts";
+import type { Images, ImageSources, Pull, WantedImage } from "../model/interfaces/images.ts";
+import type { Tree, TreeStore } from "../model/interfaces/tree-store.ts";
+import { pullSecretWarnings } from "../model/registry-credentials.ts";
+import type { Scope } from "../model/scope.ts";
+import { canonicalHost, ImageAccess } from "./image-access.ts";
+import { ImageShelf, type ImageWriter } from "./image-shelf.ts";
+import { inspectImage, type HowToRun } from "./inspect-image.ts";
+import { imageNotFound, type ImageReader, type Manifest } from "./manifests.ts";
+import { RegistryLogins } from "./registry-logins.ts";
+import type { SessionOptions } from "./registry-session.ts";
+
+const PASS_BYTES = 24;
+const PROBE_MS = 60_000;
+
+export interface LocalImagesOptions {
+  readonly database: Database;
+  readonly blobs: Blobs;
+  readonly store: TreeStore;
+  readonly workDirectory: string;
+  readonly canRun: boolean;
+  readonly hasClusters?: boolean;
+  /** Host and path below which built images are kept. Undefined: in Slipway's own registry. */
+  readonly registry: string | undefined;
+  /** See `RegistryLogins`. */
+  readonly registryAuth: string | undefined;
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  /** Some blobs may be in a bucket that is not in use at present. */
+  readonly isPartial?: boolean;
+  readonly now?: () => number;
+}
+
+/** Finds and keeps images, in Slipway's own registry and in those of others. */
+export class LocalImages implements Images, ImageSources {
+  readonly canRun: boolean;
+  readonly shelf: ImageShelf;
+  readonly access: ImageAccess;
+  readonly logins: RegistryLogins;
+  readonly workDirectory: string;
+  /** With this password regions pull from Slipway's own registry, and can do nothing else. Each start makes another. */
+  readonly pullPass = randomBytes(PASS_BYTES).toString("base64url");
+  readonly #options: LocalImagesOptions;
+  /** Images that were readable without a login while the credential store failed. */
+  readonly #publicImages = new Set<string>();
+  readonly #ownHost = Promise.withResolvers<string>();
+
+  constructor(options: LocalImagesOptions) {
+    this.#options = options;
+    this.canRun = options.canRun;
+    this.workDirectory = options.workDirectory;
+    this.shelf = new ImageShelf(options.blobs, options.now);
+    this.access = new ImageAccess({
+      shelf: this.shelf,
+      usedBy: (project) => imagesInUse(options.database.read, project),
+      registry: options.registry,
+      now: options.now ?? Date.now,
+    });
+    this.logins = new RegistryLogins(options.registryAuth, options.environment);
+  }
+
+  /** Slipway's own registry answers at this host and port from now on. Pulls from it have waited for that. */
+  servedAt(host: string): void {
+    this.#ownHost.resolve(host);
+  }
+
+  async pullOf(image: string): Promise<Pull> {
+    const { registry, repository, reference } = storedImageName(image);
+    if (registry === undefined) {
+      const credentials = { username: "region", password: this.pullPass };
+      return { reference: `${await this.#ownHost.promise}/${image}`, credentials };
+    }
+    const { credentials, storeFailure } = await this.logins.find(registry, repository);
+    if (storeFailure !== undefined && !this.#publicImages.has(image)) {
+      // This throws unless the image is public. A private image must wait for the store, not lose its credentials.
+      const { manifest } = await this.#find(
+        { registry, repository, reference },
+        AbortSignal.timeout(PROBE_MS),
+      );
+      if (manifest === undefined) throw storeFailure;
+      this.#publicImages.add(image);
+    }
+    return { reference: image, ...(credentials === undefined ? {} : { credentials }) };
+  }
+
+  /** The digest of each tag of a project, in Slipway's own registry. */
+  tagsOf(project: string): Promise<ReadonlyMap<string, string>> {
+    return tagsOf(this.#options.database.read, project);
+  }
+
+  /** In Slipway's own registry. */
+  async manifestOf(project: string, reference: string): Promise<Manifest | undefined> {
+    const digest = DIGEST.test(reference) ? reference : (await this.tagsOf(project)).get(reference);
+    return digest !== undefined && (await this.shelf.has(digest)) ? this.shelf.manifest(digest) : undefined;
+  }
+
+  async requireAccess(scope: Scope, image: ImageName): Promise<void> {
+    if (scope === undefined) return;
+    // Regions have a password for this address that reads every project.
+    const isOwn =
+      image.registry !== undefined &&
+      canonicalHost(image.registry) === canonicalHost(await this.#ownHost.promise);
+    await this.access.require(scope, isOwn ? { ...image, registry: undefined } : image);
+  }
+
+  async adopt(wanted: WantedImage, deployment: string, signal: AbortSignal): Promise<Built> {
+    const name = storedImageName(wanted.image);
+    const { reader, manifest } = await this.#find(name, signal);
+    if (manifest === undefined) throw imageNotFound(`There is no image ${wanted.image}.`);
+    const how = await inspectImage(reader, manifest, wanted);
+    const image = imageText({ ...name, reference: manifest.digest });
+    return {
+      ...(await this.withLoginWarnings(how, name)),
+      image,
+      artifact: await this.artifactOf(image, deployment),
+      isCached: false,
+    };
+  }
+
+  /** Adds a warning if clusters may be unable to pull the image with Slipway's login. */
+  async withLoginWarnings(
+    how: HowToRun,
+    { registry, repository }: Omit<ImageName, "reference">,
+  ): Promise<HowToRun> {
+    if (registry === undefined || this.#options.hasClusters !== true) return how;
+    const warnings = pullSecretWarnings(registry, (await this.logins.find(registry, repository)).credentials);
+    return warnings.length === 0 ? how : { ...how, warnings: [...(how.warnings ?? []), ...warnings] };
+  }
+
+  async collect(): Promise<void> {
+    const used = (): Promise<ReadonlySet<string>> => imagesInUse(this.#options.database.read);
+    // A manifest that is out of reach may need layers that are here.
+    if (this.#options.isPartial === true)
+      for (const digest of await used()) if ((await this.shelf.manifest(digest)) === undefined) return;
+    await this.shelf.collect(used);
+  }
+
+  /** Where the image that is built for a deployment is kept. */
+  async placeFor(
+    project: string,
+    deployment: string,
+    signal: AbortSignal,
+  ): Promise<{ readonly name: Omit<ImageName, "reference">; readonly writer: ImageWriter }> {
+    if (this.#options.registry === undefined)
+      return { name: { registry: undefined, repository: project }, writer: this.shelf };
+    const name = readImageName(`${this.#options.registry}/${project}`);
+    return { name, writer: await this.#remote({ ...name, actions: "pull,push", signal }, deployment) };
+  }
+
+  /** Every deployment has an artifact. That of an image only names it. */
+  async artifactOf(image: string, deployment: string): Promise<Tree> {
+    const folder = await mkdtemp(join(this.workDirectory, "image-"));
+    try {
+      await writeFile(join(folder, "image"), `${image}\n`);
+      return await this.#options.store.put(folder, deployment, () => false);
+    } finally {
+      await rm(folder, { recursive: true, force: true });
+    }
+  }
+
+  async #find(
+    { registry, repository, reference }: ImageName,
+    signal: AbortSignal,
+  ): Promise<{ readonly reader: ImageReader; readonly manifest: Manifest | undefined }> {
+    if (registry !== undefined) {
+      const reader = await this.#remote({ registry, repository, actions: "pull", signal });
+      return { reader, manifest: await reader.manifest(reference) };
+    }
+    const manifest = await this.manifestOf(repository, reference);
+    const isWhole = manifest !== undefined && (await this.shelf.lacking(manifest)) === undefined;
+    return { reader: this.shelf, manifest: isWhole ? manifest : undefined };
+  }
+
+  async #remote(options: Omit<SessionOptions, "logins">, tag?: string): Promise<ImageReader & ImageWriter> {
+    const { RemoteRepository } = await import("./remote-repository.ts");
+    return new RemoteRepository({ ...options, logins: this.logins }, tag);
+  }
+}

@@ -1,0 +1,116 @@
+/** The documents that describe an image, in the formats of OCI and of Docker. */
+
+import { createHash } from "node:crypto";
+
+import { TerminalError } from "@holdfast/sdk";
+import { z } from "zod";
+
+import { DIGEST } from "../model/image-name.ts";
+import { jsonLimitFault } from "../model/json-fault.ts";
+
+/** Of a manifest, an index or an image's configuration. They are read into memory. */
+export const DOCUMENT_BYTES_MAX = 4 * 1024 * 1024;
+
+const OCI_IMAGE = "application/vnd.oci.image.manifest.v1+json";
+const OCI_INDEX = "application/vnd.oci.image.index.v1+json";
+const IMAGE_TYPES = [OCI_IMAGE, "application/vnd.docker.distribution.manifest.v2+json"] as const;
+const INDEX_TYPES = [OCI_INDEX, "application/vnd.docker.distribution.manifest.list.v2+json"] as const;
+export const MANIFEST_TYPES: readonly string[] = [...IMAGE_TYPES, ...INDEX_TYPES];
+
+const descriptor = z.object({
+  digest: z.string().regex(DIGEST),
+  size: z.number().int().nonnegative(),
+  mediaType: z.string().optional(),
+  platform: z.object({ os: z.string(), architecture: z.string() }).optional(),
+});
+const version = { schemaVersion: z.literal(2) };
+// Only the formats of OCI may leave out their type.
+const manifest = z.union([
+  z.object({
+    ...version,
+    mediaType: z.enum(IMAGE_TYPES).default(OCI_IMAGE),
+    config: descriptor,
+    layers: z.array(descriptor).nullable(),
+    manifests: z.undefined().optional(),
+  }),
+  z.object({
+    ...version,
+    mediaType: z.enum(INDEX_TYPES).default(OCI_INDEX),
+    manifests: z.array(descriptor),
+    config: z.undefined().optional(),
+  }),
+]);
+
+export type Descriptor = z.infer<typeof descriptor>;
+
+export interface Manifest {
+  readonly bytes: Uint8Array;
+  readonly digest: string;
+  readonly mediaType: string;
+  /** Undefined for an index. */
+  readonly config: Descriptor | undefined;
+  /** The configuration and the layers of an image, or the manifests of an index. */
+  readonly parts: readonly Descriptor[];
+}
+
+/** Where the documents of one repository are read. Undefined: there is none. */
+export interface ImageReader {
+  manifest(reference: string): Promise<Manifest | undefined>;
+  document(digest: string): Promise<Uint8Array | undefined>;
+  /** Streams a layer. */
+  get(digest: string): Promise<AsyncIterable<Uint8Array> | undefined>;
+}
+
+/** Undefined if it is none. */
+export function parseManifest(bytes: Uint8Array): Manifest | undefined {
+  const { data } = manifest.safeParse(jsonIn(bytes));
+  if (data === undefined) return undefined;
+  const parts = data.config === undefined ? data.manifests : [data.config, ...(data.layers ?? [])];
+  return { bytes, digest: digestOf(bytes), mediaType: data.mediaType, config: data.config, parts };
+}
+
+/** Undefined if the bytes are not JSON, or exceed the limits of `jsonLimitFault`. */
+export function jsonIn(bytes: Uint8Array): unknown {
+  const text = new TextDecoder().decode(bytes);
+  if (jsonLimitFault(text) !== undefined) return undefined;
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+export function digestOf(bytes: Uint8Array): string {
+  return `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
+}
+
+export function hexOf(digest: string): string {
+  if (!DIGEST.test(digest)) throw new Error(`"${digest}" is no digest.`);
+  return digest.slice("sha256:".length);
+}
+
+/** Undefined if it is longer than a document may be. */
+export async function readDocument(
+  content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+): Promise<Uint8Array | undefined> {
+  const pieces: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const piece of content) {
+    bytes += piece.length;
+    if (bytes > DOCUMENT_BYTES_MAX) return undefined;
+    pieces.push(piece);
+  }
+  return Buffer.concat(pieces);
+}
+
+export function imageInvalid(message: string): TerminalError {
+  return new TerminalError(message, { code: "image_invalid", status: 422 });
+}
+
+export function imageNotFound(message: string): TerminalError {
+  return new TerminalError(message, { code: "image_not_found", status: 404 });
+}
+
+export function denied(message: string): TerminalError {
+  return new TerminalError(message, { code: "registry_denied", status: 422 });
+}

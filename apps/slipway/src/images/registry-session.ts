@@ -1,0 +1,243 @@
+import { reasonOf } from "@holdfast/protocol";
+import { TerminalError } from "@holdfast/sdk";
+import { z } from "zod";
+
+import { DOCKER_HUB, isLoopback, registryOf } from "../model/image-name.ts";
+import { RegistryUnavailableError, type RegistryCredentials } from "../model/interfaces/images.ts";
+import { encodedLogin } from "../model/registry-credentials.ts";
+import { denied, jsonIn, readDocument } from "./manifests.ts";
+import { certificatesOf } from "./registry-certificates.ts";
+import type { Lookup, RegistryLogins } from "./registry-logins.ts";
+import { registryTransport, type Transport } from "./registry-transport.ts";
+
+const SILENCE_MS = 60_000;
+const SHOWN_CHARACTERS = 200;
+const NO_TLS = /^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/;
+/** Another try would meet the same. */
+const LASTING = /CERT|UNABLE_TO_VERIFY|^ERR_SSL_|^ENOTFOUND$/;
+
+const issued = z.object({ token: z.string(), access_token: z.string() }).partial();
+const complaints = z.object({ errors: z.array(z.object({ message: z.string() })) });
+
+export interface SessionOptions {
+  readonly registry: string;
+  readonly repository: string;
+  readonly actions: "pull" | "pull,push";
+  readonly logins: RegistryLogins;
+  readonly signal: AbortSignal;
+  /** A request is given up after this time without progress. */
+  readonly silenceMs?: number;
+  readonly fetch?: Transport;
+}
+
+export interface Asked {
+  readonly method?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array | AsyncIterable<Uint8Array>;
+  /** The body of a successful response is returned as `content`, which the caller must read. */
+  readonly isStreamed?: boolean;
+}
+
+export interface Answer {
+  readonly status: number;
+  readonly headers: Headers;
+  readonly url: URL;
+  /** Empty if it is longer than a document may be. */
+  readonly bytes: Uint8Array;
+  readonly content?: AsyncIterable<Uint8Array>;
+}
+
+/** Requests to one repository of a registry. It signs in when it is asked to, also again when its token has expired. */
+export class RegistrySession {
+  readonly #options: SessionOptions;
+  #origin: string;
+  #authorization: string | undefined = undefined;
+  #lookup: Lookup = {};
+  #transport: Transport | undefined;
+
+  constructor(options: SessionOptions) {
+    this.#options = options;
+    this.#transport = options.fetch;
+    const host = registryOf(options.registry) === DOCKER_HUB ? "registry-1.docker.io" : options.registry;
+    // An origin omits the default port, as do the URLs that it is compared with.
+    this.#origin = new URL(`https://${host}`).origin;
+  }
+
+  /**
+   * `path` is below the repository, or an address that the registry has named. Resolves if the answer is good, or 404.
+   *
+   * @throws TerminalError "registry_denied", and RegistryUnavailableError for what may pass.
+   */
+  async ask(path: string | URL, asked: Asked = {}): Promise<Answer> {
+    let answer = await this.#send(path, asked);
+    if (answer.status === 401 && answer.url.origin === this.#origin) {
+      await this.#signIn(answer.headers.get("www-authenticate") ?? "");
+      if (asked.body !== undefined && !(asked.body instanceof Uint8Array))
+        throw new RegistryUnavailableError(
+          `The token for ${this.#options.registry} has expired in an upload.`,
+        );
+      answer = await this.#send(path, asked);
+    }
+    if (answer.status < 300 || answer.status === 404) return answer;
+    throw this.#refusal(answer);
+  }
+
+  async #send(path: string | URL, asked: Asked): Promise<Answer> {
+    const { registry, repository } = this.#options;
+    const url = new URL(path, `${this.#origin}/v2/${repository}/`);
+    const authorization = url.origin === this.#origin ? this.#authorization : undefined;
+    try {
+      return await this.#exchange(url, asked, authorization);
+    } catch (error) {
+      const isPlain = NO_TLS.test(codeOf(error)) && isLoopback(registry) && this.#origin.startsWith("https:");
+      if (!isPlain) throw this.#unreachable(url, error);
+      this.#origin = new URL(`http://${registry}`).origin;
+      return this.#send(path, asked);
+    }
+  }
+
+  async #exchange(
+    url: URL,
+    { method = "GET", headers, body, isStreamed }: Asked,
+    authorization?: string,
+  ): Promise<Answer> {
+    const { silenceMs = SILENCE_MS, registry, logins } = this.#options;
+    const { environment } = logins;
+    const fetch = (this.#transport ??= registryTransport(
+      await certificatesOf(registry, environment),
+      environment,
+    ));
+    const silence = new AbortController();
+    const timer = setTimeout(() => silence.abort(new Error(`nothing for ${silenceMs / 1_000} s`)), silenceMs);
+    async function* watched(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+      for await (const piece of content) {
+        timer.refresh();
+        yield piece;
+      }
+    }
+    const isStream = body !== undefined && !(body instanceof Uint8Array);
+    try {
+      const response = await fetch(url, {
+        method,
+        headers: { ...headers, ...(authorization === undefined ? {} : { authorization }) },
+        signal: AbortSignal.any([this.#options.signal, silence.signal]),
+        body: isStream ? watched(body) : body,
+      });
+      const head = { status: response.status, headers: response.headers, url: new URL(response.url || url) };
+      if (isStreamed === true && response.ok && response.body !== null)
+        return { ...head, bytes: new Uint8Array(), content: this.#stream(url, response.body, silence) };
+      return { ...head, bytes: (await readDocument(response.body ?? [])) ?? new Uint8Array() };
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  async *#stream(
+    url: URL,
+    body: AsyncIterable<Uint8Array>,
+    request: AbortController,
+  ): AsyncGenerator<Uint8Array> {
+    const { silenceMs = SILENCE_MS } = this.#options;
+    const timer = setTimeout(() => request.abort(new Error(`nothing for ${silenceMs / 1_000} s`)), silenceMs);
+    try {
+      for await (const piece of body) {
+        timer.refresh();
+        yield piece;
+      }
+    } catch (error) {
+      throw this.#unreachable(url, error);
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  async #signIn(challenge: string): Promise<void> {
+    const { registry, repository, logins } = this.#options;
+    this.#lookup = await logins.find(registry, repository);
+    const login = this.#lookup.credentials;
+    this.#authorization = login?.registrytoken === undefined ? basic(login) : `Bearer ${login.registrytoken}`;
+    const parameters = /(?:^|,)\s*bearer (.*)/i.exec(challenge)?.[1];
+    if (parameters === undefined || login?.registrytoken !== undefined) return;
+    const field = (name: string): string => {
+      const [, quoted, bare] = new RegExp(`\\b${name}=(?:"([^"]*)"|([^,\\s]*))`, "i").exec(parameters) ?? [];
+      return quoted ?? bare ?? "";
+    };
+    const realm = URL.parse(field("realm"));
+    const isSafe = realm?.protocol === "https:" || (isLoopback(registry) && isLoopback(realm?.host ?? ""));
+    if (realm === null || !isSafe)
+      throw denied(`${registry} wants Slipway to sign in at an address without https.`);
+    const answer = await this.#requestToken(realm, field("service"), login).catch((error: unknown) => {
+      throw this.#unreachable(realm, error);
+    });
+    if (answer.status >= 300) throw this.#refusal(answer);
+    const { data } = issued.safeParse(jsonIn(answer.bytes));
+    const token = data?.token ?? data?.access_token ?? "";
+    if (!/^[!-~]+$/.test(token)) throw new RegistryUnavailableError(`${realm.host} has given no token.`);
+    this.#authorization = `Bearer ${token}`;
+  }
+
+  /** Exchanges an identity token by OAuth 2, and otherwise uses the token protocol of the Distribution project. */
+  #requestToken(realm: URL, service: string, login: RegistryCredentials | undefined): Promise<Answer> {
+    const { repository, actions } = this.#options;
+    const wanted = { ...(service !== "" && { service }), scope: `repository:${repository}:${actions}` };
+    if (login?.identitytoken === undefined) {
+      const url = new URL(realm);
+      for (const [name, value] of Object.entries(wanted)) url.searchParams.set(name, value);
+      return this.#exchange(url, {}, basic(login));
+    }
+    const form = {
+      ...wanted,
+      grant_type: "refresh_token",
+      refresh_token: login.identitytoken,
+      client_id: "slipway",
+    };
+    return this.#exchange(realm, {
+      method: "POST",
+      headers: { "content-type": "application/x-www-form-urlencoded" },
+      body: Buffer.from(new URLSearchParams(form).toString()),
+    });
+  }
+
+  #refusal({ status, bytes, url }: Answer): Error {
+    const { registry, repository, logins } = this.#options;
+    const message = complaints.safeParse(jsonIn(bytes)).data?.errors[0]?.message;
+    const said =
+      message === undefined ? "" : ` (${message.replaceAll(/\p{Cc}/gu, " ").slice(0, SHOWN_CHARACTERS)})`;
+    const answers = `${url.host} answers ${status}${said}`;
+    if (status >= 500 || status === 408 || status === 429) return new RegistryUnavailableError(`${answers}.`);
+    if (status !== 401 && status !== 403) return denied(`${answers} for ${repository}.`);
+    if (this.#lookup.storeFailure !== undefined) return this.#lookup.storeFailure;
+    const why = this.#lookup.credentials
+      ? `with the login in ${logins.file}`
+      : `and ${logins.file} has no login for ${registry}`;
+    return denied(`${answers} for ${repository}, ${why}.`);
+  }
+
+  #unreachable({ host }: URL, error: unknown): unknown {
+    const { signal } = this.#options;
+    if (signal.aborted) return signal.reason;
+    if (error instanceof TerminalError) return error;
+    const code = codeOf(error);
+    const reason = NO_TLS.test(code)
+      ? "it does not speak https"
+      : code === "ABORT_ERR"
+        ? reasonOf((error as Error).cause)
+        : code || (error as Error).message;
+    const message = `${host} cannot be reached: ${reason}.`;
+    return LASTING.test(code) ? unavailable(message) : new RegistryUnavailableError(message);
+  }
+}
+
+export function unavailable(message: string): TerminalError {
+  return new TerminalError(message, { code: "registry_unavailable", status: 503 });
+}
+
+/** The `Authorization` header for a registry or token service that asks for a password. */
+function basic(login: RegistryCredentials | undefined): string | undefined {
+  return login === undefined || login.username === "" ? undefined : `Basic ${encodedLogin(login)}`;
+}
+
+function codeOf(error: unknown): string {
+  const code = (error as { readonly code?: unknown } | undefined)?.code;
+  return typeof code === "string" ? code : "";
+}

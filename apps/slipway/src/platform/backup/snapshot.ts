@@ -1,0 +1,198 @@
+/**
+ * Files that are set aside for a backup, so that they may be moved or deleted while it is sent. They are hard links, which take
+ * neither time nor space. Only databases are copied.
+ *
+ * Names need not be UTF-8. In texts of the type `Bytes`, each character stands for one byte.
+ */
+
+import { constants, type Stats } from "node:fs";
+import {
+  copyFile,
+  link,
+  lstat,
+  mkdtemp,
+  open,
+  readdir,
+  readFile,
+  readlink,
+  writeFile,
+} from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { BESIDE_DATABASE, SQLITE } from "../../runtimes/local/created-files.ts";
+import { requireFreeSpace } from "../../storage/free-space.ts";
+import { BLOCK_BYTES, padded } from "../../storage/tar-header.ts";
+import { PIECE_BYTES } from "../../storage/tar-writer.ts";
+import type { Entry } from "./backup-file.ts";
+import { copyDatabase, type Writers } from "./sqlite-copy.ts";
+
+const PERMISSIONS = 0o7777;
+const PRIVATE_FOLDER = 0o700;
+/** The byte of a database's header that is 2 in WAL mode. */
+const WRITE_VERSION_AT = 18;
+/** Entries that are kept in memory. */
+const LISTED_MAX = 1_000;
+const READS_MAX = 20;
+const READ_AGAIN_MS = 3;
+/** A file that is empty and younger than this is probably being written anew, ms. */
+const FRESH_MS = 1_000;
+
+export type Bytes = string;
+
+export function bytesOf(text: string): Bytes {
+  return Buffer.from(text).toString("latin1");
+}
+
+function raw(bytes: Bytes): Buffer {
+  return Buffer.from(bytes, "latin1");
+}
+
+interface Listed {
+  readonly path: Bytes;
+  readonly type: "0" | "2" | "5";
+  readonly mode: number;
+  readonly time: number;
+  /** Of a link, where it leads. Of a file, its name in the snapshot. */
+  readonly target: Bytes;
+}
+
+export interface SnapshotOptions {
+  /** For files of applications, among which may be databases. */
+  readonly writers?: Writers;
+  readonly leaveOut?: (path: Bytes) => boolean;
+}
+
+export class Snapshot {
+  /** What they take in a tar, unless they change. */
+  bytes = 0;
+  /** Paths that this process may not read. */
+  readonly lacks: string[] = [];
+  /** Something was deleted between the look at its folder and its turn. */
+  hasMissed = false;
+  readonly #directory: string;
+  readonly #options: SnapshotOptions;
+  readonly #databases = new Set<Bytes>();
+  readonly #folders = new Set<Bytes>();
+  readonly #listed: Listed[] = [];
+  #lists = 0;
+  #files = 0;
+
+  private constructor(directory: string, options: SnapshotOptions) {
+    this.#directory = directory;
+    this.#options = options;
+  }
+
+  /** In a new folder of `parent`, which its caller deletes. */
+  static async begin(parent: string, options: SnapshotOptions = {}): Promise<Snapshot> {
+    return new Snapshot(await mkdtemp(join(parent, "part-")), options);
+  }
+
+  /** Adds what is at `from`, if there is something, with all that is in it. `look` is `stat` for following a link there. */
+  async add(from: Bytes, path: Bytes, look: (path: Buffer) => Promise<Stats> = lstat): Promise<void> {
+    this.#options.writers?.goOn();
+    const isJournal = BESIDE_DATABASE.some(
+      (ending) => path.endsWith(ending) && this.#databases.has(path.slice(0, -ending.length)),
+    );
+    if (isJournal || this.#options.leaveOut?.(path) === true) return;
+    try {
+      const facts = await look(raw(from));
+      if (facts.isFile()) await this.#addFile(from, path, facts);
+      if (facts.isSymbolicLink()) await this.#list(path, "2", facts, await readlink(raw(from), "latin1"));
+      if (!facts.isDirectory()) return; // Sockets, pipes and devices have no content to keep.
+      const names = await readdir(raw(from), "latin1");
+      await this.#list(path, "5", facts);
+      // By their names, a database comes before its journals.
+      for (const name of names.toSorted()) await this.add(`${from}/${name}`, `${path}/${name}`);
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      if (code === "EACCES") this.lacks.push(raw(from).toString());
+      else if (["ENOENT", "ENOTDIR", "EISDIR", "EINVAL"].includes(code ?? "")) this.hasMissed = true;
+      else throw error;
+    }
+  }
+
+  async #addFile(from: Bytes, path: Bytes, facts: Stats): Promise<void> {
+    const name = String(this.#files++);
+    const kept = join(this.#directory, name);
+    const { writers } = this.#options;
+    const start = writers === undefined ? undefined : await startOf(raw(from));
+    if (writers !== undefined && start?.toString("latin1").startsWith(SQLITE) === true) {
+      await requireFreeSpace(this.#directory, facts.size);
+      const endings = await copyDatabase(raw(from), start[WRITE_VERSION_AT] === 2, kept, writers);
+      this.#databases.add(path);
+      for (const ending of endings) await this.#list(path + ending, "0", facts, name + ending);
+      return;
+    }
+    // There are no links to another disk, nor on every file system.
+    await link(raw(from), kept).catch(async () => {
+      await requireFreeSpace(this.#directory, facts.size);
+      await copyFile(raw(from), kept, constants.COPYFILE_FICLONE);
+    });
+    await this.#list(path, "0", facts, name);
+  }
+
+  async #list(path: Bytes, type: Listed["type"], facts: Stats, target = ""): Promise<void> {
+    const time = Math.floor(facts.mtimeMs / 1_000);
+    for (let end = path.indexOf("/"); end !== -1; end = path.indexOf("/", end + 1)) {
+      const folder = path.slice(0, end);
+      if (this.#folders.has(folder)) continue;
+      this.#folders.add(folder);
+      this.#listed.push({ path: folder, type: "5", mode: PRIVATE_FOLDER, time, target: "" });
+    }
+    if (type === "5") this.#folders.add(path);
+    this.#listed.push({ path, type, mode: facts.mode & PERMISSIONS, time, target });
+    this.bytes += BLOCK_BYTES + (type === "0" ? padded(facts.size) : 0);
+    if (this.#listed.length >= LISTED_MAX) await this.#writeList();
+  }
+
+  async #writeList(): Promise<void> {
+    await writeFile(join(this.#directory, `list-${this.#lists++}`), JSON.stringify(this.#listed.splice(0)));
+  }
+
+  /** The caller reads the content of each before it asks for the next. */
+  async *entries(): AsyncGenerator<Entry> {
+    await this.#writeList();
+    for (let list = 0; list < this.#lists; list++) {
+      const text = await readFile(join(this.#directory, `list-${list}`), "utf8");
+      for (const { path, target, ...facts } of JSON.parse(text) as readonly Listed[]) {
+        const entry = { ...facts, path: raw(path), target: "", size: 0, content: [] };
+        if (facts.type === "0") yield { ...entry, ...(await contentOf(join(this.#directory, target))) };
+        else yield { ...entry, target: raw(target) };
+      }
+    }
+  }
+}
+
+async function startOf(path: Buffer): Promise<Buffer> {
+  // A pipe may have taken the place of the file.
+  await using file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  return (await file.read(Buffer.alloc(WRITE_VERSION_AT + 1), 0, WRITE_VERSION_AT + 1, 0)).buffer;
+}
+
+/** A program may still write the file. A small one is read again until it has held still. */
+async function contentOf(path: string): Promise<Pick<Entry, "size" | "content">> {
+  await using file = await open(path, "r");
+  for (let reads = 1; ; reads++) {
+    const before = await file.stat();
+    if (before.size > PIECE_BYTES) return { size: before.size, content: piecesOf(path, before.size) };
+    const { buffer, bytesRead } = await file.read(Buffer.alloc(before.size), 0, before.size, 0);
+    const { size, mtimeMs } = await file.stat();
+    const isEmptied = size === 0 && Math.abs(Date.now() - mtimeMs) < FRESH_MS;
+    const isSteady = size === bytesRead && mtimeMs === before.mtimeMs && !isEmptied;
+    if (isSteady || reads === READS_MAX) return { size: bytesRead, content: [buffer.subarray(0, bytesRead)] };
+    await sleep(READ_AGAIN_MS);
+  }
+}
+
+/** Exactly `size` bytes, which its header has announced: with zeros if the file has been cut since. */
+async function* piecesOf(path: string, size: number): AsyncGenerator<Uint8Array> {
+  await using file = await open(path, "r");
+  for (let position = 0; position < size;) {
+    const piece = Buffer.alloc(Math.min(PIECE_BYTES, size - position));
+    const { bytesRead } = await file.read(piece, 0, piece.length, position);
+    const length = bytesRead === 0 ? piece.length : bytesRead;
+    yield piece.subarray(0, length);
+    position += length;
+  }
+}

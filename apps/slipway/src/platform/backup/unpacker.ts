@@ -1,0 +1,78 @@
+import { chmod, lutimes, mkdir, open, symlink, type FileHandle } from "node:fs/promises";
+
+import { TarError } from "../../storage/tar-header.ts";
+import type { Entry } from "./backup-file.ts";
+import { bytesOf, type Bytes } from "./snapshot.ts";
+
+const PRIVATE_FILE = 0o600;
+const PRIVATE_FOLDER = 0o700;
+/** Without the bits that would let a program run as whoever restores it. */
+const FILE_PERMISSIONS = 0o777;
+/** Files that are synced together. */
+const UNSYNCED_MAX = 64;
+
+type Unpacked = Required<Entry<Buffer>>;
+
+/** Writes the entries of a backup into a directory, and nothing outside of it. */
+export class Unpacker implements AsyncDisposable {
+  readonly #directory: Bytes;
+  readonly #earlier: Bytes;
+  /** Those that were made here, so none of them is a link. */
+  readonly #folders = new Map<Bytes, Pick<Unpacked, "mode" | "time">>();
+  readonly #unsynced: FileHandle[] = [];
+
+  /** Links into the `earlier` directory lead into this one afterwards. */
+  constructor(directory: string, earlier: string) {
+    this.#directory = bytesOf(directory);
+    this.#earlier = bytesOf(earlier);
+  }
+
+  async write({ type, mode, time, content, ...names }: Unpacked): Promise<void> {
+    const path = names.path.toString("latin1");
+    const steps = path.split("/");
+    const isInside = steps.every((step) => !["", ".", ".."].includes(step));
+    if (!isInside || (steps.length > 1 && !this.#folders.has(steps.slice(0, -1).join("/"))))
+      throw new TarError("An entry is in no folder of the archive.");
+    const place = this.#place(path);
+    if (type === "5") {
+      if (!this.#folders.has(path)) await mkdir(place, PRIVATE_FOLDER);
+      this.#folders.set(path, { mode, time });
+    } else if (type === "2") {
+      const target = names.target.toString("latin1");
+      const isOwn = target.startsWith(`${this.#earlier}/`);
+      await symlink(isOwn ? this.#place(target.slice(this.#earlier.length + 1)) : names.target, place);
+      await lutimes(place, time, time);
+    } else {
+      const file = await open(place, "wx", PRIVATE_FILE);
+      this.#unsynced.push(file);
+      for await (const piece of content) await file.writeFile(piece);
+      await file.chmod(mode & FILE_PERMISSIONS);
+      await file.utimes(time, time);
+      if (this.#unsynced.length === UNSYNCED_MAX) await this.#sync();
+    }
+  }
+
+  /** Afterwards everything is on the disk. Folders get their modes last, the inner ones first: some allow no writing. */
+  async finish(): Promise<void> {
+    for (const [path, { mode, time }] of [...this.#folders].toReversed()) {
+      if (process.platform !== "win32") this.#unsynced.push(await open(this.#place(path), "r"));
+      await lutimes(this.#place(path), time, time);
+      await chmod(this.#place(path), mode);
+      if (this.#unsynced.length >= UNSYNCED_MAX) await this.#sync();
+    }
+    await this.#sync();
+  }
+
+  async #sync(): Promise<void> {
+    await Promise.all(this.#unsynced.map((file) => file.sync()));
+    await this[Symbol.asyncDispose]();
+  }
+
+  #place(path: Bytes): Buffer {
+    return Buffer.from(`${this.#directory}/${path}`, "latin1");
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const file of this.#unsynced.splice(0)) await file.close();
+  }
+}

@@ -1,0 +1,121 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { cpSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import type { Socket } from "node:net";
+import { dirname, join } from "node:path";
+import { it } from "node:test";
+import { fileURLToPath } from "node:url";
+
+import { isRunning, TemporaryDirectory, until } from "@holdfast/testkit";
+
+import { holdAgain, startHeld } from "./lifeline.ts";
+
+const PROGRAM = fileURLToPath(new URL("../testing/held-program.ts", import.meta.url));
+
+async function pidFrom(holder: Socket | undefined): Promise<number> {
+  assert.ok(holder !== undefined);
+  const [data] = (await once(holder, "data")) as [Uint8Array];
+  return Number(new TextDecoder().decode(data));
+}
+
+function socketIn(folder: string): string {
+  return readFileSync(join(folder, "line"), "utf8").split("\n")[0];
+}
+
+function start(folder: string, lingerMs?: number): Promise<Socket> {
+  return startHeld({
+    module: PROGRAM,
+    args: [join(folder, "note")],
+    file: join(folder, "line"),
+    directory: folder,
+    environment: {},
+    stdio: "ignore",
+    lingerMs,
+  });
+}
+
+it("a held process survives the change of its holder", async () => {
+  using folder = new TemporaryDirectory();
+  const first = await start(folder.path);
+  const pid = await pidFrom(first);
+  first.destroy();
+  const second = await holdAgain(join(folder.path, "line"));
+  assert.equal(await pidFrom(second), pid);
+  process.kill(pid, "SIGKILL");
+  await until(async () => (await holdAgain(join(folder.path, "line"))) === undefined);
+  assert.equal(existsSync(dirname(socketIn(folder.path))), false);
+});
+
+it("the successor of a killed process removes its socket", async () => {
+  using folder = new TemporaryDirectory();
+  const killed = await start(folder.path);
+  process.kill(await pidFrom(killed), "SIGKILL");
+  await once(killed, "close");
+  const socket = socketIn(folder.path);
+  const next = await start(folder.path, 50);
+  assert.equal(existsSync(dirname(socket)), false);
+  const pid = await pidFrom(next);
+  next.destroy();
+  await until(() => !isRunning(pid));
+});
+
+it("a process that nobody holds ends by itself, and leaves no socket", async () => {
+  using folder = new TemporaryDirectory();
+  const holder = await start(folder.path, 50);
+  const pid = await pidFrom(holder);
+  await new Promise((resolve) => setTimeout(resolve, 200));
+  assert.equal(isRunning(pid), true, "it does not end while it is held");
+  holder.destroy();
+  await until(() => !isRunning(pid));
+  assert.equal(readFileSync(join(folder.path, "note"), "utf8"), "abandoned");
+  assert.equal(existsSync(dirname(socketIn(folder.path))), false);
+});
+
+it("what cannot start is an error, and a damaged file is no process", async () => {
+  using folder = new TemporaryDirectory();
+  const file = join(folder.path, "line");
+  const program = { args: [], file, directory: folder.path, environment: {}, stdio: "ignore" } as const;
+  await assert.rejects(startHeld({ ...program, module: join(folder.path, "none.js") }), /exit code 1/);
+  writeFileSync(file, "");
+  assert.equal(await holdAgain(file), undefined);
+});
+
+for (const [what, change] of Object.entries({
+  deleted: (data) => rmSync(data, { recursive: true }),
+  moved: (data) => renameSync(data, `${data}.moved`),
+  "replaced by a copy": (data) => {
+    rmSync(data, { recursive: true });
+    cpSync(`${data}.copy`, data, { recursive: true });
+  },
+})) {
+  it(`a process without a time limit ends when its folder is ${what}, and no copy leads to it`, async () => {
+    using folder = new TemporaryDirectory();
+    const data = folder.make("data");
+    const holder = await start(data);
+    const pid = await pidFrom(holder);
+    cpSync(data, `${data}.copy`, { recursive: true });
+    change(data);
+    const holders = await Promise.all(
+      ["", ".copy", ".moved"].map((end) => holdAgain(join(data + end, "line"))),
+    );
+    for (const each of [holder, ...holders]) each?.destroy();
+    assert.deepEqual(holders, [undefined, undefined, undefined]);
+    await until(() => !isRunning(pid));
+  });
+}
+
+it("a process is found after the temporary folder was cleared, also by the file of an earlier Slipway", async () => {
+  using folder = new TemporaryDirectory();
+  const first = await start(folder.path);
+  const pid = await pidFrom(first);
+  const socket = socketIn(folder.path);
+  rmSync(dirname(socket), { recursive: true });
+  first.destroy();
+  await until(() => existsSync(socket));
+  writeFileSync(join(folder.path, "line"), socket);
+  const second = await holdAgain(join(folder.path, "line"));
+  assert.equal(await pidFrom(second), pid);
+  second.destroy();
+  rmSync(join(folder.path, "line"));
+  await until(() => !isRunning(pid));
+});

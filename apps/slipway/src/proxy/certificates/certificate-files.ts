@@ -1,0 +1,127 @@
+import { X509Certificate, createPrivateKey, type KeyObject } from "node:crypto";
+import { readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+import type { Certificate } from "../certificate.ts";
+
+/** Larger files are neither certificates nor keys. */
+const FILE_BYTES_MAX = 262_144;
+/** Readable for nobody else. */
+const PRIVATE_MODE = 0o600;
+const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+const KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]+-----END [A-Z ]*PRIVATE KEY-----/g;
+
+export interface FoundCertificates {
+  readonly certificates: readonly Certificate[];
+  /** Files that cannot be used, and why. */
+  readonly problems: readonly FileProblem[];
+}
+
+interface FileProblem {
+  readonly message: string;
+  /** Host names that the file would be for. */
+  readonly hosts: readonly string[];
+}
+
+interface Chain {
+  readonly path: string;
+  readonly pem: string;
+  readonly length: number;
+  readonly leaf: X509Certificate;
+}
+
+/**
+ * Reads the certificates and private keys in a folder and in the folders in it. Names do not matter: a key belongs to the
+ * certificate that has its public half. So the folders of certbot and others can be used as they are.
+ */
+export function readCertificates(folder: string, now: number): FoundCertificates {
+  const problems: FileProblem[] = [];
+  const chains: Chain[] = [];
+  const keys: KeyObject[] = [];
+  for (const { path } of filesOf(folder)) {
+    try {
+      const text = readFileSync(path, "latin1");
+      const certificates = text.match(CERTIFICATE) ?? [];
+      const [first] = certificates;
+      if (first !== undefined) {
+        const leaf = new X509Certificate(first);
+        // Those of authorities only belong to the chains of others.
+        if (!leaf.ca || leaf.subjectAltName !== undefined)
+          chains.push({ path, pem: `${certificates.join("\n")}\n`, length: certificates.length, leaf });
+      }
+      for (const key of text.match(KEY) ?? []) keys.push(createPrivateKey(key));
+    } catch (error) {
+      const reason = error instanceof Error ? error.message : String(error);
+      problems.push({ message: `${path} cannot be read: ${reason}`, hosts: [] });
+    }
+  }
+  const best = new Map<string, Chain & { readonly key: string }>();
+  for (const chain of chains) {
+    const key = keys.find((each) => chain.leaf.checkPrivateKey(each));
+    const problem = problemOf(chain.leaf, key, now);
+    if (problem !== undefined || key === undefined) {
+      problems.push({ message: `${chain.path} is not used: ${problem}.`, hosts: hostsOf(chain.leaf) });
+      continue;
+    }
+    for (const host of hostsOf(chain.leaf)) {
+      const other = best.get(host);
+      if (other !== undefined && !isBetter(chain, other)) continue;
+      best.set(host, { ...chain, key: key.export({ type: "pkcs8", format: "pem" }).toString() });
+    }
+  }
+  const certificates = [...best].map(([host, { pem, key }]) => ({ host, certificate: pem, key }));
+  return { certificates, problems };
+}
+
+/** Changes when a file does. */
+export function stateOf(folder: string): string {
+  return JSON.stringify(filesOf(folder));
+}
+
+/** Throws unless a text has a certificate for the host name, with its key, that is still valid at a time. */
+export function checkCertificate(text: string, host: string, at: number): void {
+  const [[certificate], [key]] = [text.match(CERTIFICATE) ?? [], text.match(KEY) ?? []];
+  if (certificate === undefined || key === undefined) throw new Error("it is no certificate");
+  const leaf = new X509Certificate(certificate);
+  if (leaf.checkHost(host, { subject: "never" }) === undefined)
+    throw new Error("it is for another host name");
+  if (!leaf.checkPrivateKey(createPrivateKey(key))) throw new Error("it is for another private key");
+  if (leaf.validToDate.getTime() <= at)
+    throw new Error(`it is valid until ${leaf.validToDate.toISOString()}`);
+}
+
+/** A crash leaves the file as it was, or whole. */
+export function writePrivate(path: string, text: string): void {
+  writeFileSync(`${path}.new`, text, { mode: PRIVATE_MODE, flush: true });
+  renameSync(`${path}.new`, path);
+}
+
+function problemOf(leaf: X509Certificate, key: KeyObject | undefined, now: number): string | undefined {
+  if (key === undefined) return "none of the private keys in the folder belongs to it";
+  if (leaf.validToDate.getTime() <= now) return `it has expired on ${leaf.validToDate.toISOString()}`;
+  return hostsOf(leaf).length === 0 ? "it names no host" : undefined;
+}
+
+/** The one that is valid for longer, and of the same one the file with the longer chain. */
+function isBetter(chain: Chain, other: Chain): boolean {
+  const longer = chain.leaf.validToDate.getTime() - other.leaf.validToDate.getTime();
+  return longer > 0 || (longer === 0 && chain.length > other.length);
+}
+
+function hostsOf({ subjectAltName = "" }: X509Certificate): readonly string[] {
+  return [...subjectAltName.matchAll(/DNS:([\w.*-]+)/g)].map(([, host = ""]) => host.toLowerCase());
+}
+
+function filesOf(folder: string): readonly { readonly path: string; readonly changedMs: number }[] {
+  const within = (directory: string, depth: number): ReturnType<typeof filesOf> =>
+    readdirSync(directory)
+      .toSorted()
+      .flatMap((name) => {
+        const path = join(directory, name);
+        const facts = statSync(path, { throwIfNoEntry: false }); // Follows links, as certbot makes them.
+        if (facts?.isDirectory() === true) return depth === 0 ? [] : within(path, depth - 1);
+        if (facts?.isFile() !== true || facts.size > FILE_BYTES_MAX) return [];
+        return [{ path, changedMs: facts.mtimeMs }];
+      });
+  return within(folder, 1);
+}

@@ -1,0 +1,330 @@
+import assert from "node:assert/strict";
+import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, it } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+
+import { makeCertificate, TemporaryDirectory } from "@holdfast/testkit";
+
+import type { Certificate } from "../certificate.ts";
+import { CertificateKeeper } from "./certificate-keeper.ts";
+import { OrderError } from "./order-failures.ts";
+
+const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
+const DAY_MS = 24 * HOUR_MS;
+
+/** A keeper that looks as often as the test says, at the time that the test says. */
+class Rig {
+  readonly folder = new TemporaryDirectory();
+  readonly orders: string[] = [];
+  readonly warnings: string[] = [];
+  /** Host names whose state has changed. */
+  readonly changes: string[] = [];
+  now = Date.now();
+  days = 90;
+  failure: string | undefined;
+  /** Answers in the place of a working authority, unless it returns undefined. */
+  instead: (host: string) => Promise<string> | undefined = () => undefined;
+  authority = { isPrivate: false, account: "first" };
+  served: readonly Certificate[] = [];
+  #wake: () => void = () => undefined;
+  #asleep = Promise.withResolvers<void>();
+  #keeper: CertificateKeeper | undefined;
+
+  get users(): string {
+    return join(this.folder.path, "users");
+  }
+
+  /** Starts it, as after a restart of Slipway. Resolves when it has looked. */
+  async open(hosts: readonly string[]): Promise<void> {
+    this.#keeper?.close();
+    mkdirSync(this.users, { recursive: true });
+    this.#asleep = Promise.withResolvers();
+    this.#keeper = new CertificateKeeper({
+      clock: {
+        now: () => this.now,
+        sleep: (_, signal) =>
+          new Promise((resolve, reject) => {
+            this.#wake = resolve;
+            signal?.addEventListener("abort", () => reject(new Error("closed")));
+            this.#asleep.resolve();
+          }),
+      },
+      userFolder: this.users,
+      ownFolder: join(this.folder.path, "own"),
+      order: (host) => {
+        this.orders.push(host);
+        const other = this.instead(host);
+        if (other !== undefined) return other;
+        if (this.failure !== undefined) return Promise.reject(new Error(this.failure));
+        const validUntil = new Date(this.now + this.days * DAY_MS);
+        const validFrom = new Date(this.now - HOUR_MS);
+        const { cert, key } = makeCertificate({ names: [host], validFrom, validUntil });
+        return Promise.resolve(cert + key);
+      },
+      authority: this.authority,
+      hosts: () => hosts,
+      onCertificates: (all) => (this.served = all),
+      onWarning: (message) => this.warnings.push(message),
+    });
+    this.#keeper.onChange((changed) => this.changes.push(...changed));
+    void this.#keeper.run();
+    await this.#asleep.promise;
+    await turn();
+  }
+
+  get keeper(): CertificateKeeper {
+    assert.ok(this.#keeper !== undefined);
+    return this.#keeper;
+  }
+
+  async after(ms: number): Promise<void> {
+    this.now += ms;
+    this.#asleep = Promise.withResolvers();
+    this.#wake();
+    await this.#asleep.promise;
+    await turn();
+  }
+
+  close(): void {
+    this.#keeper?.close();
+    this.folder[Symbol.dispose]();
+  }
+}
+
+describe("certificates", () => {
+  let rig: Rig;
+  beforeEach(() => (rig = new Rig()));
+  afterEach(() => rig.close());
+  const hosts = (): readonly string[] => rig.served.map(({ host }) => host).toSorted();
+
+  it("are ordered for what is public, and renewed 30 days before they expire", async () => {
+    await rig.open(["shop.localhost", "shop.example", "10.0.0.1", "www.shop.example"]);
+    await rig.after(0);
+    assert.deepEqual(rig.orders, ["shop.example", "www.shop.example"]);
+    assert.deepEqual(hosts(), ["shop.example", "www.shop.example"]);
+    const own = join(rig.folder.path, "own");
+    for (const name of readdirSync(own)) assert.equal(statSync(join(own, name)).mode & 0o077, 0, name);
+
+    await rig.open(["shop.example"]);
+    await rig.after(59 * DAY_MS);
+    assert.equal(rig.orders.length, 2);
+    await rig.after(2 * DAY_MS);
+    assert.deepEqual(rig.orders.slice(2), ["shop.example"]);
+  });
+
+  it("are ordered again after a failure, later each time, whether Slipway is restarted or not", async () => {
+    rig.failure = "The host name does not lead here";
+    await rig.open(["shop.example"]);
+    await rig.open(["shop.example"]);
+    await rig.after(HOUR_MS - 1);
+    assert.equal(rig.orders.length, 1);
+    assert.match(
+      rig.warnings.join(),
+      /No certificate for shop\.example: The host name does not lead here\. .* in 1 h/,
+    );
+    await rig.after(1);
+    assert.equal(rig.orders.length, 2);
+    await rig.after(HOUR_MS);
+    assert.equal(rig.orders.length, 2);
+    rig.failure = undefined;
+    await rig.after(HOUR_MS);
+    assert.deepEqual(hosts(), ["shop.example"]);
+  });
+
+  it("say who has signed them and until when, or why there is none; what has failed can be tried again at once", async () => {
+    rig.failure = "The host name does not lead here";
+    await rig.open(["shop.example", "shop.internal"]);
+    const { problem, retryAt, hint } = rig.keeper.stateOf("shop.example");
+    assert.equal(problem, "The host name does not lead here.");
+    assert.equal(retryAt, rig.now + HOUR_MS);
+    assert.match(hint ?? "", /DNS/);
+    assert.match(rig.keeper.stateOf("shop.internal").problem ?? "", /not public/);
+    assert.match(rig.keeper.stateOf("blog.example").problem ?? "", /Nothing is live/);
+
+    rig.keeper.retry("shop.example");
+    assert.deepEqual(rig.keeper.stateOf("shop.example"), {});
+    await rig.after(0);
+    assert.equal(rig.keeper.stateOf("shop.example").retryAt, rig.now + 2 * HOUR_MS);
+    rig.failure = undefined;
+    rig.changes.length = 0;
+    rig.keeper.retry("shop.example");
+    await rig.after(0);
+    assert.deepEqual(rig.changes, ["shop.example", "shop.example"], "it is being ordered, and then there");
+    const { issuer, validUntil = 0, ...rest } = rig.keeper.stateOf("shop.example");
+    assert.equal(issuer, "shop.example");
+    assert.ok(Math.abs(validUntil - rig.now - 90 * DAY_MS) < DAY_MS);
+    assert.deepEqual(rest, {});
+  });
+
+  for (const lifeMs of [5 * MINUTE_MS, DAY_MS, 6 * DAY_MS]) {
+    it(`of ${lifeMs / MINUTE_MS} minutes are renewed when a third is left, though they are dated back`, async () => {
+      rig.days = lifeMs / DAY_MS;
+      await rig.open(["shop.example"]);
+      await rig.after(0.6 * lifeMs);
+      await rig.open(["shop.example"]);
+      assert.equal(rig.orders.length, 1);
+      await rig.after(0.1 * lifeMs);
+      await rig.after(0.1 * lifeMs);
+      assert.equal(rig.orders.length, 2);
+    });
+  }
+
+  it("of ten years are renewed in their last 30 days", async () => {
+    rig.days = 3_650;
+    await rig.open(["shop.example"]);
+    await rig.after(3_619 * DAY_MS);
+    assert.equal(rig.orders.length, 1);
+    await rig.after(2 * DAY_MS);
+    assert.equal(rig.orders.length, 2);
+  });
+
+  it("of an hour are tried again before they expire", async () => {
+    rig.days = 1 / 24;
+    await rig.open(["shop.example"]);
+    rig.failure = "Not now";
+    await rig.after(41 * MINUTE_MS);
+    const { problem, issuer } = rig.keeper.stateOf("shop.example");
+    assert.deepEqual([problem, issuer], ["It is not renewed yet. Not now.", "shop.example"]);
+    rig.failure = undefined;
+    await rig.after(10 * MINUTE_MS);
+    assert.equal(rig.keeper.stateOf("shop.example").problem, undefined);
+    assert.equal(rig.orders.length, 3);
+  });
+
+  it("that cannot be used replace nothing, and are not ordered again and again", async () => {
+    await rig.open(["shop.example"]);
+    const before = rig.served;
+    await rig.after(61 * DAY_MS - 1);
+    const good = rig.served;
+    assert.notDeepEqual(good, before);
+    rig.now += 61 * DAY_MS;
+    const make = (host: string, lifeMs = DAY_MS) =>
+      makeCertificate({ names: [host], validUntil: new Date(rig.now + lifeMs) });
+    const [other, brief] = [make("other.example"), make("shop.example", 5_000)];
+    for (const [pem, reason] of [
+      ["<html>", /no certificate/],
+      [other.cert + other.key, /another host name/],
+      [make("shop.example").cert + other.key, /another private key/],
+      [brief.cert + brief.key, /valid until/],
+    ] as const) {
+      rig.instead = () => Promise.resolve(pem);
+      rig.orders.length = 0;
+      rig.keeper.retry("shop.example");
+      await rig.after(0);
+      await rig.after(0);
+      assert.match(rig.keeper.stateOf("shop.example").problem ?? "", reason);
+      assert.equal(rig.orders.length, 1);
+      assert.deepEqual(rig.served, good);
+    }
+  });
+
+  it("are ordered and read while the orders of other host names hang, eight at a time", async () => {
+    const names = Array.from({ length: 12 }, (_, index) => `shop${index}.example`);
+    rig.instead = (host) => (host === names[0] ? new Promise(() => undefined) : undefined);
+    await rig.open(names);
+    const { cert, key } = makeCertificate({ names: ["bought.example"] });
+    writeFileSync(join(rig.users, "bought.pem"), cert + key);
+    await rig.after(HOUR_MS);
+    assert.deepEqual(hosts(), ["bought.example", ...names.slice(1)].toSorted());
+    assert.deepEqual(rig.orders, names);
+    assert.deepEqual(rig.keeper.stateOf("shop0.example"), {});
+
+    rig.instead = () => new Promise(() => undefined);
+    await rig.open(names.map((name) => `www.${name}`));
+    await rig.after(0);
+    assert.equal(rig.orders.length, 12 + 8);
+  });
+
+  it("are not ordered at every start of a Slipway that keeps ending", async () => {
+    rig.instead = () => new Promise(() => undefined);
+    for (let starts = 0; starts < 5; starts++) await rig.open(["shop.example"]);
+    assert.equal(rig.orders.length, 2);
+    assert.match(rig.keeper.stateOf("shop.example").problem ?? "", /Slipway ended/);
+    await rig.after(MINUTE_MS);
+    assert.equal(rig.orders.length, 3);
+  });
+
+  for (const [kind, askedMs, waitMs] of [
+    ["later", 2 * DAY_MS, 2 * DAY_MS],
+    ["later", 20 * MINUTE_MS, 20 * MINUTE_MS],
+    ["later", 0, MINUTE_MS],
+    ["later", Infinity, 7 * DAY_MS],
+    ["outage", undefined, 5 * MINUTE_MS],
+  ] as const) {
+    it(`wait ${waitMs} ms after "${kind}" with ${askedMs} ms, also across a restart`, async () => {
+      rig.instead = () => Promise.reject(new OrderError("No", { kind, hint: "Wait.", askedMs }));
+      await rig.open(["shop.example"]);
+      await rig.open(["shop.example"]);
+      assert.deepEqual(rig.keeper.stateOf("shop.example"), {
+        problem: "No.",
+        hint: "Wait.",
+        retryAt: rig.now + waitMs,
+      });
+      await rig.after(waitMs - 1);
+      assert.equal(rig.orders.length, 1);
+      await rig.after(1);
+      assert.equal(rig.orders.length, 2);
+    });
+  }
+
+  it("wait as an earlier version has noted, but not for the failures of another account", async () => {
+    await rig.open([]);
+    const old = { "old.example": { count: 1, retryAt: rig.now + HOUR_MS, reason: "No." } };
+    writeFileSync(join(rig.folder.path, "own", "failures.json"), JSON.stringify(old));
+    rig.failure = "The binding is wrong";
+    await rig.open(["old.example", "shop.example"]);
+    rig.failure = undefined;
+    rig.authority = { isPrivate: false, account: "second" };
+    await rig.open(["old.example", "shop.example"]);
+    assert.deepEqual(hosts(), ["shop.example"]);
+  });
+
+  it("for internal names are ordered from an authority of one's own", async () => {
+    rig.authority = { isPrivate: true, account: "first" };
+    await rig.open(["wiki.corp.internal", "nas.local", "shop.localhost", "10.0.0.1"]);
+    assert.deepEqual(hosts(), ["nas.local", "wiki.corp.internal"]);
+  });
+
+  it("are renewed while the users' folder is gone, whose certificates stay", async () => {
+    await rig.open(["shop.example"]);
+    const { cert, key } = makeCertificate({ names: ["bought.example"] });
+    writeFileSync(join(rig.users, "bought.pem"), cert + key);
+    await rig.after(0);
+    rmSync(rig.users, { recursive: true });
+    await rig.after(61 * DAY_MS);
+    await rig.after(0);
+    assert.equal(rig.orders.length, 2);
+    assert.deepEqual(hosts(), ["bought.example", "shop.example"]);
+    assert.equal(rig.warnings.length, 1);
+  });
+
+  it("of users are replaced by ordered ones when they expire", async () => {
+    const validUntil = new Date(rig.now + 10 * DAY_MS);
+    const { cert, key } = makeCertificate({ names: ["*.shop.example"], validUntil });
+    await rig.open([]);
+    writeFileSync(join(rig.users, "shop.pem"), cert + key);
+    await rig.open(["www.shop.example"]);
+    assert.deepEqual(hosts(), ["*.shop.example"]);
+    assert.match(rig.keeper.stateOf("www.shop.example").problem ?? "", /expires soon/);
+    assert.deepEqual(rig.orders, []);
+    await rig.after(11 * DAY_MS);
+    assert.deepEqual(hosts(), ["www.shop.example"]);
+    assert.deepEqual(rig.orders, ["www.shop.example"]);
+  });
+
+  it("of users come first, are read when they change, and are not ordered", async () => {
+    const { cert, key } = makeCertificate({ names: ["*.shop.example"] });
+    await rig.open([]);
+    assert.deepEqual(hosts(), []);
+    writeFileSync(join(rig.users, "shop.pem"), cert);
+    await rig.after(0);
+    assert.match(rig.warnings.join(), /none of the private keys/);
+    writeFileSync(join(rig.users, "shop.key"), key);
+    await rig.after(0);
+    assert.deepEqual(hosts(), ["*.shop.example"]);
+    await rig.open(["www.shop.example"]);
+    assert.deepEqual(rig.orders, []);
+  });
+});

@@ -1,0 +1,153 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { Agent, createServer, request, type Server } from "node:http";
+import type { AddressInfo } from "node:net";
+import { afterEach, beforeEach, it } from "node:test";
+
+import { isRunning, TemporaryDirectory, until } from "@holdfast/testkit";
+
+import { fetchPage } from "../testing/slipway-process.ts";
+import { EdgeProcess } from "./edge-process.ts";
+import { EdgeServer } from "./edge-server.ts";
+import { HOST, ServedRegion } from "./testing/edge-rig.ts";
+
+let folder: TemporaryDirectory;
+let application: Server;
+let region: ServedRegion;
+const warnings: string[] = [];
+const edges: EdgeServer[] = [];
+
+beforeEach(async () => {
+  folder = new TemporaryDirectory();
+  region = new ServedRegion("fra");
+  application = createServer((_, response) => void setTimeout(() => response.end("ahoy"), 5));
+  await new Promise<void>((resolve) => application.listen(0, "127.0.0.1", resolve));
+  region.serve("shop-1", (application.address() as AddressInfo).port);
+  warnings.length = 0;
+});
+afterEach(async () => {
+  for (const edge of edges.splice(0)) await edge.close();
+  application.close();
+  application.closeAllConnections();
+  folder[Symbol.dispose]();
+});
+
+/** The edge of one Slipway after another on the same data directory. */
+async function open(
+  version = "1",
+  wanted = 0,
+): Promise<{ edge: EdgeServer; front: EdgeProcess; port: number }> {
+  const front = new EdgeProcess({
+    dataDirectory: folder.path,
+    version,
+    onWarning: (message) => warnings.push(message),
+  });
+  const edge = new EdgeServer([region], front);
+  edges.push(edge);
+  edge.route(HOST, { deployment: "shop-1", version: 1 });
+  return { edge, front, port: await edge.listen(wanted) };
+}
+
+it("the edge outlives its Slipway, and the next one takes it over", async () => {
+  const first = await open();
+  const { pid } = first.front;
+  await first.edge.close({ keep: true });
+  assert.equal((await fetchPage(first.port, HOST)).body, "ahoy");
+
+  const second = await open();
+  assert.equal(second.front.pid, pid);
+  assert.equal(second.port, first.port);
+  await until(() => second.edge.lastVisit(HOST) !== undefined); // By the page above, which nobody else has counted.
+  assert.deepEqual(await second.edge.visit(HOST, AbortSignal.timeout(60_000)), {
+    status: 200,
+    deployment: "shop-1",
+  });
+
+  assert.deepEqual(warnings, []);
+  await second.edge.close();
+  await until(() => !isRunning(pid));
+  await assert.rejects(fetchPage(first.port, HOST), /ECONNREFUSED/);
+});
+
+it("a port that cannot be used is reported", async () => {
+  const { port: taken } = application.address() as AddressInfo;
+  const { port } = await open("1", taken);
+  assert.notEqual(port, taken);
+  assert.match(warnings.join(), new RegExp(`Port ${taken} cannot be used: .* served on ${port}\\.`));
+});
+
+it("an edge that dies is started again on the same port, and knows everything", async () => {
+  const { edge, front, port } = await open();
+  const { pid } = front;
+  process.kill(pid, "SIGKILL");
+  await until(() => front.pid !== pid);
+  await until(async () => (await fetchPage(port, HOST).catch(() => undefined))?.body === "ahoy");
+  assert.match(warnings.join(), /started again/);
+  const { signal } = new AbortController();
+  await edge.whenDrained("shop-1", signal);
+});
+
+it("a drain that was given up keeps no visitor waiting", async () => {
+  const { edge, port } = await open();
+  const reached = Promise.withResolvers();
+  const slow = createServer((_, response) => reached.resolve(response)).listen(0, "127.0.0.1");
+  await once(slow, "listening");
+  region.serve("shop-2", slow.address().port);
+  edge.route(HOST, { deployment: "shop-2", version: 2 });
+  await edge.whenDrained("", AbortSignal.timeout(60_000));
+  const first = fetchPage(port, HOST);
+  const response = await reached.promise;
+  await assert.rejects(edge.whenDrained("shop-2", AbortSignal.timeout(10), { isLive: true }));
+  await edge.whenDrained("", AbortSignal.timeout(60_000));
+  response.end();
+  await first;
+  // A request that waited would be sent to where the host name leads by then.
+  slow.on("request", (_, next) => next.end("at once"));
+  const second = fetchPage(port, HOST);
+  await until(() => edge.traffic()[0]?.requests === 2);
+  edge.route(HOST, { deployment: "shop-1", version: 3 });
+  assert.equal((await second).body, "at once");
+  slow.close();
+});
+
+it("another version of its program takes its place without a lost request", async () => {
+  const first = await open("1");
+  const agent = new Agent({ keepAlive: true });
+  const failed: string[] = [];
+  let answers = 0;
+  let isOver = false;
+  const visiting = [undefined, undefined, agent, agent].map(async (kept) => {
+    while (!isOver) {
+      await new Promise<void>((resolve) => {
+        const options = {
+          host: "127.0.0.1",
+          port: first.port,
+          headers: { host: HOST },
+          agent: kept ?? false,
+        };
+        const visit = request(options, (response) => {
+          if (response.statusCode !== 200) failed.push(`status ${response.statusCode}`);
+          answers += 1;
+          response.resume().once("close", resolve);
+        });
+        visit.once("error", (error) => {
+          failed.push(error.message);
+          resolve();
+        });
+        visit.end();
+      });
+    }
+  });
+  const { pid } = first.front;
+  await first.edge.close({ keep: true });
+  const second = await open("2");
+  assert.notEqual(second.front.pid, pid);
+  assert.equal(second.port, first.port);
+  const before = answers;
+  await until(() => answers > before + 50 && !isRunning(pid));
+  isOver = true;
+  await Promise.all(visiting);
+  agent.destroy();
+  assert.deepEqual(failed, []);
+  assert.deepEqual(warnings, []);
+});

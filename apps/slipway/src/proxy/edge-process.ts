@@ -1,0 +1,240 @@
+import { createHash } from "node:crypto";
+import { closeSync, mkdirSync, openSync, readdirSync, readFileSync } from "node:fs";
+import type { Socket } from "node:net";
+import { dirname, join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+
+import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
+import { killLeftovers, OWNER_VARIABLE } from "../processes/leftovers.ts";
+import { holdAgain, LINGER_MS, startHeld } from "../processes/lifeline.ts";
+import type { Certificate } from "./certificate.ts";
+import type { Front, FrontSettings, Ports } from "./front.ts";
+import { onMessage, sendMessage, type Order, type Report } from "./messages.ts";
+import type { Snapshot } from "./snapshot.ts";
+
+const PROGRAM = fileURLToPath(new URL("program.ts", import.meta.url));
+/** Wait before a process that ended at once is started again, ms. Each time doubles it. */
+const BACKOFF_MS = 50;
+const BACKOFF_MS_MAX = 5_000;
+const LOG_MODE = 0o600;
+const FOLDER_MODE = 0o700;
+
+export interface EdgeProcessOptions {
+  readonly dataDirectory: string;
+  readonly onWarning: (message: string) => void;
+  /** How long it goes on without a Slipway, ms. Default: no limit. */
+  readonly lingerMs?: number;
+  /** Which version of the program to run. Default: what its source code says. */
+  readonly version?: string;
+}
+
+/** The front in a process of its own. That of an earlier Slipway is taken over, and one that dies is started again. */
+export class EdgeProcess implements Front {
+  readonly #options: EdgeProcessOptions;
+  readonly #directory: string;
+  readonly #version: string;
+  /** By the id of their order. */
+  readonly #draining = new Map<number, { readonly order: Order; readonly tell: () => void }>();
+  readonly #lastVisits = new Map<string, number>();
+  #onWanted: (host: string, deployment: string) => void = () => undefined;
+  #snapshot: Snapshot | undefined;
+  #certificates: readonly Certificate[] | undefined;
+  #traffic: readonly HostTraffic[] = [];
+  #connection: Socket | undefined;
+  #ports: Ports | undefined;
+  #isClosed = false;
+  #drains = 0;
+  /** Process id of the program. */
+  pid = 0;
+
+  constructor(options: EdgeProcessOptions) {
+    this.#options = options;
+    this.#directory = dirname(this.#file);
+    this.#version = options.version ?? versionOfProgram(options.lingerMs ?? LINGER_MS);
+  }
+
+  listen(settings: FrontSettings): Promise<Ports> {
+    return this.#connect(settings);
+  }
+
+  take(snapshot: Snapshot): void {
+    this.#snapshot = snapshot;
+    this.#send({ kind: "take", snapshot });
+  }
+
+  certificates(all: readonly Certificate[]): void {
+    this.#certificates = all;
+    this.#send({ kind: "certificates", all });
+  }
+
+  async whenDrained(deployment: string, signal: AbortSignal, options: DrainOptions = {}): Promise<void> {
+    signal.throwIfAborted();
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const id = this.#drains++;
+    const order = { kind: "drain", id, deployment, options } as const;
+    const onAbort = (): void => {
+      this.#send({ kind: "forget", id });
+      reject(signal.reason as Error);
+    };
+    signal.addEventListener("abort", onAbort, { once: true });
+    this.#draining.set(id, { order, tell: resolve });
+    this.#send(order);
+    await promise.finally(() => {
+      this.#draining.delete(id);
+      signal.removeEventListener("abort", onAbort);
+    });
+  }
+
+  onWanted(listener: (host: string, deployment: string) => void): void {
+    this.#onWanted = listener;
+  }
+
+  lastVisit(host: string): number | undefined {
+    return this.#lastVisits.get(host);
+  }
+
+  traffic(): readonly HostTraffic[] {
+    return this.#traffic;
+  }
+
+  async close({ keep = false }: { readonly keep?: boolean } = {}): Promise<void> {
+    this.#isClosed = true;
+    const connection = this.#connection;
+    if (connection === undefined || connection.destroyed) return;
+    const closed = new Promise((resolve) => connection.once("close", resolve));
+    if (keep) connection.end();
+    else this.#send({ kind: "close" });
+    await closed;
+  }
+
+  /** Resolves when the process listens, and knows what this one knows. */
+  async #connect(settings: FrontSettings): Promise<Ports> {
+    const known = await holdAgain(this.#file);
+    // One that cannot be reached, such as that of a data directory that was here before, may still have the ports.
+    if (known === undefined) killLeftovers(this.#directory);
+    const connection = known ?? (await this.#start());
+    const held = Promise.withResolvers<string>();
+    const listening = Promise.withResolvers<Ports>();
+    let isServing = false;
+    onMessage<Report>(connection, (report) => {
+      if (report.kind === "held") {
+        this.pid = report.pid;
+        held.resolve(report.program);
+      } else if (report.kind === "listening") listening.resolve(report.ports);
+      else if (report.kind === "failed") listening.reject(new Error(report.message));
+      else this.#hear(report);
+    });
+    connection.once("close", () => {
+      for (const awaited of [held, listening]) awaited.reject(new Error("it has ended"));
+      if (isServing) void this.#connectAgain(settings);
+    });
+    for (const { promise } of [held, listening]) promise.catch(() => undefined); // They may fail before they are waited for.
+    if (known !== undefined && (await held.promise) !== this.#version) {
+      await this.#replace(connection);
+      return this.#connect(settings);
+    }
+    this.#connection = connection;
+    // The snapshot first: whoever connects is answered from it.
+    if (this.#certificates !== undefined) this.certificates(this.#certificates);
+    if (this.#snapshot !== undefined) this.take(this.#snapshot);
+    this.#send({ kind: "listen", settings, last: this.#ports });
+    for (const { order } of this.#draining.values()) this.#send(order);
+    const ports = await listening.promise;
+    isServing = true;
+    this.#warnOfOthers(settings.port, this.#ports?.port, ports.port);
+    this.#warnOfOthers(settings.tlsPort, this.#ports?.tlsPort, ports.tlsPort);
+    this.#ports = ports;
+    return ports;
+  }
+
+  /** Visitors look for the port that was asked for, or that they have used before. */
+  #warnOfOthers(wanted = 0, before = wanted, present = before): void {
+    if (before === 0 || before === present) return;
+    const reason = "another program has it, or it needs more rights";
+    this.#options.onWarning(`Port ${before} cannot be used: ${reason}. Visitors are served on ${present}.`);
+  }
+
+  async #connectAgain(settings: FrontSettings): Promise<void> {
+    if (this.#isClosed) return;
+    this.#options.onWarning("The edge's process has ended, and is started again.");
+    for (let pause = BACKOFF_MS; !this.#isClosed; pause = Math.min(2 * pause, BACKOFF_MS_MAX)) {
+      try {
+        await this.#connect(settings);
+        return;
+      } catch (error) {
+        this.#options.onWarning(`The edge could not be started: ${String(error)}`);
+        await delay(pause);
+      }
+    }
+  }
+
+  get #file(): string {
+    return edgeLineIn(this.#options.dataDirectory);
+  }
+
+  #start(launch?: (args: readonly string[]) => void): Promise<Socket> {
+    const directory = this.#directory;
+    mkdirSync(directory, { recursive: true, mode: FOLDER_MODE });
+    const log = openSync(join(directory, "edge.log"), "a", LOG_MODE);
+    return startHeld({
+      module: PROGRAM,
+      args: [this.#version],
+      file: this.#file,
+      lingerMs: this.#options.lingerMs ?? LINGER_MS,
+      directory,
+      environment: { [OWNER_VARIABLE]: directory },
+      stdio: ["ignore", log, log],
+      ...(launch === undefined ? {} : { launch }),
+    }).finally(() => closeSync(log));
+  }
+
+  /** The process that runs another version starts this one, and passes its ports on. If it cannot, it ends. */
+  async #replace(old: Socket): Promise<void> {
+    try {
+      const next = await this.#start((args) => sendMessage(old, { kind: "replace", args }));
+      next.destroy();
+      old.destroy();
+    } catch (error) {
+      this.#options.onWarning(String(error));
+      const ended = new Promise((resolve) => old.once("close", resolve));
+      sendMessage(old, { kind: "close" });
+      await ended;
+    }
+  }
+
+  #hear(report: Report): void {
+    switch (report.kind) {
+      case "wanted":
+        return this.#onWanted(report.host, report.deployment);
+      case "drained":
+        return this.#draining.get(report.id)?.tell();
+      case "problem":
+        return this.#options.onWarning(report.message);
+      case "traffic":
+        this.#traffic = report.hosts;
+        for (const { host, lastVisit } of report.hosts) this.#lastVisits.set(host, lastVisit);
+        return;
+      default:
+    }
+  }
+
+  #send(order: Order): void {
+    if (this.#connection !== undefined) sendMessage(this.#connection, order);
+  }
+}
+
+/** The file by which the edge of a data directory is found. */
+export function edgeLineIn(dataDirectory: string): string {
+  return join(dataDirectory, "edge", "socket");
+}
+
+/** Changes with the source code of the edge, with Node, and with what the program is told only at its start. */
+function versionOfProgram(lingerMs: number): string {
+  const digest = createHash("sha256").update(`${process.version} ${lingerMs}`);
+  const folder = fileURLToPath(new URL(".", import.meta.url));
+  for (const name of readdirSync(folder).toSorted()) {
+    if (name.endsWith(".ts") && !name.endsWith(".test.ts")) digest.update(readFileSync(join(folder, name)));
+  }
+  return digest.digest("hex");
+}

@@ -1,0 +1,411 @@
+import assert from "node:assert/strict";
+import { request as httpRequest, type IncomingMessage, type ServerResponse } from "node:http";
+import { connect, createServer as createTcpServer, type AddressInfo, type Socket } from "node:net";
+import { afterEach, beforeEach, describe, it } from "node:test";
+
+import { fetchPage } from "../testing/slipway-process.ts";
+import { EdgeServer } from "./edge-server.ts";
+import { FRONT_DEFAULTS } from "./front.ts";
+import { EdgeRig, HOST } from "./testing/edge-rig.ts";
+import { VisitorServer } from "./visitor-server.ts";
+
+describe("the edge", () => {
+  let rig: EdgeRig;
+  let fra: EdgeRig["fra"];
+  let iad: EdgeRig["iad"];
+  let edge: EdgeRig["edge"];
+  let port = 0;
+  const serve: EdgeRig["serve"] = (handle) => rig.serve(handle);
+  const route = (deployment: string | undefined, version: number): void => rig.route(deployment, version);
+
+  beforeEach(async () => {
+    rig = await EdgeRig.open();
+    ({ fra, iad, edge, port } = rig);
+  });
+  afterEach(() => rig[Symbol.asyncDispose]());
+
+  it("tells applications apart by their host name", async () => {
+    fra.serve("shop-1", await serve((_, response) => response.end("shop")));
+    fra.serve("blog-1", await serve((_, response) => response.end("blog")));
+    route("shop-1", 1);
+    edge.route("blog.localhost", { deployment: "blog-1", version: 1 });
+
+    assert.equal((await fetchPage(port, HOST)).body, "shop");
+    const blog = await fetchPage(port, "BLOG.localhost.");
+    assert.equal(blog.body, "blog");
+    assert.equal(blog.headers["x-slipway-region"], "fra");
+    assert.equal(blog.headers["x-slipway-deployment"], "blog-1");
+  });
+
+  it("follows switches, and ignores news that is older than what it knows", async () => {
+    fra.serve("shop-1", await serve((_, response) => response.end("one")));
+    fra.serve("shop-2", await serve((_, response) => response.end("two")));
+    route("shop-2", 2);
+    route("shop-1", 1);
+    assert.equal((await fetchPage(port, HOST)).body, "two");
+    route("shop-1", 3);
+    assert.equal((await fetchPage(port, HOST)).body, "one");
+  });
+
+  it("names what is deployed, without the host names of single versions, and not to those behind a proxy", async () => {
+    route("shop-1", 1);
+    edge.route("shop-1.localhost", { deployment: "shop-1", version: 1 });
+    const { body } = await fetchPage(port, "gone.localhost");
+    assert.match(body, new RegExp(`http://${HOST}`));
+    assert.doesNotMatch(body, /shop-1/);
+    for (const header of [
+      "X-Forwarded-For: 203.0.113.9",
+      "Forwarded: for=203.0.113.9",
+      "X-Real-IP: 203.0.113.9",
+    ]) {
+      const page = await rig.talk(`GET / HTTP/1.1\r\nHost: localhost\r\n${header}\r\n\r\n`);
+      assert.match(page, /^HTTP\/1\.1 200/);
+      assert.doesNotMatch(page, /shop/);
+    }
+  });
+
+  it("says what is wrong when there is nothing to ask", async () => {
+    const unknown = await fetchPage(port, "gone.localhost");
+    assert.equal(unknown.status, 404);
+    assert.match(unknown.body, /Nothing is deployed at gone\.localhost/);
+
+    route("shop-1", 1);
+    fra.become({ deployment: "shop-1", status: "restarting", address: undefined });
+    const down = await fetchPage(port, HOST);
+    assert.equal(down.status, 503);
+    assert.equal(down.headers["x-slipway-error"], "no_healthy_instance");
+    assert.match(down.body, /no instance of it is healthy \(fra: restarting\)/);
+
+    const broken = { deployment: "shop-2", status: "restarting", address: undefined } as const;
+    fra.become({ ...broken, trouble: { kind: "start", reason: "its process ended with exit code 1" } });
+    route("shop-2", 2);
+    const { status, headers, body } = await fetchPage(port, HOST);
+    assert.equal(status, 503);
+    assert.equal(headers["x-slipway-error"], "does_not_start");
+    assert.match(body, /The application at shop\.localhost does not start\./);
+    // The other region may still get there.
+    iad.become({ ...broken, status: "starting" });
+    assert.equal((await fetchPage(port, HOST)).headers["x-slipway-error"], "starting");
+
+    const index = await fetchPage(port, "localhost");
+    assert.equal(index.status, 200);
+    assert.match(index.body, new RegExp(`http://shop\\.localhost:${port}/`));
+    assert.doesNotMatch((await fetchPage(port, "<b>.localhost")).body, /<b>/);
+  });
+
+  it("holds requests until the host name is open again", async () => {
+    fra.serve("shop-1", await serve((_, response) => response.end("one")));
+    edge.route(HOST, { deployment: "shop-1", version: 1, state: "held" });
+    const isEarly = Symbol("nothing yet");
+    const visit = fetchPage(port, HOST);
+    assert.equal(await Promise.race([visit, new Promise((done) => setTimeout(done, 20, isEarly))]), isEarly);
+    route("shop-1", 2);
+    assert.equal((await visit).body, "one");
+  });
+
+  it("says why a host name is offline", async () => {
+    edge.route(HOST, { deployment: undefined, version: 1, state: "offline", reason: "Gone <b>fishing</b>." });
+    const { status, body } = await fetchPage(port, HOST);
+    assert.equal(status, 503);
+    assert.match(body, /Gone &lt;b>fishing/);
+  });
+
+  it("asks for a deployment that does not run, and waits for it", async () => {
+    const serving = await serve((_, response) => response.end("awake"));
+    edge.onWanted((host, deployment) => {
+      assert.equal(host, HOST);
+      fra.serve(deployment, serving);
+    });
+    route("shop-1", 1);
+    assert.equal(edge.lastVisit(HOST), undefined);
+    assert.equal((await fetchPage(port, HOST)).body, "awake");
+    assert.ok(Date.now() - (edge.lastVisit(HOST) ?? 0) < 60_000);
+  });
+
+  it("tells when the last request at a deployment has ended", async () => {
+    const reached = Promise.withResolvers<ServerResponse>();
+    fra.serve("shop-1", await serve((_, response) => reached.resolve(response)));
+    route("shop-1", 1);
+    const { signal } = new AbortController();
+    const visit = fetchPage(port, HOST);
+    const response = await reached.promise;
+    const order: string[] = [];
+    const drained = edge.whenDrained("shop-1", signal).then(() => order.push("drained"));
+    await edge.whenDrained("shop-2", signal);
+    await assert.rejects(edge.whenDrained("shop-1", AbortSignal.timeout(10)));
+    order.push("answered");
+    response.end("late");
+    assert.equal((await visit).body, "late");
+    await drained;
+    assert.deepEqual(order, ["answered", "drained"]);
+  });
+
+  it("asks the other region when one does not answer", async () => {
+    fra.serve("shop-1", await rig.deadPort());
+    iad.serve("shop-1", await serve((_, response) => response.end("iad")));
+    route("shop-1", 1);
+    for (let visits = 0; visits < 4; visits++) assert.equal((await fetchPage(port, HOST)).body, "iad");
+  });
+
+  it("does not repeat what might have had an effect", async () => {
+    let orders = 0;
+    for (const region of [fra, iad]) {
+      region.serve(
+        "shop-1",
+        await serve((request) => {
+          orders += 1;
+          request.socket.destroy();
+        }),
+      );
+    }
+    route("shop-1", 1);
+    const { status, body } = await post("/order", "one boat");
+    assert.equal(status, 502);
+    assert.match(body, /broke off without an answer/);
+    assert.equal(orders, 1);
+  });
+
+  it("passes bodies on in both directions, as they come", async () => {
+    fra.serve(
+      "shop-1",
+      await serve((request, response) => {
+        response.writeHead(201, { "Set-Cookie": ["a=1", "b=2"] });
+        request.pipe(response);
+      }),
+    );
+    route("shop-1", 1);
+    const { status, body, headers } = await post("/echo", "x".repeat(200_000));
+    assert.equal(status, 201);
+    assert.equal(body.length, 200_000);
+    assert.deepEqual(headers["set-cookie"], ["a=1", "b=2"]);
+  });
+
+  it("does not wait for the end of an answer", async () => {
+    let finish: () => void = () => undefined;
+    const serving = await serve((_, response) => {
+      response.write("first");
+      finish = () => response.end("last");
+    });
+    fra.serve("shop-1", serving);
+    route("shop-1", 1);
+    const chunks: string[] = [];
+    await new Promise<void>((resolve, reject) => {
+      const visit = httpRequest({ host: "127.0.0.1", port, headers: { host: HOST }, agent: false });
+      visit.once("error", reject);
+      visit.once("response", (response) => {
+        response.setEncoding("utf8").on("data", (chunk: string) => {
+          chunks.push(chunk);
+          finish();
+        });
+        response.once("end", resolve);
+      });
+      visit.end();
+    });
+    assert.deepEqual(chunks, ["first", "last"]);
+  });
+
+  it("tells the application when the visitor has gone", async () => {
+    const gone = Promise.withResolvers<void>();
+    const reached = Promise.withResolvers<void>();
+    const serving = await serve((_, response) => {
+      response.once("close", () => gone.resolve());
+      reached.resolve();
+    });
+    fra.serve("shop-1", serving);
+    route("shop-1", 1);
+    const visit = httpRequest({ host: "127.0.0.1", port, headers: { host: HOST }, agent: false });
+    visit.on("error", () => undefined);
+    visit.end();
+    await reached.promise;
+    visit.destroy();
+    await gone.promise;
+  });
+
+  it("lets visitors and applications change the protocol", async () => {
+    const { server, port: serving } = await rig.server(() => undefined);
+    server.on("upgrade", (request: IncomingMessage, socket: Socket) => {
+      socket.write(
+        `HTTP/1.1 101 Switching\r\nConnection: Upgrade\r\nUpgrade: ${request.headers.upgrade}\r\n\r\nhello `,
+      );
+      socket.on("data", (data) => socket.end(`you said ${String(data)}`));
+    });
+    fra.serve("shop-1", serving);
+    route("shop-1", 1);
+    const answer = await talk("parrot", "land ho");
+    assert.match(answer, /^HTTP\/1\.1 101 /);
+    assert.match(answer, /\r\nUpgrade: parrot\r\n/);
+    assert.match(answer, /\r\n\r\nhello you said land ho$/);
+  });
+
+  it("refuses another protocol with a page when there is nothing to ask", async () => {
+    assert.match(await talk("parrot", ""), /^HTTP\/1\.1 404 /);
+    fra.serve("shop-1", await rig.deadPort());
+    route("shop-1", 1);
+    assert.match(await talk("parrot", ""), /^HTTP\/1\.1 503 /);
+  });
+
+  it("closes the connection of a refused visitor who keeps it open", async () => {
+    const visitor = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
+    visitor.write(
+      "GET / HTTP/1.1\r\nHost: nobody.localhost\r\nConnection: Upgrade\r\nUpgrade: parrot\r\n\r\n",
+    );
+    visitor.resume().on("error", () => {}); // "close" follows.
+    const talking = setInterval(() => visitor.write("still here"), 20).unref();
+    await new Promise((resolve) => visitor.once("close", resolve));
+    clearInterval(talking);
+  });
+
+  it("can be visited from inside, and says so when no instance answers", async () => {
+    const { signal } = new AbortController();
+    fra.serve("shop-1", await serve((_, response) => response.writeHead(418).end()));
+    route("shop-1", 1);
+    assert.deepEqual(await edge.visit(HOST, signal), { status: 418, deployment: "shop-1" });
+    assert.equal(edge.lastVisit(HOST), undefined, "nobody from outside has come");
+    fra.clear();
+    await assert.rejects(edge.visit(HOST, signal), /no instance answered for shop\.localhost \(nothing runs/);
+  });
+
+  it("can be visited at another path", async () => {
+    fra.serve(
+      "shop-1",
+      await serve(({ url }, response) => response.writeHead(url === "/up?a" ? 200 : 500).end()),
+    );
+    route("shop-1", 1);
+    assert.equal((await edge.visit(HOST, new AbortController().signal, "shop-1", "/up?a")).status, 200);
+  });
+
+  it("serves a given deployment to requests of its own process, and not to visitors", async () => {
+    const { signal } = new AbortController();
+    fra.serve("shop-1", await serve((_, response) => response.writeHead(418).end()));
+    fra.serve("shop-2", await serve((_, response) => response.end("two")));
+    route("shop-2", 1);
+    assert.deepEqual(await edge.visit(HOST, signal, "shop-1"), { status: 418, deployment: "shop-1" });
+    const headers = { host: HOST, "x-slipway-visit": "undefined shop-1" };
+    const answer = await new Promise<IncomingMessage>((resolve) => {
+      httpRequest({ host: "127.0.0.1", port, headers, agent: false }, resolve).end();
+    });
+    assert.equal(answer.statusCode, 200);
+    answer.resume();
+  });
+
+  for (const [what, head] of [
+    ["a status that is none", "099 Odd"],
+    [
+      "another protocol, which the visitor did not ask for",
+      "101 Switching\r\nConnection: Upgrade\r\nUpgrade: parrot",
+    ],
+    ["a change of protocol that names none", "101 Switching"],
+  ] as const) {
+    it(`answers with a page of its own when an instance answers with ${what}`, async () => {
+      const instance = createTcpServer((socket) => {
+        socket.once("data", () => socket.end(`HTTP/1.1 ${head}\r\n\r\n`)).on("error", () => undefined);
+      });
+      await new Promise<void>((resolve) => instance.listen(0, "127.0.0.1", resolve));
+      try {
+        fra.serve("shop-1", (instance.address() as AddressInfo).port);
+        route("shop-1", 1);
+        const { status, headers } = await fetchPage(port, HOST);
+        assert.equal(status, 502);
+        assert.equal(headers["x-slipway-error"], "instance_failed");
+      } finally {
+        instance.close();
+      }
+    });
+  }
+
+  it("leaves out the words behind a status, which may be any", async () => {
+    const instance = createTcpServer((socket) => {
+      socket.once("data", () => socket.end("HTTP/1.1 200 \u0001\r\n\r\nfine"));
+    });
+    await new Promise<void>((resolve) => instance.listen(0, "127.0.0.1", resolve));
+    fra.serve("shop-1", (instance.address() as AddressInfo).port);
+    route("shop-1", 1);
+    assert.equal((await fetchPage(port, HOST)).body, "fine");
+    instance.close();
+  });
+
+  it("does not let a body pass for the next request", async () => {
+    const requests: string[] = [];
+    const serving = await serve((request, response) => {
+      let body = "";
+      request.setEncoding("utf8").on("data", (chunk: string) => (body += chunk));
+      request.once("end", () => {
+        requests.push(`${request.method} ${request.url} ${body}`);
+        response.end();
+      });
+    });
+    fra.serve("shop-1", serving);
+    route("shop-1", 1);
+    const hidden = "GET /hidden HTTP/1.1\r\nHost: a\r\n\r\n";
+    for (const method of ["GET", "DELETE", "OPTIONS"]) {
+      await new Promise((resolve, reject) => {
+        const headers = { host: HOST, "transfer-encoding": "chunked" };
+        const visit = httpRequest({ host: "127.0.0.1", port, path: "/", method, headers, agent: false });
+        visit.once("error", reject);
+        visit.once("response", (response) => response.resume().once("end", resolve));
+        visit.end(hidden);
+      });
+    }
+    assert.deepEqual(requests, [`GET / ${hidden}`, `DELETE / ${hidden}`, `OPTIONS / ${hidden}`]);
+  });
+
+  it("can listen with other settings, on the same port", async () => {
+    const server = new VisitorServer();
+    const { port: first } = await server.listen(FRONT_DEFAULTS);
+    const settings = { ...FRONT_DEFAULTS, port: first, tlsPort: 0 };
+    const ports = await server.listen(settings);
+    assert.equal(ports.port, first);
+    assert.deepEqual(await server.listen(settings), ports);
+    await server.close();
+  });
+
+  it("takes the next port when the one it wants is taken", async () => {
+    const second = new EdgeServer([]);
+    const other = await second.listen(port);
+    assert.notEqual(other, port);
+    await second.close();
+  });
+
+  function post(
+    path: string,
+    content: string,
+  ): Promise<{ status: number; body: string; headers: IncomingMessage["headers"] }> {
+    return new Promise((resolve, reject) => {
+      const order = httpRequest({
+        host: "127.0.0.1",
+        port,
+        path,
+        method: "POST",
+        headers: { host: HOST },
+        agent: false,
+      });
+      order.once("error", reject);
+      order.once("response", (response) => {
+        let body = "";
+        response.setEncoding("utf8").on("data", (chunk: string) => (body += chunk));
+        response.once("end", () =>
+          resolve({ status: response.statusCode ?? 0, body, headers: response.headers }),
+        );
+      });
+      order.end(content);
+    });
+  }
+
+  /** Asks for another protocol, says something in it once it is accepted, and returns all that came back. */
+  function talk(protocol: string, text: string): Promise<string> {
+    return new Promise((resolve, reject) => {
+      let answer = "";
+      const socket = connect(port, "127.0.0.1", () => {
+        socket.write(
+          `GET / HTTP/1.1\r\nHost: ${HOST}\r\nConnection: Upgrade\r\nUpgrade: ${protocol}\r\n\r\n`,
+        );
+      });
+      socket.setEncoding("utf8").on("data", (data: string) => {
+        if (answer === "" && text !== "") socket.write(text);
+        answer += data;
+      });
+      socket.once("error", reject);
+      socket.once("close", () => resolve(answer));
+    });
+  }
+});

@@ -1,0 +1,195 @@
+import { randomUUID } from "node:crypto";
+import { request as httpRequest } from "node:http";
+
+import type { DrainOptions, Edge, EdgeAnswer, EdgeRoute, HostTraffic } from "../model/interfaces/edge.ts";
+import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
+import { checkGrpcHealth } from "../network/http2-question.ts";
+import type { Certificate } from "./certificate.ts";
+import { VISIT_HEADER } from "./forwarded-headers.ts";
+import { FRONT_DEFAULTS, type Front, type FrontSettings } from "./front.ts";
+import { targetsOf, type RegionView, type Snapshot } from "./snapshot.ts";
+import { VisitorServer } from "./visitor-server.ts";
+
+/** How long the front may take to learn an answer, ms. */
+const CHALLENGE_MS_MAX = 10_000;
+/** The edge adds some to those of the instance. */
+const VISIT_HEADERS_BYTES_MAX = 2 * HEADERS_BYTES_MAX;
+/** How gRPC servers refuse to show a page. */
+const NO_PAGES = new Set([405, 415]);
+
+/** Tells the front where every host name leads: the routes of the durable objects, and the instances of the regions. */
+export class EdgeServer implements Edge {
+  /** Undefined if it does not listen for TLS. */
+  tlsPort: number | undefined;
+  readonly #regions: readonly RegionView[];
+  readonly #front: Front;
+  readonly #settings: FrontSettings;
+  readonly #routes = new Map<string, EdgeRoute>();
+  readonly #challenges = new Map<string, string>();
+  readonly #pass = randomUUID();
+  readonly #listening = Promise.withResolvers<{ readonly host: string; readonly port: number }>();
+  readonly #parts: { close(): void }[] = [];
+  #isPublishing = false;
+
+  constructor(
+    regions: readonly RegionView[],
+    front: Front = new VisitorServer(),
+    settings: Partial<FrontSettings> = {},
+  ) {
+    this.#settings = { ...FRONT_DEFAULTS, ...settings };
+    this.#regions = regions;
+    this.#front = front;
+    for (const region of regions) {
+      const stop = region.onChange?.(() => this.#changed());
+      if (stop !== undefined) this.closeWith({ close: stop });
+    }
+  }
+
+  /** Returns the port. */
+  async listen(port: number): Promise<number> {
+    const all = { ...this.#settings, port };
+    this.#publish();
+    const { port: listening, tlsPort } = await this.#front.listen(all);
+    this.tlsPort = tlsPort;
+    const host = all.host === "0.0.0.0" || all.host === "::" ? "127.0.0.1" : all.host;
+    this.#listening.resolve({ host, port: listening });
+    return listening;
+  }
+
+  route(host: string, route: EdgeRoute): void {
+    // They may arrive in the wrong order.
+    if ((this.#routes.get(host)?.version ?? 0) > route.version) return;
+    this.#routes.set(host, route);
+    this.#changed();
+  }
+
+  async visit(host: string, signal: AbortSignal, deployment?: string, path = "/"): Promise<EdgeAnswer> {
+    const page = this.#visitPage(host, signal, deployment, path);
+    const { targets = [] } =
+      targetsOf(this.#regions).get(deployment ?? this.#routes.get(host)?.deployment ?? "") ?? {};
+    if (targets[0]?.address.protocol !== "h2c") return page;
+    const shown = await page.catch(() => undefined);
+    if (shown !== undefined && !NO_PAGES.has(shown.status)) return shown;
+    const address = await this.#listening.promise;
+    const headers = { ":authority": `${host}:${address.port}`, [VISIT_HEADER]: this.#choiceOf(deployment) };
+    const health = await checkGrpcHealth({ address, headers, signal });
+    const answered = health?.headers["x-slipway-deployment"];
+    return health !== undefined && typeof answered === "string"
+      ? { status: health.status, deployment: answered }
+      : page;
+  }
+
+  #choiceOf(deployment: string | undefined): string {
+    return deployment === undefined ? this.#pass : `${this.#pass} ${deployment}`;
+  }
+
+  async #visitPage(
+    host: string,
+    signal: AbortSignal,
+    deployment: string | undefined,
+    path: string,
+  ): Promise<EdgeAnswer> {
+    const address = await this.#listening.promise;
+    return new Promise((resolve, reject) => {
+      // Node's resolver does not know names below "localhost" everywhere, so the name is only in the header.
+      const headers = {
+        host: `${host}:${address.port}`,
+        accept: "text/html, application/json",
+        [VISIT_HEADER]: this.#choiceOf(deployment),
+      };
+      const visit = httpRequest({
+        ...address,
+        path,
+        headers,
+        agent: false,
+        signal,
+        maxHeaderSize: VISIT_HEADERS_BYTES_MAX,
+      });
+      visit.once("error", reject);
+      visit.once("response", (response) => {
+        response.on("error", () => undefined); // The status has arrived; the page does not matter.
+        response.resume();
+        const answered = response.headers["x-slipway-deployment"];
+        if (typeof answered === "string") resolve({ status: response.statusCode ?? 0, deployment: answered });
+        else
+          reject(
+            new Error(
+              `no instance answered for ${host} (${this.#statesOf(deployment ?? this.#routes.get(host)?.deployment)})`,
+            ),
+          );
+      });
+      visit.end();
+    });
+  }
+
+  whenDrained(deployment: string, signal: AbortSignal, options?: DrainOptions): Promise<void> {
+    this.#publish(); // What has changed before counts.
+    return this.#front.whenDrained(deployment, signal, options);
+  }
+
+  onWanted(listener: (host: string, deployment: string) => void): void {
+    this.#front.onWanted(listener);
+  }
+
+  lastVisit(host: string): number | undefined {
+    return this.#front.lastVisit(host);
+  }
+
+  /** Certificates for TLS, in place of those of the last call. Visitors of their host names are led to https. */
+  certificates(all: readonly Certificate[]): void {
+    this.#front.certificates(all);
+  }
+
+  /** Has something closed when the edge is. */
+  closeWith(part: { close(): void }): void {
+    this.#parts.push(part);
+  }
+
+  /** Host names that lead somewhere. */
+  hosts(): readonly string[] {
+    return [...this.#routes].flatMap(([host, { deployment }]) => (deployment === undefined ? [] : [host]));
+  }
+
+  /** Answers an authority that asks for a token. Resolves when it will get the answer. Undefined takes it back. */
+  async answerChallenge(token: string, answer: string | undefined): Promise<void> {
+    if (answer === undefined) this.#challenges.delete(token);
+    else this.#challenges.set(token, answer);
+    // The front does everything in order, so it has taken the answer when it says that nothing is under way at no deployment.
+    await this.whenDrained("", AbortSignal.timeout(CHALLENGE_MS_MAX));
+  }
+
+  traffic(): readonly HostTraffic[] {
+    return this.#front.traffic();
+  }
+
+  /** Resolves when the requests that are under way have ended. They have 30 s. With `keep`, the next Slipway takes the edge over. */
+  async close(options: { readonly keep?: boolean } = {}): Promise<void> {
+    for (const part of this.#parts) part.close();
+    await this.#front.close(options);
+  }
+
+  /** Publishes once for all changes of the same moment. */
+  #changed(): void {
+    if (this.#isPublishing) return;
+    this.#isPublishing = true;
+    queueMicrotask(() => {
+      if (this.#isPublishing) this.#publish();
+    });
+  }
+
+  #publish(): void {
+    this.#isPublishing = false;
+    const snapshot: Snapshot = {
+      hosts: [...this.#routes],
+      deployments: [...targetsOf(this.#regions)],
+      pass: this.#pass,
+      challenges: [...this.#challenges],
+    };
+    this.#front.take(snapshot);
+  }
+
+  #statesOf(deployment: string | undefined): string {
+    const states = deployment === undefined ? undefined : targetsOf(this.#regions).get(deployment)?.states;
+    return states ?? "nothing runs";
+  }
+}

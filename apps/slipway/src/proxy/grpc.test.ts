@@ -1,0 +1,377 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { request } from "node:http";
+import { connect, constants, createServer } from "node:http2";
+import { connect as connectSocket } from "node:net";
+import { afterEach, beforeEach, describe, it } from "node:test";
+
+import { makeCertificate, until } from "@holdfast/testkit";
+
+import { fetchPage } from "../testing/slipway-process.ts";
+import { Messages, timeoutText } from "./grpc.ts";
+import { EdgeRig, HOST } from "./testing/edge-rig.ts";
+
+const GRPC = { "content-type": "application/grpc" };
+const FOREVER = new AbortController().signal;
+let rig: EdgeRig;
+let client;
+let sessions;
+let servers;
+
+function message(text: string): Buffer {
+  const framed = Buffer.concat([Buffer.alloc(5), Buffer.from(text)]);
+  framed.writeUInt32BE(text.length, 1);
+  return framed;
+}
+
+/** An instance that speaks HTTP/2 only. */
+async function serve(deployment: string, onStream, settings = {}): Promise<void> {
+  const server = createServer({ settings });
+  server.on("session", (session) => sessions.push(session.on("error", () => undefined)));
+  server.on("stream", (stream, ...rest) =>
+    onStream(
+      stream.on("error", () => undefined),
+      ...rest,
+    ),
+  );
+  servers.push(server);
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const address = { host: "127.0.0.1", port: server.address().port, protocol: "h2c" };
+  rig.fra.become({ deployment, status: "healthy", address });
+}
+
+function begin(stream, trailers = { "grpc-status": "0" }) {
+  stream.respond(GRPC, { waitForTrailers: true });
+  return stream.once("wantTrailers", () => stream.sendTrailers(trailers));
+}
+
+const echo = (stream) => stream.pipe(begin(stream));
+
+/** An instance whose requests the test answers. */
+async function serveByHand(deployment: string, settings = {}) {
+  const asked = [];
+  await serve(deployment, (stream, headers) => asked.push({ stream, headers }), settings);
+  return async () => (await until(() => asked.length > 0), asked.shift());
+}
+
+function call(headers = {}, session = client, options = {}) {
+  const all = { ":method": "POST", ":path": "/shop.Shop/Do", ":authority": HOST, te: "trailers", ...GRPC };
+  const stream = session.request({ ...all, ...headers }, options).on("error", () => undefined);
+  const got = { fields: {}, raw: [], body: Buffer.alloc(0), isOneFrame: false };
+  stream.on("response", (head, flags) => {
+    Object.assign(got.fields, head);
+    got.isOneFrame = (flags & constants.NGHTTP2_FLAG_END_STREAM) !== 0;
+  });
+  stream.on(
+    "trailers",
+    (trailers, _, raw) => Object.assign(got, { raw }) && Object.assign(got.fields, trailers),
+  );
+  stream.on("data", (data) => (got.body = Buffer.concat([got.body, data])));
+  const ended = new Promise((resolve) => stream.once("close", () => resolve(got)));
+  return { stream, got, ended };
+}
+
+function unary(headers = {}, session = client) {
+  const { stream, ended } = call(headers, session);
+  stream.end(message("ahoy"));
+  return ended;
+}
+
+function open(url: string, options = {}) {
+  const session = connect(url, options).on("error", () => undefined);
+  sessions.push(session);
+  return session;
+}
+
+describe("an application that speaks HTTP/2", () => {
+  beforeEach(async () => {
+    [sessions, servers] = [[], []];
+    rig = await EdgeRig.open({ tlsPort: 0, heldMsMax: 60_000 });
+    rig.route("shop-1", 1);
+    client = open(`http://127.0.0.1:${rig.port}`);
+  });
+  afterEach(async () => {
+    for (const session of sessions) session.destroy();
+    for (const server of servers) server.close();
+    await rig[Symbol.asyncDispose]();
+  });
+
+  it("gets a call with its metadata, and its trailers come back one by one", async () => {
+    let seen;
+    await serve("shop-1", (stream, _, __, raw) => {
+      seen = raw.join(" ");
+      stream.pipe(begin(stream, { "grpc-status": "0", "note-bin": ["YQ", "Yg"] }));
+    });
+    const { fields, raw, body } = await unary({ "key-bin": ["YQ", "Yg"] });
+    assert.deepEqual([body, fields["x-slipway-deployment"]], [message("ahoy"), "shop-1"]);
+    assert.deepEqual(raw, ["grpc-status", "0", "note-bin", "YQ", "note-bin", "Yg"]);
+    for (const part of [
+      "key-bin YQ key-bin Yg",
+      "te trailers",
+      `:authority ${HOST}`,
+      "x-forwarded-proto http",
+    ])
+      assert.ok(seen.includes(part), `${part} in ${seen}`);
+  });
+
+  it("is reached with TLS and by its link, and a client without TLS is told", async () => {
+    await serve("shop-1", echo);
+    const port = await rig.deadPort();
+    rig.edge.route(HOST, { deployment: "shop-1", version: 2, port });
+    await until(() => fetchPage(port, "").then(Boolean, () => false));
+    const linked = await unary({ ":authority": `127.0.0.1:${port}` }, open(`http://127.0.0.1:${port}`));
+    assert.deepEqual(linked.body, message("ahoy"));
+    const { cert, key } = makeCertificate({ names: [HOST] });
+    rig.edge.certificates([{ host: HOST, certificate: cert, key }]);
+    const secure = open(`https://127.0.0.1:${rig.edge.tlsPort}`, { ca: cert, servername: HOST });
+    assert.deepEqual((await unary({}, secure)).body, message("ahoy"));
+    assert.equal((await unary()).fields["grpc-status"], "9");
+  });
+
+  it("a status alone stays one frame, and ends a call whose client is still sending", async () => {
+    await serve("shop-1", (stream) => stream.respond({ ...GRPC, "grpc-status": "5" }, { endStream: true }));
+    const { fields, isOneFrame } = await call().ended;
+    assert.deepEqual([fields["grpc-status"], isOneFrame], ["5", true]);
+  });
+
+  it("a client that does not read holds its instance back, and nobody else", async () => {
+    const next = await serveByHand("shop-1");
+    const slow = call();
+    slow.stream.pause().removeAllListeners("data").end();
+    const { stream } = await next();
+    const chunk = message("x".repeat(65_531));
+    let written = 0;
+    const write = () => (++written < 256 ? stream.write(chunk, write) : stream.end(chunk));
+    begin(stream.resume());
+    write();
+    for (let before = -1; before !== written;) {
+      before = written;
+      const other = unary();
+      echo((await next()).stream);
+      assert.equal((await other).fields["grpc-status"], "0");
+    }
+    assert.ok(written < 64, `${written} of 256 chunks have left`);
+    let bytes = 0;
+    slow.stream.on("data", (data) => (bytes += data.length)).resume();
+    assert.deepEqual([(await slow.ended).fields["grpc-status"], bytes], ["0", 256 * chunk.length]);
+  });
+
+  it("a slow client gets all of an answer whose instance has closed the connection after it", async () => {
+    const next = await serveByHand("shop-1");
+    const slow = call();
+    slow.stream.pause().end();
+    const { stream } = await next();
+    const { session } = stream;
+    const long = message("x".repeat(400_000));
+    await once(begin(stream.resume()).end(long), "close");
+    await new Promise((resolve) => session.close(resolve));
+    slow.stream.resume();
+    const { fields, body } = await slow.ended;
+    assert.deepEqual([fields["grpc-status"], body.length], ["0", long.length]);
+  });
+
+  for (const way of ["cancels", "loses its connection"]) {
+    it(`a client that ${way} cancels the call, whose body does not end`, async () => {
+      const next = await serveByHand("shop-1");
+      const cancel = new AbortController();
+      const socket = connectSocket(rig.port, "127.0.0.1");
+      const session = open("http://localhost", { createConnection: () => socket });
+      call({}, session, { signal: cancel.signal }).stream.write(message("half"));
+      const { stream } = await next();
+      let isWhole = false;
+      await once(
+        stream.on("end", () => (isWhole = !stream.aborted)),
+        "data",
+      );
+      if (way === "cancels") cancel.abort();
+      else socket.end();
+      await once(stream, "close");
+      assert.deepEqual([stream.rstCode, isWhole], [constants.NGHTTP2_CANCEL, false]);
+    });
+  }
+
+  it("a thousand cancels do not break another visitor's call", async () => {
+    await serve("shop-1", echo);
+    const other = call({}, open(`http://127.0.0.1:${rig.port}`));
+    await once(other.stream, "response");
+    for (let round = 0; round < 22; round++) {
+      const session = open(`http://127.0.0.1:${rig.port}`);
+      await Promise.all(Array.from({ length: 55 }, () => once(call({}, session).stream, "response")));
+      session.destroy();
+    }
+    other.stream.end();
+    assert.equal((await other.ended).fields["grpc-status"], "0");
+  });
+
+  it("time that a call has waited comes off its deadline; one that is late or cancelled is not sent", async () => {
+    const timeouts = [];
+    await serve("shop-1", (stream, headers) => timeouts.push(headers["grpc-timeout"]) && echo(stream));
+    rig.edge.route(HOST, { deployment: "shop-1", version: 2, state: "held" });
+    const [patient, late] = [unary({ "grpc-timeout": "1H" }), unary({ "grpc-timeout": "1n" })];
+    const cancel = new AbortController();
+    call({}, client, { signal: cancel.signal }).stream.end();
+    await until(() => rig.edge.traffic()[0]?.requests === 3);
+    cancel.abort();
+    await unary({ ":authority": "other.localhost" }); // The edge has heard of the cancel.
+    rig.route("shop-1", 3);
+    assert.deepEqual([(await patient).fields["grpc-status"], (await late).fields["grpc-status"]], ["0", "4"]);
+    assert.match(timeouts.join(), /^35\d{5}m$/);
+  });
+
+  it("the edge's own errors are statuses", async () => {
+    const statusOf = async (headers) => {
+      const { fields, isOneFrame } = await unary(headers);
+      assert.deepEqual([fields[":status"], isOneFrame], [200, true]);
+      return `${fields["grpc-status"]} ${fields["x-slipway-error"]} ${fields["grpc-message"]}`;
+    };
+    assert.match(await statusOf({ ":authority": "a.localhost" }), /^12 unknown_host Slipway: Nothing is/);
+    assert.match(await statusOf({ ":authority": "127.0.0.1" }), /^12 index .* as the authority/);
+    await serve("shop-1", (stream) => stream.session.destroy());
+    assert.match(await statusOf(), /^14 instance_failed .* may have been processed/);
+    rig.edge.route(HOST, { deployment: "shop-1", version: 2, state: "offline", reason: "100% zu spät" });
+    assert.match(await statusOf(), /^14 offline Slipway: 100%25 zu sp%C3%A4t/);
+  });
+
+  it("an instance that ends in an answer makes it UNAVAILABLE, or breaks a page off", async () => {
+    const next = await serveByHand("shop-1");
+    const { stream, got, ended } = call();
+    const served = begin((await next()).stream);
+    served.write(message("one"));
+    const page = fetchPage(rig.port, HOST);
+    const half = (await next()).stream;
+    half.respond();
+    half.write("half");
+    await until(() => got.body.length > 0 && rig.edge.traffic()[0].latency.reduce((a, b) => a + b) === 2);
+    served.session.destroy(new Error("crash"));
+    await assert.rejects(page);
+    assert.deepEqual([(await ended).fields["grpc-status"], stream.rstCode], ["14", 0]);
+  });
+
+  it("a call that is refused unread is refused to its client, which may send it again", async () => {
+    await serve("shop-1", (stream) => stream.close(constants.NGHTTP2_REFUSED_STREAM));
+    const { stream, ended } = call();
+    await ended;
+    assert.equal(stream.rstCode, constants.NGHTTP2_REFUSED_STREAM);
+  });
+
+  it("calls go past an instance that is gone, and past the limit of a connection", async () => {
+    const address = { host: "127.0.0.1", port: await rig.deadPort(), protocol: "h2c" };
+    rig.iad.become({ deployment: "shop-1", status: "healthy", address });
+    const next = await serveByHand("shop-1", { maxConcurrentStreams: 2 });
+    const calls = Array.from({ length: 5 }, () => unary({ cookie: "slipway=iad-0" }));
+    const asked = [];
+    while (asked.length < calls.length) asked.push(await next());
+    for (const { stream } of asked) echo(stream);
+    for (const { body } of await Promise.all(calls)) assert.deepEqual(body, message("ahoy"));
+  });
+
+  it("a switch waits for unary calls and deadlines, and ends a stream between two messages", async () => {
+    const next = await serveByHand("shop-1");
+    await serve("shop-2", echo);
+    const [slow, limited, endless] = [unary(), call({ "grpc-timeout": "1H" }), call()];
+    const [first, second, third] = [await next(), await next(), await next()];
+    const [one, two] = [message("one"), message("two")];
+    begin(second.stream).write(one);
+    begin(third.stream).write(Buffer.concat([one, two.subarray(0, 6)]));
+    await until(() => endless.got.body.length === one.length + 6);
+    rig.route("shop-2", 2);
+    let isDrained = false;
+    const drained = rig.edge.whenDrained("shop-1", FOREVER).then(() => (isDrained = true));
+    assert.equal((await unary()).fields["x-slipway-deployment"], "shop-2");
+    // Every write ends inside of a message.
+    const more = setInterval(
+      () => third.stream.write(Buffer.concat([two.subarray(6), two.subarray(0, 6)])),
+      20,
+    );
+    const { fields, body } = await endless.ended.finally(() => clearInterval(more));
+    assert.deepEqual([fields["grpc-status"], body.length % one.length], ["14", 0]);
+    await until(() => third.stream.closed);
+    assert.equal(isDrained, false);
+    echo(first.stream);
+    second.stream.end();
+    assert.deepEqual(
+      [(await slow).fields["grpc-status"], (await limited.ended).fields["grpc-status"]],
+      ["0", "0"],
+    );
+    await drained;
+  });
+
+  it("serves visitors with HTTP/1.1: uploads, trailers, cookies, HEAD and event streams", async () => {
+    await serve("shop-1", (stream, { ":path": path }) => {
+      if (path === "/events")
+        return (stream.respond({ "content-type": "text/event-stream" }), stream.write("data: 1\n\n"));
+      if (stream.headRequest) return stream.respond({ "content-length": 7 });
+      stream.respond({ "set-cookie": ["a=1", "b=2"] }, { waitForTrailers: true });
+      let sum;
+      stream.once("trailers", (trailers) => (sum = trailers.sum));
+      stream.once("wantTrailers", () => stream.sendTrailers({ sum })).pipe(stream);
+    });
+    const ask = (options) =>
+      request({ port: rig.port, host: "127.0.0.1", headers: { host: HOST }, agent: false, ...options });
+    const upload = ask({ method: "PUT" });
+    upload.write("x".repeat(300_000));
+    upload.addTrailers({ sum: "42" });
+    const [answer] = await once(upload.end(), "response");
+    assert.equal(Buffer.concat(await answer.toArray()).length, 300_000);
+    assert.deepEqual([answer.headers["set-cookie"], answer.trailers.sum], [["a=1", "b=2"], "42"]);
+    assert.match(
+      await rig.talk(`HEAD / HTTP/1.1\r\nHost: ${HOST}\r\n\r\n`),
+      /^HTTP\/1.1 200 [^]*content-length: 7/,
+    );
+    const [events] = await once(ask({ path: "/events" }).end(), "response");
+    await once(events, "readable");
+    rig.route("shop-2", 2);
+    assert.equal(String(await events.toArray()), "data: 1\n\n");
+  });
+
+  it("the visit before a switch asks a server without pages for its health", async () => {
+    let [page, status] = [415, "12"];
+    await serve("shop-2", (stream, headers) => {
+      if (headers[":method"] === "POST") begin(stream.resume(), { "grpc-status": status }).end();
+      else if (page === 0) stream.close(constants.NGHTTP2_INTERNAL_ERROR);
+      else stream.respond({ ":status": page }, { endStream: true });
+    });
+    const visit = async () => (await rig.edge.visit(HOST, FOREVER, "shop-2")).status;
+    assert.equal(await visit(), 200);
+    page = 500;
+    assert.equal(await visit(), 500);
+    [page, status] = [0, "14"];
+    assert.equal(await visit(), 503);
+  });
+
+  it("the protocol is told from first bytes that come one by one", async () => {
+    const talk = async (first: string, rest: string) => {
+      const socket = connectSocket({ port: rig.port, host: "127.0.0.1", noDelay: true });
+      await new Promise((resolve) => socket.write(first, resolve));
+      await unary({ ":authority": "other.localhost" }); // The edge has read them.
+      socket.write(rest);
+      const [data] = await once(socket, "data");
+      socket.destroy();
+      return data;
+    };
+    assert.match(String(await talk("PR", "OPFIND / HTTP/1.1\r\nHost: a\r\n\r\n")), /^HTTP\/1.1 404/);
+    assert.equal((await talk("PRI * H", "TTP/2.0\r\n\r\nSM\r\n\r\n"))[3], 4, "a frame of settings");
+  });
+});
+
+it("the ends of gRPC's messages are found wherever the data is cut", () => {
+  const data = Buffer.concat([message(""), message("x".repeat(300)), message("y")]);
+  for (let cut = 1; cut < data.length; cut++) {
+    let count = 0;
+    const messages = new Messages(() => count++);
+    for (const part of [data.subarray(0, cut), data.subarray(cut)]) {
+      assert.equal(messages.isBetween, part.byteOffset === data.byteOffset || cut === 5 || cut === 310);
+      for (let at = 0; at < part.length;) at = messages.read(part, at);
+    }
+    assert.deepEqual([count, messages.isBetween], [3, true]);
+  }
+});
+
+it("a time-out has at most eight digits", () => {
+  assert.deepEqual([0.2, 99_999_999, 1e8, 3.6e14 - 3.6e6].map(timeoutText), [
+    "1m",
+    "99999999m",
+    "100000S",
+    "99999999H",
+  ]);
+});

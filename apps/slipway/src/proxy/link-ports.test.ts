@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { it } from "node:test";
+
+import { listen } from "../network/listen.ts";
+import { VisitorServer } from "./visitor-server.ts";
+
+it("an application is reached at a port of its own, by any name, as long as it has one", async (t) => {
+  const application = createServer((request, response) => response.end(`asked for ${request.headers.host}`));
+  await listen(application, 0, "127.0.0.1");
+  const blocker = createServer();
+  const port = (await listen(blocker, 0, "127.0.0.1")) ?? 0;
+  const edge = new VisitorServer();
+  t.after(async () => {
+    application.close();
+    await edge.close();
+  });
+  const address = { host: "127.0.0.1", port: (application.address() as AddressInfo).port };
+  const states = "fra: healthy";
+  const targets = [{ id: "fra-0", region: "fra", address }];
+  const snapshot = { deployments: [["shop-1", { targets, states }]], pass: "", challenges: [] } as const;
+  edge.take({ ...snapshot, hosts: [["shop.localhost", { deployment: "shop-1", version: 1, port }]] });
+  // As if an edge that is replaced still had it.
+  blocker.close();
+  const url = `http://127.0.0.1:${port}/`;
+  for (let tries = 0; tries < 100; tries++) {
+    const answer = await fetch(url).catch(() => undefined);
+    if (answer === undefined) await new Promise((resolve) => setTimeout(resolve, 50));
+    else {
+      assert.equal(await answer.text(), `asked for 127.0.0.1:${port}`);
+      break;
+    }
+    assert.ok(tries < 99, "it never listens");
+  }
+  edge.take({ ...snapshot, hosts: [["shop.localhost", { deployment: "shop-1", version: 2 }]] });
+  await assert.rejects(fetch(url, { headers: { connection: "close" } }));
+});

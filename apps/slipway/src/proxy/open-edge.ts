@@ -1,0 +1,63 @@
+import { join } from "node:path";
+
+import type { Clock } from "../model/interfaces/clock.ts";
+import { CertificateAuthority, type AuthoritySettings } from "./certificates/certificate-authority.ts";
+import { CertificateKeeper } from "./certificates/certificate-keeper.ts";
+import { EdgeProcess } from "./edge-process.ts";
+import { EdgeServer } from "./edge-server.ts";
+import type { FrontSettings } from "./front.ts";
+import type { RegionView } from "./snapshot.ts";
+
+/** How visitors reach the applications, from the command line. */
+export type EdgeConfig = Pick<FrontSettings, "host" | "tlsPort" | "trustedProxies"> & {
+  /** Folder with certificates and private keys. */
+  readonly certificateFolder: string | undefined;
+  readonly authority: AuthoritySettings | undefined;
+};
+
+export interface EdgeParts {
+  readonly config: EdgeConfig;
+  readonly clock: Clock;
+  readonly dataDirectory: string;
+  /** How long it goes on without a Slipway, ms. */
+  readonly lingerMs: number;
+  readonly regions: readonly RegionView[];
+  readonly onWarning: (message: string) => void;
+}
+
+export interface OpenEdge {
+  readonly edge: EdgeServer;
+  /** Undefined if it does not listen for TLS. */
+  readonly certificates: CertificateKeeper | undefined;
+}
+
+/** The edge in a process of its own, with its certificates. */
+export function openEdge({
+  config,
+  clock,
+  dataDirectory,
+  lingerMs,
+  regions,
+  onWarning,
+}: EdgeParts): OpenEdge {
+  const { authority, certificateFolder, ...settings } = config;
+  const edge = new EdgeServer(regions, new EdgeProcess({ dataDirectory, lingerMs, onWarning }), settings);
+  if (settings.tlsPort === undefined) return { edge, certificates: undefined };
+  const folder = join(dataDirectory, "certificates");
+  const answerChallenge: EdgeServer["answerChallenge"] = (token, answer) =>
+    edge.answerChallenge(token, answer);
+  const orders = authority && new CertificateAuthority({ ...authority, folder, answerChallenge });
+  const keeper = new CertificateKeeper({
+    clock,
+    userFolder: certificateFolder,
+    ownFolder: folder,
+    order: orders && ((host, signal) => orders.order(host, signal)),
+    authority: orders,
+    hosts: () => edge.hosts(),
+    onCertificates: (all) => edge.certificates(all),
+    onWarning,
+  });
+  edge.closeWith(keeper);
+  void keeper.run(); // It reports what goes wrong itself.
+  return { edge, certificates: keeper };
+}

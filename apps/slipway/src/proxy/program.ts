@@ -1,0 +1,147 @@
+// The edge's process. It outlives Slipway, so that a Slipway that is killed costs no visitor a request.
+//
+//   node program.ts SOCKET LINGER_MS FILE VERSION
+//
+// Slipway holds it by the socket, and tells it through that where requests go. `lifeline.ts` says when it ends without.
+//
+// Another version of the program is started by this one, and gets its listening sockets. Both are open until the other one
+// listens, so no connection is refused.
+
+import { spawn } from "node:child_process";
+import { Server, type Socket } from "node:net";
+
+import { Lifeline } from "../processes/lifeline.ts";
+import { onMessage, sendMessage, type Order, type Report } from "./messages.ts";
+import { VisitorServer, type ListeningPort } from "./visitor-server.ts";
+
+/** How often Slipway is told what has been visited, ms. */
+const REPORT_MS = 500;
+const PROBLEM_MS = 60_000;
+const PROBLEMS_MAX = 20;
+/** How long connections of visitors stay open for another request after this program has been replaced, ms. */
+const LEAVE_MS = 5_000;
+
+const words = process.argv.slice(2);
+const program = words.at(-1) ?? "";
+let isLeaving = false;
+const holders = new Set<Socket>();
+const tell = (report: Report): void => {
+  for (const holder of holders) sendMessage(holder, report);
+};
+/** Problems of the last minute. Each is told once. */
+const problems = new Set<string>();
+const complain = (message: string): void => {
+  if (problems.size === 0) setTimeout(() => problems.clear(), PROBLEM_MS).unref();
+  if (!problems.has(message) && problems.size < PROBLEMS_MAX) tell({ kind: "problem", message });
+  problems.add(message);
+};
+// An error in one request must not end all others.
+process.on("uncaughtException", (error) =>
+  complain(`The edge goes on after a defect: ${error.stack ?? error.message}`),
+);
+
+const front = new VisitorServer(complain);
+
+let reported = "";
+const reporting = setInterval(() => {
+  const report: Report = { kind: "traffic", hosts: front.traffic() };
+  if (JSON.stringify(report) === reported) return;
+  reported = JSON.stringify(report);
+  tell(report);
+}, REPORT_MS);
+
+if (process.connected) await inherit();
+front.onWanted((host, deployment) => tell({ kind: "wanted", host, deployment }));
+const line = await Lifeline.open({ words, onHolder: hold, onAbandoned: end });
+// Slipway ends it through the socket. A Ctrl-C in its terminal is for Slipway, which may still have something to say.
+for (const signal of ["SIGINT", "SIGHUP"] as const) process.on(signal, () => undefined);
+process.on("SIGTERM", end);
+
+/** Resolves when this process listens on the ports of the one that started it. */
+function inherit(): Promise<void> {
+  return new Promise((resolve) => {
+    process.on("message", (port: ListeningPort, server: unknown) => {
+      // At once: from now on, this process accepts connections as well.
+      if (server instanceof Server) return front.adopt(port, server);
+      process.send?.("listening", () => process.disconnect());
+      resolve();
+    });
+  });
+}
+
+function hold(holder: Socket): void {
+  const drains = new Map<number, AbortController>();
+  holders.add(holder);
+  holder.once("close", () => {
+    holders.delete(holder);
+    for (const drain of drains.values()) drain.abort();
+  });
+  reported = ""; // It has heard nothing yet.
+  sendMessage(holder, { kind: "held", pid: process.pid, program });
+  onMessage<Order>(holder, (order) => void obey(order, holder, drains));
+}
+
+async function obey(order: Order, holder: Socket, drains: Map<number, AbortController>): Promise<void> {
+  switch (order.kind) {
+    case "listen":
+      try {
+        const ports = await front.listen(order.settings, order.last);
+        sendMessage(holder, { kind: "listening", ports });
+      } catch (error) {
+        sendMessage(holder, {
+          kind: "failed",
+          message: error instanceof Error ? error.message : String(error),
+        });
+      }
+      return;
+    case "take":
+      return front.take(order.snapshot);
+    case "certificates":
+      return front.certificates(order.all);
+    case "drain": {
+      const { id, deployment, options } = order;
+      const drain = new AbortController();
+      drains.set(id, drain);
+      await front.whenDrained(deployment, drain.signal, options).then(
+        () => sendMessage(holder, { kind: "drained", id }),
+        () => undefined, // Nobody waits for it any more.
+      );
+      drains.delete(id);
+      return;
+    }
+    case "forget":
+      return drains.get(order.id)?.abort();
+    case "replace":
+      return replace(order.args);
+    case "close":
+      return end();
+  }
+}
+
+function replace(args: readonly string[]): void {
+  const next = spawn(process.execPath, args, {
+    stdio: ["ignore", "inherit", "inherit", "ipc"],
+    detached: true,
+  });
+  next.on("error", (error) => console.error(error.message)); // Slipway notices that it does not respond.
+  for (const { port, server } of front.listening()) next.send(port, server);
+  next.send("all");
+  next.once("message", () => {
+    next.unref();
+    isLeaving = true;
+    clearInterval(reporting);
+    void front.leave(LEAVE_MS).finally(exit);
+  });
+}
+
+function end(): void {
+  if (isLeaving) return; // Its requests have their time.
+  isLeaving = true;
+  clearInterval(reporting);
+  void front.close().finally(exit);
+}
+
+function exit(): void {
+  line.close();
+  process.exit();
+}

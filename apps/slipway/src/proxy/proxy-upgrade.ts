@@ -1,0 +1,146 @@
+import { request as httpRequest, STATUS_CODES, type IncomingMessage } from "node:http";
+import { finished, type Duplex } from "node:stream";
+
+import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
+import { pageHeaders, renderPage, type EdgePage } from "./edge-page.ts";
+import { pathOf, responseHeaders, upgradeHeaders } from "./forwarded-headers.ts";
+import type { Origin } from "./origin.ts";
+import { causeOf, SILENCE_MS_MAX, whenConnected, type Outcome } from "./proxy-request.ts";
+import { BYTES, relay, type CloseStream } from "./relay.ts";
+import type { Target } from "./snapshot.ts";
+import type { Passage } from "./under-way.ts";
+import { closingFrame, Frames, GOING_AWAY, RESTART } from "./websocket-frames.ts";
+
+/** How long the other end may keep a connection after the last byte for it has left, ms. */
+const KEEP_MS_MAX = 1_000;
+/** How long it may take to read what was still waiting for it when the other side closed, ms. */
+const FLUSH_MS_MAX = 10_000;
+
+export interface Upgrade {
+  readonly request: IncomingMessage;
+  readonly visitor: Duplex;
+  /** What the visitor has already sent in the other protocol. */
+  readonly head: Uint8Array;
+  readonly origin: Origin;
+  readonly additions: Readonly<Record<string, string>>;
+  readonly passage: Passage;
+  /** Called when both sides speak the other protocol. */
+  readonly onStream: (close: CloseStream) => void;
+}
+
+/**
+ * Passes on a request for another protocol, such as WebSocket, and then every byte in both directions. Resolves when the instance
+ * has answered, or could not.
+ */
+export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Outcome> {
+  const { request, visitor, head, origin, additions, passage, onStream } = upgrade;
+  const outgoing = httpRequest({
+    host: address.host,
+    port: address.port,
+    method: request.method,
+    path: pathOf(request),
+    headers: upgradeHeaders(request, origin),
+    agent: false,
+    timeout: SILENCE_MS_MAX,
+    maxHeaderSize: HEADERS_BYTES_MAX,
+  });
+  passage.abandon = (reason) => outgoing.destroy(new Error(reason)); // The passage ends when the response begins.
+  return new Promise((resolve) => {
+    let isSent = false;
+    const onVisitorGone = (): void => {
+      outgoing.destroy();
+      resolve({ kind: "over" });
+    };
+    visitor.once("close", onVisitorGone);
+    outgoing.once("timeout", () => outgoing.destroy(new Error("silence")));
+    outgoing.once("upgrade", (answer, instance, instanceHead) => {
+      instance.setTimeout(0);
+      visitor.off("close", onVisitorGone);
+      const protocol = ["Connection", "Upgrade", "Upgrade", answer.headers.upgrade ?? ""];
+      visitor.write(responseHead(answer, [...responseHeaders(answer, additions), ...protocol]));
+      instance.unshift(instanceHead);
+      visitor.unshift(head);
+      instance.on("error", () => undefined); // "close" follows.
+      onStream(join(visitor, instance, answer.headers.upgrade?.toLowerCase() === "websocket"));
+      resolve({ kind: "over" });
+    });
+    outgoing.once("response", (answer) => {
+      // The instance has refused the upgrade. Its response ends with the connection.
+      outgoing.setTimeout(0);
+      visitor.write(responseHead(answer, [...responseHeaders(answer, additions), "Connection", "close"]));
+      answer.pipe(visitor);
+      answer.on("error", () => visitor.destroy());
+      letGo(visitor);
+      resolve({ kind: "over" });
+    });
+    outgoing.on("error", (error) => {
+      visitor.off("close", onVisitorGone);
+      const [reason, isBrokenOff] = causeOf(error);
+      resolve({ kind: "failed", reason, isSent, isBrokenOff: isBrokenOff && reason !== "silence" });
+    });
+    whenConnected(outgoing, () => {
+      isSent = true;
+      outgoing.end();
+    });
+  });
+}
+
+/** Passes on both directions. When the edge closes a WebSocket, each side gets a closing frame as if the other one had sent it. */
+function join(visitor: Duplex, instance: Duplex, isWebSocket: boolean): CloseStream {
+  const direction = (from: Duplex, to: Duplex, farewell: () => Uint8Array): CloseStream => {
+    const frames = isWebSocket ? new Frames() : undefined;
+    const stop = relay(from, to, frames ?? BYTES);
+    from.once("end", () => to.end()).once("close", () => hangUp(to));
+    return async (withinMs) => {
+      await stop(withinMs);
+      if (frames?.isBetween === true && !frames.hasClosed && to.writable) to.write(farewell());
+    };
+  };
+  const down = direction(instance, visitor, () => closingFrame(RESTART, "client"));
+  const up = direction(visitor, instance, () => closingFrame(GOING_AWAY, "server"));
+  return async (withinMs) => {
+    // The instance hears it last: it would drop the rest of a frame that it is sending.
+    const begin = performance.now();
+    await down(withinMs);
+    await up(Math.max(0, withinMs - (performance.now() - begin)));
+    for (const side of [visitor, instance]) hangUp(side);
+  };
+}
+
+/** Closes a connection, but not before what has been written to it has left. */
+function hangUp(side: Duplex): void {
+  if (side.destroyed) return;
+  const patience = setTimeout(() => side.destroy(), FLUSH_MS_MAX).unref();
+  side.once("close", () => clearTimeout(patience));
+  letGo(side.end());
+}
+
+/** Answers an upgrade request with a page of the edge, and closes the connection. */
+export function refuseUpgrade(request: IncomingMessage, visitor: Duplex, page: EdgePage): void {
+  const { type, body } = renderPage(page, request);
+  const length = new TextEncoder().encode(body).length;
+  const headers = Object.entries(pageHeaders(page, type))
+    .map(([name, value]) => `${name}: ${value}\r\n`)
+    .join("");
+  visitor.end(
+    `HTTP/1.1 ${page.status} ${STATUS_CODES[page.status] ?? ""}\r\n` +
+      `${headers}Content-Length: ${length}\r\nConnection: close\r\n\r\n${body}`,
+  );
+  letGo(visitor);
+}
+
+/**
+ * Closes a connection after its last byte. Reads on, because a socket that is not read does not report that the other end has
+ * closed.
+ */
+function letGo(side: Duplex): void {
+  side.resume();
+  finished(side, { readable: false }, () => setTimeout(() => side.destroy(), KEEP_MS_MAX).unref());
+}
+
+function responseHead({ statusCode = 502 }: IncomingMessage, headers: readonly string[]): string {
+  const lines = [`HTTP/1.1 ${statusCode} ${STATUS_CODES[statusCode] ?? ""}`];
+  for (let index = 0; index + 1 < headers.length; index += 2)
+    lines.push(`${headers[index]}: ${headers[index + 1]}`);
+  return `${lines.join("\r\n")}\r\n\r\n`;
+}

@@ -1,0 +1,241 @@
+import type { IncomingMessage } from "node:http";
+
+import type { EdgeRoute } from "../model/interfaces/edge.ts";
+import type { EdgePage } from "./edge-page.ts";
+import { FRONT_DEFAULTS } from "./front.ts";
+import type { Origin } from "./origin.ts";
+import * as pages from "./pages.ts";
+import { hasBody, type Outcome } from "./proxy-request.ts";
+import type { DeploymentTargets, Snapshot, Target } from "./snapshot.ts";
+import { cookieFor, TargetChoice, type Visitor } from "./target-choice.ts";
+import type { Traffic } from "./traffic.ts";
+import { Turnstile } from "./turnstile.ts";
+import type { Passage, UnderWay } from "./under-way.ts";
+
+/** How often a request may reach an instance that then does not answer. One that ends instances must not end all of them. */
+const SENT_MAX = 2;
+/**
+ * The delay before a request is retried at the instance that has dropped it, ms. The kernel closes the sockets of a killed process one
+ * by one, so an immediate retry can reach its listener or another pooled connection, and be dropped too.
+ */
+export const SAME_INSTANCE_DELAY_MS = 250;
+/** How often those who wait look again without having been told, and ask again for what does not run, ms. */
+const LOOK_MS = 500;
+/** Methods that can safely be repeated. */
+const REPEATABLE = new Set(["GET", "HEAD", "OPTIONS"]);
+const PROXY_HEADERS = ["forwarded", "x-forwarded-for", "x-real-ip", "via"];
+
+/** A request on its way to an application. */
+export interface Call {
+  readonly request: IncomingMessage;
+  readonly origin: Origin;
+  readonly host: string;
+  readonly isGone: () => boolean;
+  /** From Slipway: its pass, and the deployment to ask. */
+  readonly visit: string;
+}
+
+export interface Attempt {
+  readonly target: Target;
+  /** Headers for the visitor. */
+  readonly additions: Readonly<Record<string, string>>;
+  readonly passage: Passage;
+  /** To be called when the answer begins: the instance has accepted the connection, so the next in line can go on. */
+  readonly leave: (() => void) | undefined;
+}
+
+type Place =
+  | { readonly kind: "page"; readonly page: EdgePage }
+  | {
+      readonly kind: "deployment";
+      readonly deployment: string;
+      readonly targets: readonly Target[];
+      readonly isAsleep: boolean;
+      /** For those who have waited in vain. */
+      readonly page: EdgePage;
+    };
+
+/** Leads requests to instances, as the newest snapshot says, and lets them wait when that is what helps. */
+export class Routing {
+  onWanted: (host: string, deployment: string) => void = () => undefined;
+  heldMsMax = FRONT_DEFAULTS.heldMsMax;
+  isClosing = false;
+  readonly #traffic: Traffic;
+  readonly #underWay: UnderWay;
+  readonly #choice = new TargetChoice();
+  readonly #turnstile = new Turnstile();
+  readonly #waiting = new Set<() => void>();
+  /** When somebody last asked for a deployment that does not run. */
+  readonly #asked = new Map<string, number>();
+  #hosts: ReadonlyMap<string, EdgeRoute> | undefined;
+  #deployments: ReadonlyMap<string, DeploymentTargets> = new Map();
+  #challenges: ReadonlyMap<string, string> = new Map();
+  #pass: string | undefined;
+
+  constructor(traffic: Traffic, underWay: UnderWay) {
+    this.#underWay = underWay;
+    this.#traffic = traffic;
+  }
+
+  take({ hosts, deployments, challenges, pass }: Snapshot): void {
+    this.#hosts = new Map(hosts);
+    this.#deployments = new Map(deployments);
+    this.#challenges = new Map(challenges);
+    this.#pass = pass;
+    this.#asked.clear();
+    this.#choice.keep(deployments.flatMap(([, { targets }]) => targets));
+    this.#traffic.keep(new Set(this.#hosts.keys()));
+    this.#underWay.take(this.#hosts, this.#deployments);
+    for (const [deployment, targets] of deployments) this.#underWay.abandon(deployment, targets);
+    for (const look of this.#waiting) look();
+  }
+
+  challenge(token: string): string | undefined {
+    return this.#challenges.get(token);
+  }
+
+  close(): void {
+    this.isClosing = true;
+    for (const look of this.#waiting) look();
+  }
+
+  /** Makes attempts until one has succeeded. Returns a page if none can. */
+  async send(call: Call, attempt: (attempt: Attempt) => Promise<Outcome>): Promise<EdgePage | undefined> {
+    const { host, origin, request } = call;
+    const visitor: Visitor = { cookie: request.headers.cookie, address: origin.address };
+    const silent = new Set<string>(); // Instances that got the request and did not answer.
+    let arrived = performance.now();
+    if (this.#hosts?.has(host) === true && !this.#isOurs(call)) this.#traffic.visited(host);
+    let hasWaited = false;
+    let droppedBy: string | undefined = undefined;
+    let leave: (() => void) | undefined = undefined; // Gives its place at the turnstile back.
+    for (let sent = 0; ;) {
+      const place = this.#placeOf(call);
+      if (place.kind === "page" || (leave !== undefined && call.isGone())) {
+        leave?.();
+        return place.kind === "page" ? place.page : undefined;
+      }
+      const { deployment, targets } = place;
+      const isPaused = this.#underWay.isPaused(deployment, arrived);
+      const target = isPaused ? undefined : this.#choice.choose(targets, visitor, silent);
+      if (target === undefined) {
+        leave?.();
+        if (place.isAsleep) this.#want(host, deployment);
+        const left = arrived + this.heldMsMax - performance.now();
+        if (left <= 0 || this.isClosing) return place.page;
+        await this.#nextChange(Math.min(left, LOOK_MS));
+        if (call.isGone()) return undefined;
+        hasWaited = true;
+        continue;
+      }
+      if (target.id === droppedBy) {
+        droppedBy = undefined;
+        await new Promise((resolve) => setTimeout(resolve, SAME_INSTANCE_DELAY_MS));
+        if (call.isGone()) return undefined;
+        continue;
+      }
+      if (hasWaited) {
+        hasWaited = false;
+        leave = await this.#turnstile.enter(deployment, arrived);
+        continue; // Its host name may lead elsewhere by now.
+      }
+      const cookie = cookieFor(target, targets.length, visitor, origin.protocol === "https");
+      const additions = {
+        "X-Slipway-Deployment": deployment,
+        "X-Slipway-Region": target.region,
+        ...(cookie === undefined ? {} : { "Set-Cookie": cookie }),
+      };
+      const isRetryable = sent + 1 < SENT_MAX && mayRepeat(request);
+      const passage = this.#underWay.begin(host, deployment, target.address, isRetryable);
+      const outcome = await attempt({ target, additions, passage, leave }).finally(() =>
+        this.#underWay.end(passage),
+      );
+      leave?.();
+      if (outcome.kind === "over") {
+        this.#choice.answered(target);
+        return undefined;
+      }
+      if (!outcome.isSent) {
+        this.#choice.failed(target);
+        continue;
+      }
+      sent += 1;
+      silent.add(target.id);
+      droppedBy = target.id;
+      arrived = performance.now(); // The time at an instance was no waiting.
+      if (isRetryable && outcome.isBrokenOff) continue;
+      if (outcome.reason === "silence" && !request.complete) return pages.uploadStalled();
+      return pages.instanceFailed(deployment, target.region, outcome.reason);
+    }
+  }
+
+  /** Whether Slipway itself asks. */
+  #isOurs({ visit }: Call): boolean {
+    return this.#pass !== undefined && visit.split(" ")[0] === this.#pass;
+  }
+
+  #placeOf(call: Call): Place {
+    const { host, visit } = call;
+    const wanted = this.#isOurs(call) ? visit.split(" ")[1] : undefined;
+    const route = wanted === undefined ? this.#hosts?.get(host) : { deployment: wanted };
+    const { deployment = "", state = "open", reason }: Partial<EdgeRoute> = route ?? {};
+    if (state === "offline") return { kind: "page", page: pages.offline(host, reason) };
+    if (this.#hosts === undefined || state === "held") {
+      const page = pages.heldTooLong(host);
+      return { kind: "deployment", deployment, targets: [], isAsleep: false, page };
+    }
+    if (deployment === "") return { kind: "page", page: this.#nothingAt(call) };
+    const { targets = [], states, isBroken } = this.#deployments.get(deployment) ?? {};
+    if (isBroken === true) return { kind: "page", page: pages.broken(host) };
+    const page = pages.noInstance(host, deployment, states);
+    return {
+      kind: "deployment",
+      deployment,
+      targets,
+      isAsleep: states === undefined && wanted === undefined,
+      page,
+    };
+  }
+
+  /** What is deployed here is nobody's business but that of the people at this machine. */
+  #nothingAt({ host, request: { headers, socket } }: Call): EdgePage {
+    const isBare = /^(localhost|127\.0\.0\.1|\[::1\]|)$/.test(host);
+    const isNear = isBare || host.endsWith(".localhost");
+    const port = /:\d+$/.exec(headers.host ?? "")?.[0] ?? "";
+    // Without the host names that each version has for itself.
+    const open = [...(this.#hosts ?? [])].filter(
+      ([known, { deployment, state }]) =>
+        deployment !== undefined && state !== "offline" && !known.startsWith(`${deployment}.`),
+    );
+    const links = open.map(([known]) => `http://${known}${port}/`).toSorted();
+    // A proxy on this machine passes on the requests of strangers, with any host name, whether it is trusted or not.
+    const isPassedOn = PROXY_HEADERS.some((name) => name in headers);
+    const isFromHere = !isPassedOn && /^(::1|(::ffff:)?127\..*)$/.test(socket.remoteAddress ?? "");
+    const shown = isNear && isFromHere ? links : [];
+    return isBare ? pages.index(shown) : pages.unknownHost(host, shown);
+  }
+
+  #want(host: string, deployment: string): void {
+    const now = performance.now();
+    if (now - (this.#asked.get(deployment) ?? -Infinity) < LOOK_MS) return;
+    this.#asked.set(deployment, now);
+    this.onWanted(host, deployment);
+  }
+
+  /** Resolves with the next snapshot, and at the latest after `ms`. */
+  async #nextChange(ms: number): Promise<void> {
+    await new Promise<void>((resolve) => {
+      const look = (): void => {
+        clearTimeout(timer);
+        this.#waiting.delete(look);
+        resolve();
+      };
+      const timer = setTimeout(look, ms);
+      this.#waiting.add(look);
+    });
+  }
+}
+
+function mayRepeat(request: IncomingMessage): boolean {
+  return REPEATABLE.has(request.method ?? "") && !hasBody(request);
+}

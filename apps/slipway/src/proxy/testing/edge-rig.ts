@@ -1,0 +1,121 @@
+/** An edge with two regions whose instances are servers of the test. */
+
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import { connect, type AddressInfo } from "node:net";
+
+import type { Instance } from "../../model/interfaces/region.ts";
+import { EdgeServer } from "../edge-server.ts";
+import type { FrontSettings } from "../front.ts";
+import type { RegionView } from "../snapshot.ts";
+import { VisitorServer } from "../visitor-server.ts";
+
+export const HOST = "shop.localhost";
+/** How long visitors wait here for what never comes. */
+const HELD_MS = 500;
+
+/** A region whose instances are servers of the test. */
+export class ServedRegion implements RegionView {
+  readonly name: string;
+  readonly #listeners = new Set<() => void>();
+  #instances: readonly Instance[] = [];
+
+  constructor(name: string) {
+    this.name = name;
+  }
+
+  serve(deployment: string, port: number): void {
+    this.become({ deployment, status: "healthy", address: { host: "127.0.0.1", port } });
+  }
+
+  /** Adds instances. */
+  become(
+    ...instances: readonly (Pick<Instance, "deployment" | "status" | "address"> & Partial<Instance>)[]
+  ): void {
+    const news = instances.map((instance) => ({
+      index: 0,
+      restarts: 0,
+      startedAt: undefined,
+      lastExit: undefined,
+      ...instance,
+    }));
+    this.#instances = [...this.#instances, ...news];
+    for (const tell of this.#listeners) tell();
+  }
+
+  clear(): void {
+    this.#instances = [];
+    this.become();
+  }
+
+  list(): readonly Instance[] {
+    return this.#instances;
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+}
+
+export class EdgeRig implements AsyncDisposable {
+  readonly fra = new ServedRegion("fra");
+  readonly iad = new ServedRegion("iad");
+  readonly edge: EdgeServer;
+  port = 0;
+  readonly #servers: Server[] = [];
+
+  private constructor(settings: Partial<FrontSettings>) {
+    const all = { heldMsMax: HELD_MS, ...settings };
+    this.edge = new EdgeServer([this.fra, this.iad], new VisitorServer(), all);
+  }
+
+  static async open(settings: Partial<FrontSettings> = {}): Promise<EdgeRig> {
+    const rig = new EdgeRig(settings);
+    rig.port = await rig.edge.listen(0);
+    return rig;
+  }
+
+  /** An application. Returns its port. */
+  async serve(handle: (request: IncomingMessage, response: ServerResponse) => void): Promise<number> {
+    return (await this.server(handle)).port;
+  }
+
+  async server(
+    handle: (request: IncomingMessage, response: ServerResponse) => void,
+  ): Promise<{ readonly server: Server; readonly port: number }> {
+    const server = createServer(handle);
+    this.#servers.push(server);
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    return { server, port: (server.address() as AddressInfo).port };
+  }
+
+  /** Returns a port without a listener. */
+  async deadPort(): Promise<number> {
+    const { server, port } = await this.server(() => undefined);
+    await new Promise((resolve) => server.close(resolve));
+    return port;
+  }
+
+  route(deployment: string | undefined, version: number): void {
+    this.edge.route(HOST, { deployment, version });
+  }
+
+  /** Sends bytes, ends this side of the connection, and returns all that came back. */
+  async talk(request: string): Promise<string> {
+    const socket = connect({ port: this.port, host: "127.0.0.1", allowHalfOpen: true });
+    let answer = "";
+    socket.setEncoding("utf8").on("data", (data: string) => (answer += data));
+    socket.on("error", () => undefined); // The other end may close before it has read everything.
+    socket.end(request);
+    await new Promise((resolve) => socket.once("close", resolve));
+    return answer;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const server of this.#servers) {
+      server.close();
+      server.closeAllConnections();
+    }
+    await this.edge.close();
+  }
+}

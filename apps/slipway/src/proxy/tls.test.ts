@@ -1,0 +1,127 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import type { IncomingMessage } from "node:http";
+import { connect, type IncomingHttpHeaders, type IncomingHttpStatusHeader } from "node:http2";
+import { request } from "node:https";
+import { afterEach, beforeEach, describe, it } from "node:test";
+
+import { makeCertificate, type TestCertificate } from "@holdfast/testkit";
+
+import { fetchPage } from "../testing/slipway-process.ts";
+import { EdgeRig } from "./testing/edge-rig.ts";
+
+const HOST = "shop.example";
+const authority = makeCertificate({ names: ["Test Authority"] });
+let rig: EdgeRig;
+
+function use(...certificates: readonly (readonly [host: string, TestCertificate])[]): void {
+  rig.edge.certificates(certificates.map(([host, { cert, key }]) => ({ host, certificate: cert, key })));
+}
+
+/** The body, and the host names in the certificate. */
+function visit(host: string): Promise<{ readonly body: string; readonly names: string | undefined }> {
+  return new Promise((resolve, reject) => {
+    const visiting = {
+      host: "127.0.0.1",
+      port: rig.edge.tlsPort,
+      servername: host,
+      ca: authority.cert,
+      agent: false,
+    };
+    const sent = request({ ...visiting, path: "/a?b", headers: { host } }, (response) => {
+      const names = (response.socket as import("node:tls").TLSSocket).getPeerCertificate().subjectaltname;
+      response.setEncoding("utf8").once("data", (body: string) => resolve({ body, names }));
+    });
+    sent.once("error", reject).end();
+  });
+}
+
+describe("the edge with TLS", () => {
+  beforeEach(async () => {
+    rig = await EdgeRig.open({ tlsPort: 0 });
+    const say = (incoming: IncomingMessage): string =>
+      `${String(incoming.headers["x-forwarded-proto"])} ${incoming.url}`;
+    rig.fra.serve("shop-1", await rig.serve((incoming, response) => response.end(say(incoming))));
+    for (const host of [HOST, `www.${HOST}`, "blog.example"])
+      rig.edge.route(host, { deployment: "shop-1", version: 1 });
+  });
+  afterEach(() => rig[Symbol.asyncDispose]());
+
+  it("visitors get the certificate of their host name, also one that has just come", async () => {
+    const names = (host: string): readonly [string, TestCertificate] => [
+      host,
+      makeCertificate({ names: [host], issuer: authority }),
+    ];
+    use(names(HOST), names(`*.${HOST}`));
+    assert.deepEqual(await visit(HOST), { body: "https /a?b", names: `DNS:${HOST}` });
+    assert.equal((await visit(`www.${HOST}`)).names, `DNS:*.${HOST}`);
+    await assert.rejects(visit("blog.example"));
+    use(names("blog.example"));
+    assert.equal((await visit("blog.example")).names, "DNS:blog.example");
+    await assert.rejects(visit(HOST));
+  });
+
+  it("host names with a certificate lead to https", async () => {
+    assert.equal((await fetchPage(rig.port, HOST, "/a?b")).body, "http /a?b");
+    use([HOST, makeCertificate({ names: [HOST], issuer: authority })]);
+    const { status, headers } = await fetchPage(rig.port, HOST, "/a?b");
+    assert.equal(status, 308);
+    assert.equal(headers["location"], `https://${HOST}:${rig.edge.tlsPort}/a?b`);
+    assert.equal((await fetchPage(rig.port, "blog.example")).status, 200);
+    // A proxy in front may end TLS itself, and Slipway looks at a new version before visitors come.
+    const head = `GET /a HTTP/1.1\r\nHost: ${HOST}\r\nConnection: close\r\nX-Forwarded-Proto: https\r\n\r\n`;
+    assert.match(await rig.talk(head), /https \/a/);
+    assert.equal((await rig.edge.visit(HOST, AbortSignal.timeout(60_000), "shop-1")).status, 200);
+  });
+
+  it("visitors may choose HTTP/2, which applications do not notice", async () => {
+    use([HOST, makeCertificate({ names: [HOST], issuer: authority })]);
+    rig.fra.clear();
+    const serving = await rig.serve((request, response) => {
+      let body = "";
+      request.setEncoding("utf8").on("data", (text: string) => (body += text));
+      request.once("end", () => {
+        response.writeHead(201, { "Set-Cookie": ["a=1", "b=2"], Connection: "keep-alive" });
+        response.end(`${request.httpVersion} ${request.headers.host} ${request.headers.cookie} ${body}`);
+      });
+    });
+    rig.fra.serve("shop-1", serving);
+    const session = connect(`https://${HOST}:${rig.edge.tlsPort}`, { host: "127.0.0.1", ca: authority.cert });
+    const ask = async (method: string, body: string): Promise<readonly unknown[]> => {
+      const stream = session.request(
+        { ":method": method, ":path": "/", cookie: ["c=3", "d=4"] },
+        { endStream: body === "" },
+      );
+      const answered = once(stream, "response");
+      if (body !== "") stream.end(body);
+      const [headers] = (await answered) as [IncomingHttpHeaders & IncomingHttpStatusHeader];
+      const answer = Buffer.concat(await stream.toArray()).toString();
+      return [headers[":status"], headers["set-cookie"], answer];
+    };
+    const host = `${HOST}:${rig.edge.tlsPort}`;
+    const expected = (body: string) => [201, ["a=1", "b=2"], `1.1 ${host} c=3; d=4 ${body}`];
+    assert.deepEqual(await Promise.all([ask("GET", ""), ask("POST", "boat")]), [
+      expected(""),
+      expected("boat"),
+    ]);
+    // Closing the edge asks for the end of the session, and does not wait for its visitor.
+    const closed = once(session, "close");
+    await rig.edge.close();
+    await closed;
+  });
+
+  it("HTTP/2 has windows for uploads from far away, and its streams end at a switch", async () => {
+    use([HOST, makeCertificate({ names: [HOST], issuer: authority })]);
+    rig.fra.clear();
+    const events = { "Content-Type": "text/event-stream" };
+    rig.fra.serve("shop-1", await rig.serve((_, response) => response.writeHead(200, events).flushHeaders()));
+    const session = connect(`https://${HOST}:${rig.edge.tlsPort}`, { host: "127.0.0.1", ca: authority.cert });
+    const stream = session.request({ ":path": "/" });
+    await once(stream, "response");
+    assert.ok(session.remoteSettings.initialWindowSize > 1_000_000);
+    assert.ok(session.state.remoteWindowSize > 1_000_000);
+    rig.edge.route(HOST, { deployment: "shop-2", version: 2 });
+    assert.deepEqual(await stream.toArray(), []);
+    session.close();
+  });
+});

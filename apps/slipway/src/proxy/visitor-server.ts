@@ -1,0 +1,332 @@
+import { Agent, createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import { createServer as createSecureServer } from "node:https";
+import { Server as NetServer, type BlockList } from "node:net";
+import type { Duplex } from "node:stream";
+import { Server as TlsServer } from "node:tls";
+
+import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
+import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
+import { BACKLOG, listen, listenNear } from "../network/listen.ts";
+import type { Certificate } from "./certificate.ts";
+import { pageHeaders, renderPage, type EdgePage } from "./edge-page.ts";
+import { pathOf, VISIT_HEADER } from "./forwarded-headers.ts";
+import { FRONT_DEFAULTS, type Front, type FrontSettings, type Ports } from "./front.ts";
+import { isGrpcCall, pageAsStatus } from "./grpc.ts";
+import { Http2Front, PROTOCOLS } from "./http2-front.ts";
+import { Http2Pool } from "./http2-pool.ts";
+import { LinkPorts } from "./link-ports.ts";
+import { originOf, trustProxies, type Origin } from "./origin.ts";
+import { httpsRequired } from "./pages.ts";
+import { PriorKnowledge } from "./prior-knowledge.ts";
+import { answerWithHeaders, proxyHttp2 } from "./proxy-http2.ts";
+import { proxyRequest } from "./proxy-request.ts";
+import { proxyUpgrade, refuseUpgrade } from "./proxy-upgrade.ts";
+import type { CloseStream } from "./relay.ts";
+import { Routing, type Call } from "./routing.ts";
+import { SecureHosts } from "./secure-hosts.ts";
+import type { Snapshot } from "./snapshot.ts";
+import { Traffic } from "./traffic.ts";
+import { UnderWay } from "./under-way.ts";
+
+/** Many servers close connections that were idle for some seconds, without having said so. A request sent then is lost. */
+const IDLE_MS_MAX = 1_000;
+/** Proxies in front of Slipway keep idle connections for a minute, and have the same trouble with those that are closed earlier. */
+const VISITOR_IDLE_MS_MAX = 75_000;
+/** How long the headers of a request may take, ms. The body may take any time, as long as it does not stop. */
+const HEADERS_MS_MAX = 60_000;
+/** After this silence the system asks whether a visitor still exists, ms. */
+const PROBE_MS = 10_000;
+/** How long requests may go on when the edge is closed, ms. */
+const CLOSE_MS_MAX = 30_000;
+const SWEEP_MS = 1_000;
+/** How often it is looked whether connections have become idle, ms. */
+const CLOSING_MS = 50;
+/** The port that addresses with https do not name. */
+const TLS_PORT = 443;
+const CHALLENGE_PATH = "/.well-known/acme-challenge/";
+
+/** The same address of IPv6, for visitors whose "localhost" is that. */
+const OTHER_FAMILY: Readonly<Record<string, string>> = { "127.0.0.1": "::1", "0.0.0.0": "::" };
+
+/** A listening port, as an edge tells the one that replaces it. */
+export interface ListeningPort {
+  /** The settings that all ports come from. */
+  readonly wanted: string;
+  readonly ports: Ports;
+  readonly isSecure: boolean;
+}
+
+/** The public server in front of all applications. It selects the application by host name. */
+export class VisitorServer implements Front {
+  readonly #servers: Server[] = [];
+  readonly #agent = new Agent({ keepAlive: true, timeout: IDLE_MS_MAX });
+  readonly #pool = new Http2Pool();
+  readonly #traffic = new Traffic();
+  readonly #underWay = new UnderWay();
+  readonly #routing = new Routing(this.#traffic, this.#underWay);
+  readonly #open = new Set<ServerResponse>();
+  /** Connections that have asked for another protocol. Node's servers no longer know them. */
+  readonly #upgraded = new Set<Duplex>();
+  readonly #http2 = new Http2Front((request, response) => this.#serveRequest(request, response));
+  readonly #priorKnowledge = new PriorKnowledge((socket) => this.#http2.take(socket));
+  readonly #onProblem: (message: string) => void;
+  readonly #links: LinkPorts;
+  #trusted: BlockList = trustProxies(FRONT_DEFAULTS.trustedProxies);
+  #secure = new SecureHosts([], () => undefined);
+  #wanted = "";
+  #ports: Ports = { port: 0, tlsPort: undefined };
+  #isLeaving = false;
+  #sweeper: ReturnType<typeof setInterval> | undefined;
+
+  constructor(onProblem: (message: string) => void = (message) => console.error(message)) {
+    this.#onProblem = onProblem;
+    this.#links = new LinkPorts({ createServer: () => this.#createServer(false), onProblem });
+  }
+
+  async listen(settings: FrontSettings, last?: Ports): Promise<Ports> {
+    this.#trusted = trustProxies(settings.trustedProxies);
+    this.#routing.heldMsMax = settings.heldMsMax;
+    this.#sweeper ??= setInterval(() => this.#sweep(), SWEEP_MS).unref();
+    const { host, port, tlsPort } = settings;
+    const wanted = `${host} ${port} ${tlsPort}`;
+    if (this.#wanted === wanted) return this.#ports;
+    for (const server of this.#servers) stopListening(server);
+    this.#ports = {
+      port: await this.#listenOn(host, last?.port ?? port, false),
+      tlsPort: tlsPort === undefined ? undefined : await this.#listenOn(host, last?.tlsPort ?? tlsPort, true),
+    };
+    this.#wanted = wanted;
+    return this.#ports;
+  }
+
+  async #listenOn(host: string, wanted: number, isSecure: boolean): Promise<number> {
+    const port = await listenNear(this.#serve(isSecure), wanted, host);
+    const other = OTHER_FAMILY[host];
+    if (other !== undefined) await listen(this.#serve(isSecure), port, other).catch(() => undefined); // Without IPv6 it has no visitors.
+    return port;
+  }
+
+  /** Goes on with a port of an edge that is replaced. */
+  adopt({ wanted, ports, isSecure }: ListeningPort, server: NetServer): void {
+    this.#wanted = wanted;
+    this.#ports = ports;
+    this.#serve(isSecure).listen(server, BACKLOG);
+  }
+
+  /** The ports, for the edge that replaces this one. */
+  listening(): readonly { readonly port: ListeningPort; readonly server: NetServer }[] {
+    const facts = { wanted: this.#wanted, ports: this.#ports };
+    return this.#servers.flatMap((server) =>
+      server.listening ? [{ port: { ...facts, isSecure: server instanceof TlsServer }, server }] : [],
+    );
+  }
+
+  certificates(all: readonly Certificate[]): void {
+    this.#secure = new SecureHosts(all, this.#onProblem);
+  }
+
+  take(snapshot: Snapshot): void {
+    this.#routing.take(snapshot);
+    if (!this.#isLeaving) this.#links.take(snapshot.hosts);
+  }
+
+  whenDrained(deployment: string, signal: AbortSignal, options?: DrainOptions): Promise<void> {
+    return this.#underWay.whenDrained(deployment, signal, options);
+  }
+
+  onWanted(listener: (host: string, deployment: string) => void): void {
+    this.#routing.onWanted = listener;
+  }
+
+  lastVisit(host: string): number | undefined {
+    return this.#traffic.lastVisit(host);
+  }
+
+  traffic(): readonly HostTraffic[] {
+    return this.#traffic.hosts();
+  }
+
+  close(): Promise<void> {
+    this.#routing.close();
+    return this.leave(0);
+  }
+
+  /**
+   * Stops listening. Connections are closed after their next answer, and those that are idle after `idleMs`: closed earlier, one
+   * could meet a request. Resolves when all have ended, for which they have 30 s.
+   */
+  async leave(idleMs: number): Promise<void> {
+    this.#isLeaving = true;
+    const servers = this.#servers.filter(({ listening }) => listening);
+    const links = this.#links.servers.filter(({ listening }) => listening);
+    const closed = Promise.all(
+      [...servers, ...links].map((server) => new Promise((resolve) => server.once("close", resolve))),
+    );
+    for (const server of servers) stopListening(server);
+    this.#links.close();
+    this.#http2.leave();
+    const begin = performance.now();
+    const closing = setInterval(() => {
+      const ms = performance.now() - begin;
+      this.#underWay.closeStreams();
+      for (const server of [...this.#servers, ...links]) {
+        if (ms >= idleMs) server.closeIdleConnections();
+        if (ms >= CLOSE_MS_MAX) server.closeAllConnections();
+      }
+      if (ms >= idleMs) this.#priorKnowledge.dropOlderThan(idleMs);
+      if (ms >= CLOSE_MS_MAX) this.#http2.destroy();
+      if (ms >= CLOSE_MS_MAX) for (const connection of this.#upgraded) connection.destroy();
+    }, CLOSING_MS);
+    await closed;
+    clearInterval(closing);
+    clearInterval(this.#sweeper);
+    this.#agent.destroy();
+    this.#pool.destroy();
+  }
+
+  #serve(isSecure: boolean): Server {
+    const server = this.#createServer(isSecure);
+    this.#servers.push(server);
+    return server;
+  }
+
+  #createServer(isSecure: boolean): Server {
+    const options = {
+      requestTimeout: 0,
+      headersTimeout: HEADERS_MS_MAX,
+      keepAliveTimeout: VISITOR_IDLE_MS_MAX,
+      maxHeaderSize: HEADERS_BYTES_MAX,
+      keepAlive: true,
+      keepAliveInitialDelay: PROBE_MS,
+      // Java's client asks for HTTP/2 in this way, and is content with HTTP/1.1. Its request may have a body.
+      shouldUpgradeCallback: ({ headers }: IncomingMessage) => headers.upgrade?.toLowerCase() !== "h2c",
+    };
+    const server = isSecure
+      ? createSecureServer({
+          ...options,
+          ALPNProtocols: [...PROTOCOLS],
+          SNICallback: (host, done) => done(null, this.#secure.find(host)),
+        })
+      : createServer(options);
+    // Answer visitors that have closed their sending side. Node has this setting, but its types do not.
+    Reflect.set(server, "httpAllowHalfOpen", true);
+    const onRequest = (request: IncomingMessage, response: ServerResponse): void =>
+      this.#serveRequest(request, response);
+    server.on("request", onRequest);
+    server.on("checkContinue", onRequest); // The instance decides whether it wants the body.
+    server.on("upgrade", (request, socket, head) => void this.#onUpgrade(request, socket, head));
+    if (isSecure) this.#http2.attachTo(server);
+    else this.#priorKnowledge.attachTo(server);
+    return server;
+  }
+
+  #serveRequest(request: IncomingMessage, response: ServerResponse): void {
+    this.#onRequest(request, response).catch((error: unknown) => {
+      this.#onProblem(`A request to ${request.headers.host} failed: ${String(error)}`);
+      response.destroy();
+    });
+  }
+
+  async #onRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const begin = performance.now();
+    request.on("error", () => undefined); // The response is closed as well.
+    this.#open.add(response);
+    response.once("close", () => this.#open.delete(response));
+    const call = this.#callOf(request, () => response.destroyed);
+    const onAnswer = (status: number): void => {
+      if (this.#isLeaving) response.shouldKeepAlive = false;
+      this.#traffic.answered(call.host, status, performance.now() - begin);
+    };
+    const challenge = this.#challengeAnswer(request);
+    if (challenge !== undefined) return void response.end(challenge);
+    const elsewhere = this.#secureAddress(call);
+    if (elsewhere !== undefined) return answer(request, response, httpsRequired(elsewhere));
+    const page = await this.#routing.send(call, ({ target, additions, passage, leave }) => {
+      const onHead = (status: number): void => {
+        leave?.();
+        onAnswer(status);
+      };
+      const onStream = (close: CloseStream): void => this.#underWay.keepAsStream(passage, response, close);
+      const exchange = { request, response, origin: call.origin, additions, passage, onHead, onStream };
+      return target.address.protocol === "h2c"
+        ? proxyHttp2(exchange, target, this.#pool, begin)
+        : proxyRequest(exchange, target, this.#agent);
+    });
+    if (page === undefined || response.destroyed) return;
+    onAnswer(page.status);
+    answer(request, response, page);
+  }
+
+  async #onUpgrade(request: IncomingMessage, visitor: Duplex, head: Uint8Array): Promise<void> {
+    this.#upgraded.add(visitor);
+    visitor.once("close", () => this.#upgraded.delete(visitor));
+    visitor.on("error", () => visitor.destroy());
+    const call = this.#callOf(request, () => visitor.destroyed);
+    const page = await this.#routing.send(call, ({ target, additions, passage }) => {
+      passage.cut = () => visitor.destroy();
+      const onStream = (close: CloseStream): void => this.#underWay.keepAsStream(passage, visitor, close);
+      return proxyUpgrade(
+        { request, visitor, head, origin: call.origin, additions, passage, onStream },
+        target,
+      );
+    });
+    if (page !== undefined && visitor.writable) refuseUpgrade(request, visitor, page);
+  }
+
+  #callOf(request: IncomingMessage, isGone: () => boolean): Call {
+    const origin: Origin = originOf(request, this.#trusted);
+    // The name in the Host header, without the port and the dot that may end a complete name.
+    const asked = (request.headers.host ?? "").replace(/\.?(:\d*)?$/, "").toLowerCase();
+    const host = this.#links.hostAt(request.socket.localPort) ?? asked;
+    return { request, origin, host, isGone, visit: String(request.headers[VISIT_HEADER] ?? "") };
+  }
+
+  #challengeAnswer({ url = "" }: IncomingMessage): string | undefined {
+    return url.startsWith(CHALLENGE_PATH)
+      ? this.#routing.challenge(url.slice(CHALLENGE_PATH.length))
+      : undefined;
+  }
+
+  /** Where the same page is with TLS, if the host name has a certificate and the visitor came without. */
+  #secureAddress({ host, origin, request, visit }: Call): string | undefined {
+    const { tlsPort } = this.#ports;
+    if (tlsPort === undefined || origin.protocol !== "http" || visit !== "") return undefined;
+    if (this.#secure.find(host) === undefined) return undefined;
+    const asked = pathOf(request);
+    const path = /^\/[\x21-\x7E]*$/.test(asked) ? asked : "/";
+    return `https://${host}${tlsPort === TLS_PORT ? "" : `:${tlsPort}`}${path}`;
+  }
+
+  #sweep(): void {
+    this.#priorKnowledge.dropOlderThan(HEADERS_MS_MAX);
+    this.#pool.sweep();
+    this.#findGone();
+  }
+
+  /**
+   * A visitor that has ended its side may wait for the answer, or be gone. Only writing tells: with that, the system of one that
+   * is gone resets the connection. Clients ignore a "continue" that they did not ask for.
+   */
+  #findGone(): void {
+    for (const response of this.#open) {
+      const { req } = response;
+      if (response.headersSent || req.httpVersionMinor === 0 || !req.socket.readableEnded) continue;
+      response.writeContinue();
+    }
+  }
+}
+
+function answer(request: IncomingMessage, response: ServerResponse, page: EdgePage): void {
+  if (isGrpcCall(request)) {
+    request.resume();
+    return answerWithHeaders(response, pageAsStatus(page));
+  }
+  const { type, body } = renderPage(page, request);
+  response.writeHead(page.status, pageHeaders(page, type)).end(request.method === "HEAD" ? "" : body);
+  request.resume(); // The rest of a body must not block the next request.
+}
+
+/** Unlike `close` of an HTTP server, leaves idle connections open. */
+function stopListening(server: Server): void {
+  if (server.listening) NetServer.prototype.close.call(server);
+}

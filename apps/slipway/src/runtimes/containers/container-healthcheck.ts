@@ -1,0 +1,113 @@
+/** Runs an image's HEALTHCHECK in the container of a web instance. */
+
+import { existsSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import type { ImageHealthcheck } from "../../model/interfaces/builder.ts";
+import type { InstanceSpec } from "../../model/interfaces/region.ts";
+import { findAllWithin } from "../../processes/leftovers.ts";
+import { EngineGone, type ContainerEngine } from "./container-engine.ts";
+import { outputsIn } from "./output-frames.ts";
+
+/** A file in an instance's folder: the present container has passed once. A Slipway that takes it over does not wait again. */
+export const PASSED_FILE = "healthcheck-passed";
+
+const OUTPUT_CHARACTERS = 200;
+/** As shells and container runtimes report a program that the image lacks. */
+const MISSING_PROGRAM =
+  /(sh|\d): \S+: (command )?not found$|executable file not found|OCI runtime .*(no such file|not found)/m;
+const LOOPBACK = /localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1?\]/;
+
+export interface CheckResult {
+  /** "unusable": the check cannot run in this image. "unknown": the engine did not respond. */
+  readonly kind: "passed" | "failed" | "unusable" | "unknown";
+  readonly reason: string;
+}
+
+/** Why the HEALTHCHECK of an image is not used. Undefined if it is used, or if there is none. */
+export function healthcheckWarning(
+  { imageConfig, health, port }: Pick<InstanceSpec, "imageConfig" | "health" | "port">,
+  network: string,
+): string | undefined {
+  const command = imageConfig?.healthcheck?.command.join(" ");
+  if (command === undefined) return undefined;
+  if (health !== undefined)
+    return `The image's HEALTHCHECK is not run, because "health" in slipway.json replaces it.`;
+  if (!LOOPBACK.test(command) || /\bPORT\b/.test(command)) return undefined;
+  const skipped =
+    "The image's HEALTHCHECK is not run, because it uses a fixed port and Slipway chooses a free one.";
+  if (network === "host") return `${skipped} On the host network, the check has to use $PORT.`;
+  return (port ?? imageConfig?.port) === undefined
+    ? `${skipped} Add EXPOSE to the image, or use $PORT in the check.`
+    : undefined;
+}
+
+export class ContainerHealthcheck {
+  readonly settings: ImageHealthcheck;
+  readonly #engine: ContainerEngine;
+  readonly #container: string;
+  readonly #home: string;
+
+  constructor(
+    engine: ContainerEngine,
+    settings: ImageHealthcheck,
+    place: { readonly name: string; readonly home: string },
+  ) {
+    this.settings = settings;
+    this.#engine = engine;
+    this.#container = place.name;
+    this.#home = place.home;
+  }
+
+  get hasPassed(): boolean {
+    return existsSync(join(this.#home, PASSED_FILE));
+  }
+
+  async notePassed(): Promise<void> {
+    await writeFile(join(this.#home, PASSED_FILE), "").catch(() => undefined); // The next Slipway then checks again.
+  }
+
+  /** Never rejects. */
+  async run(ended: AbortSignal): Promise<CheckResult> {
+    try {
+      return await this.#execute(ended);
+    } catch (error) {
+      const { message } = error as Error;
+      if (error instanceof EngineGone) return { kind: "unknown", reason: message };
+      return { kind: MISSING_PROGRAM.test(message) ? "unusable" : "failed", reason: message };
+    }
+  }
+
+  async #execute(ended: AbortSignal): Promise<CheckResult> {
+    const { command, timeoutMs } = this.settings;
+    const { Id: id } = await this.#engine.call<{ readonly Id: string }>(
+      "POST",
+      `/containers/${this.#container}/exec`,
+      {
+        body: { Cmd: command, AttachStdout: true, AttachStderr: true },
+        signal: ended,
+      },
+    );
+    const response = await this.#engine.open("POST", `/exec/${id}/start`, {
+      body: {},
+      signal: ended,
+      silenceMs: 0,
+    });
+    const timeout = setTimeout(() => response.destroy(), timeoutMs);
+    let output = "";
+    for await (const { data } of outputsIn(response))
+      output = (output + Buffer.from(data).toString()).slice(-OUTPUT_CHARACTERS);
+    clearTimeout(timeout);
+    type Session = { readonly Running: boolean; readonly ExitCode: number | null; readonly Pid: number };
+    const session = await this.#engine.call<Session>("GET", `/exec/${id}/json`, { signal: ended });
+    if (session.Running) {
+      if (findAllWithin(this.#home).includes(session.Pid)) process.kill(session.Pid, "SIGKILL");
+      return { kind: "failed", reason: `no result within ${timeoutMs / 1_000} s` };
+    }
+    const shown = output.replaceAll(/[\s\p{Cc}]+/gu, " ").trim();
+    const reason = `exit code ${session.ExitCode}${shown === "" ? "" : `: ${shown}`}`;
+    if (session.ExitCode === 0) return { kind: "passed", reason };
+    return { kind: MISSING_PROGRAM.test(output) ? "unusable" : "failed", reason };
+  }
+}

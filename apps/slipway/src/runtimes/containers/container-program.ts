@@ -1,0 +1,246 @@
+import { writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import type { Duplex, Readable } from "node:stream";
+import { setTimeout as delay } from "node:timers/promises";
+
+import type { CommandOutput } from "../../model/interfaces/region.ts";
+import { SIGTERM } from "../../model/stop-signal.ts";
+import { unsavedFilesText } from "../../model/unsaved-files-text.ts";
+import { findAllWithin, killLeftovers } from "../../processes/leftovers.ts";
+import { endOf, within, type ProgramEnd } from "../../processes/program.ts";
+import { ContainerEngine, EngineGone, EngineRefusal, isMissing } from "./container-engine.ts";
+import type { ContainerRun } from "./container-run.ts";
+import { stopGracefully } from "./graceful-stop.ts";
+import { LinkRelays } from "./link-relays.ts";
+import { outputsIn } from "./output-frames.ts";
+import { UNSAVED_FILE, unsavedFilesOf } from "./unsaved-files.ts";
+
+/** Between attempts to reach the engine, ms. */
+const PAUSE_MS = 500;
+/** How long to wait for the last output of an instance that has ended, ms. */
+const LAST_WORDS_MS = 2_000;
+/** The default of `ContainerRun.engineWaitMs`. */
+const ENGINE_WAIT_MS = 60_000;
+/** A wait for the container's exit is renewed this often, so that an engine that hangs is noticed, ms. */
+const RENEW_MS = 30_000;
+const MEGABYTE = 1024 * 1024;
+const SIGKILL = 9;
+const KILLED = 137;
+/** As Docker and podman call a container that has never run. */
+const NOT_STARTED = ["created", "configured", "initialized"];
+/** podman without catatonit. */
+const NO_INIT = /container-init binary not found|lookup init binary/;
+
+export interface ContainerListener {
+  /** The container waits while a returned promise does. */
+  readonly onOutput: (output: CommandOutput) => void | Promise<void>;
+  /** Something that is not the program's own words. */
+  readonly onNote: (text: string) => void;
+  readonly input?: Readable;
+}
+
+interface Inspected {
+  readonly State: {
+    readonly Status: string;
+    readonly Running: boolean;
+    readonly ExitCode: number;
+    readonly OOMKilled: boolean;
+  };
+  readonly NetworkSettings: { readonly Networks?: Record<string, { readonly IPAddress: string }> | null };
+}
+
+/**
+ * One life of a container, as `Program` is one of a process. It counts as running until its end is certain, because the next version
+ * gets its files then. While the engine does not answer, its processes are looked for on this machine, by their environment.
+ */
+export class ContainerProgram {
+  /** It has no process group on this machine. */
+  readonly pid = undefined;
+  /** Resolves when it has ended and its output has arrived. */
+  readonly exited: Promise<ProgramEnd>;
+  readonly #run: ContainerRun;
+  readonly #listener: ContainerListener;
+  readonly #engine: ContainerEngine;
+  readonly #relays: LinkRelays | undefined;
+  /** Each kills it. */
+  readonly #overdue: NodeJS.Timeout[] = [];
+  /** What it has been asked last. */
+  #signal: "stop" | "kill" | undefined = undefined;
+  #graceMs = 0;
+  #hasInit = true;
+  #isCutOff = false;
+  #id: string | undefined = undefined;
+  #isRunning = false;
+  /** Whether its processes have been seen. They cannot be where the engine runs in a virtual machine. */
+  #isVisible = false;
+  #connection: Duplex | undefined = undefined;
+  #reading: Promise<void> = Promise.resolve();
+
+  constructor(run: ContainerRun, listener: ContainerListener) {
+    this.#run = run;
+    this.#listener = listener;
+    this.#engine = new ContainerEngine(run.socket);
+    this.#relays = run.gateway === undefined ? undefined : new LinkRelays(run.gateway);
+    this.exited = this.#live();
+  }
+
+  /** Asks it to end, and kills it when it has not within `graceMs`. Doing it again can only shorten that time. */
+  end(graceMs: number): void {
+    if (this.#overdue.length === 0) {
+      this.#graceMs = graceMs;
+      void this.#send("stop");
+    }
+    this.#overdue.push(setTimeout(() => void this.#send("kill"), graceMs));
+  }
+
+  async #live(): Promise<ProgramEnd> {
+    try {
+      await this.#start();
+      const end = await this.#untilEnded();
+      // A command's reader may be slow, and has to get everything.
+      await (this.#listener.input === undefined ? within(LAST_WORDS_MS, this.#reading) : this.#reading);
+      if (this.#signal === undefined && !this.#isCutOff) await this.#reportUnsavedFiles();
+      return end;
+    } catch (error) {
+      return { code: undefined, reason: `it could not be started: ${(error as Error).message}` };
+    } finally {
+      this.#isRunning = false;
+      this.#relays?.close();
+      this.#connection?.destroy();
+      // Otherwise its next life removes it, or Slipway does when its folder is gone.
+      if (this.#id !== undefined && !this.#isCutOff)
+        await this.#engine.remove(this.#id).catch(() => undefined);
+      for (const timer of this.#overdue) clearTimeout(timer);
+    }
+  }
+
+  async #start(): Promise<void> {
+    await this.#engine.remove(this.#run.name);
+    const { definition } = this.#run;
+    const variables = (await this.#relays?.open(definition.Env)) ?? definition.Env;
+    const create = async (hasInit: boolean): Promise<void> => {
+      this.#hasInit = hasInit;
+      const body = { ...definition, Env: variables, HostConfig: { ...definition.HostConfig, Init: hasInit } };
+      const path = `/containers/create?name=${this.#run.name}`;
+      this.#id = (await this.#engine.call<{ readonly Id: string }>("POST", path, { body })).Id;
+    };
+    // Process 1 ignores every signal that it does not handle. With an init before it, a program ends as it does elsewhere.
+    await create(true).catch((error: Error) =>
+      NO_INIT.test(error.message) ? create(false) : Promise.reject(error),
+    );
+    await this.#attach();
+    if (this.#signal !== undefined) throw new Error("it was asked to end");
+    // Without an answer it may run all the same.
+    await this.#engine.call("POST", `/containers/${this.#id}/start`).catch((error: unknown) => {
+      if (!(error instanceof EngineGone)) throw error;
+    });
+    this.#isRunning = true;
+    if (this.#connection !== undefined) this.#listener.input?.pipe(this.#connection);
+    if (this.#signal !== undefined) void this.#send(this.#signal);
+  }
+
+  async #attach(): Promise<void> {
+    const connection = await this.#engine.attach(this.#id ?? "", this.#listener.input !== undefined);
+    this.#connection = connection;
+    this.#reading = (async () => {
+      for await (const output of outputsIn(connection)) await this.#listener.onOutput(output);
+    })();
+  }
+
+  async #untilEnded(): Promise<ProgramEnd> {
+    const path = `/containers/${this.#id}`;
+    for (let deadline: number | undefined; ;) {
+      try {
+        this.#isVisible ||= this.#processes().length > 0;
+        const { State: state, NetworkSettings } = await this.#engine.call<Inspected>("GET", `${path}/json`, {
+          silenceMs: RENEW_MS,
+        });
+        const wasCutOff = this.#isCutOff;
+        [this.#isCutOff, deadline] = [false, undefined];
+        if (!state.Running) return this.#endOf(state);
+        this.#relays?.admit(Object.values(NetworkSettings.Networks ?? {}).map(({ IPAddress }) => IPAddress));
+        if (wasCutOff) {
+          this.#connection?.destroy();
+          await this.#attach();
+          this.#listener.onNote("the container engine is back. What was written meanwhile is missing here");
+          if (this.#signal !== undefined && !this.#isVisible) void this.#send(this.#signal);
+        }
+        this.#isVisible ||= this.#processes().length > 0;
+        const renew = this.#run.needsCode === true ? AbortSignal.timeout(RENEW_MS) : undefined;
+        await this.#engine
+          .call("POST", `${path}/wait`, { silenceMs: 0, ...(renew && { signal: renew }) })
+          .catch((error: unknown) => (renew?.aborted === true ? undefined : Promise.reject(error)));
+      } catch (error) {
+        const { message } = error as Error;
+        if (isMissing(error)) return { code: undefined, reason: "its container was removed" };
+        if (!this.#isCutOff) this.#listener.onNote(message);
+        this.#isCutOff = true;
+        const { needsCode = false, engineWaitMs = ENGINE_WAIT_MS } = this.#run;
+        if (this.#processes().length === 0) {
+          if (this.#isVisible && (!needsCode || this.#signal !== undefined))
+            return { code: undefined, reason: `its container ended while ${message}` };
+          deadline ??= performance.now() + engineWaitMs;
+          if (needsCode && performance.now() >= deadline)
+            return {
+              code: undefined,
+              reason: `its exit code is unknown, because ${message}. It may have completed`,
+            };
+        }
+        await delay(PAUSE_MS);
+      }
+    }
+  }
+
+  async #reportUnsavedFiles(): Promise<void> {
+    const paths = await unsavedFilesOf(this.#engine, this.#id ?? "");
+    if (paths.length === 0) return;
+    this.#listener.onNote(`the program ${unsavedFilesText(paths)}`);
+    const file = join(dirname(this.#run.home), UNSAVED_FILE);
+    await writeFile(file, JSON.stringify(paths)).catch(() => undefined); // The log has the warning.
+  }
+
+  #endOf({ Status: status, ExitCode: code, OOMKilled: hadNoMemory }: Inspected["State"]): ProgramEnd {
+    // An engine that was killed in the start has not noted it, and gives 0 as the code of whatever has happened.
+    if (code === 0 && NOT_STARTED.includes(status))
+      return {
+        code: undefined,
+        reason: "the container engine was interrupted while it started the container",
+      };
+    const limit = this.#run.definition.HostConfig.Memory;
+    if (limit === undefined || code === 0) return endOf(code, null);
+    const advice = `its limit is ${Math.round(limit / MEGABYTE)} MB, which "memory" in slipway.json sets`;
+    if (hadNoMemory) return { code, reason: `it was killed for memory: ${advice}` };
+    // Not every engine hears of it in time.
+    const isLikely = code === KILLED && this.#signal === undefined;
+    return isLikely
+      ? { code, reason: `it was killed, most likely for memory: ${advice}` }
+      : endOf(code, null);
+  }
+
+  async #send(request: "stop" | "kill"): Promise<void> {
+    this.#signal = request;
+    if (!this.#isRunning) return;
+    const { home, definition } = this.#run;
+    const signal = request === "kill" ? SIGKILL : Number(definition.StopSignal ?? SIGTERM);
+    if (request === "stop" && this.#hasInit && (await stopGracefully(home, signal, this.#graceMs))) return;
+    const path = `/containers/${this.#id}/kill?signal=${signal}`;
+    // An engine that hangs keeps nothing alive.
+    if (request === "kill") killLeftovers(home);
+    try {
+      await this.#engine.call("POST", path);
+    } catch (error) {
+      if (error instanceof EngineRefusal) return; // It has ended.
+      for (const pid of this.#processes()) {
+        try {
+          process.kill(pid, signal);
+        } catch {
+          // ESRCH: it has ended meanwhile.
+        }
+      }
+    }
+  }
+
+  #processes(): readonly number[] {
+    return findAllWithin(this.#run.home);
+  }
+}

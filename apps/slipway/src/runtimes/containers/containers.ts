@@ -1,0 +1,320 @@
+import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
+import { rm, writeFile } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+
+import { TerminalError } from "@holdfast/sdk";
+
+import { jsonIn } from "../../images/manifests.ts";
+import { commandWords, containerCommand } from "../../model/command-words.ts";
+import { exposedPorts, portGuessText } from "../../model/image-ports.ts";
+import { missingUserWarning, resolveUser, type ImageAccount } from "../../model/image-user.ts";
+import type { Images } from "../../model/interfaces/images.ts";
+import type { ImageVersion, InstanceSpec } from "../../model/interfaces/region.ts";
+import { SIGTERM } from "../../model/stop-signal.ts";
+import { OWNER_VARIABLE } from "../../processes/leftovers.ts";
+import { EnvironmentFiles } from "../local/environment-files.ts";
+import { readIfThere, VersionFolder } from "../local/version-folder.ts";
+import { COMMAND_HOLDER } from "./command-holder.ts";
+import { ContainerEngine, EngineGone, isMissing } from "./container-engine.ts";
+import { ContainerHealthcheck, healthcheckWarning, PASSED_FILE } from "./container-healthcheck.ts";
+import type { ContainerRun } from "./container-run.ts";
+import { ImageContents } from "./image-contents.ts";
+import { PulledImages, type PulledImage } from "./pulled-images.ts";
+import { COMMAND_LABEL, ENGINE_FILE, findContainers, labelsOf, removeStrays } from "./strays.ts";
+import { UNSAVED_FILE, unsavedFilesOf } from "./unsaved-files.ts";
+import { vacateVolume } from "./vacate-volume.ts";
+import { DATA_DIR, VolumeLayout } from "./volume-layout.ts";
+import { mountVolumes, type VolumeRequest } from "./volume-mounts.ts";
+import { hiddenImageFilesWarnings } from "./volume-seeds.ts";
+
+/** A file in the folder of an instance that has had a container. */
+const CONTAINER_MARK = "container";
+/** The processor's time is shared out in periods of this length, µs. */
+const PERIOD_US = 100_000;
+/** Most processes and threads in a container. */
+const PIDS_MAX = 4_096;
+/** Between attempts to remove what is left, while the engine is gone, ms. */
+const SWEEP_AGAIN_MS = 2_000;
+
+export interface ContainerSettings {
+  /** Of the engine. */
+  readonly socket: string;
+  /** Name of a network of the engine, or "host". */
+  readonly network: string;
+}
+
+export interface ContainersOptions extends ContainerSettings {
+  readonly images: Images;
+  readonly dataDirectory: string;
+}
+
+/** A program of a deployment with an image. */
+export interface ContainerWish {
+  readonly spec: InstanceSpec;
+  readonly commandLine: string;
+  /** Its own folder, in that of its deployment. */
+  readonly home: string;
+  /** The folder of this machine that is its DATA_DIR. */
+  readonly data: string | undefined;
+  /** Where it is reached on the loopback of this machine. */
+  readonly port: number;
+  readonly variables: Readonly<Record<string, string>>;
+  readonly hasInput: boolean;
+  readonly needsCode?: boolean;
+  /** See `ContainerRun`. */
+  readonly engineWaitMs?: number;
+  readonly graceMs: number;
+}
+
+interface EngineInfo {
+  readonly MemoryLimit: boolean;
+  readonly CpuCfsQuota: boolean;
+}
+
+/** The container engine of this machine, as regions use it: it makes of an instance what its keeper has the engine run. */
+export class Containers {
+  /** The module that runs a one-off command. */
+  readonly commandHolder = COMMAND_HOLDER;
+  readonly #options: ContainersOptions;
+  readonly #engine: ContainerEngine;
+  readonly #images: PulledImages;
+  /** By the image's id. */
+  readonly #accounts = new Map<string, ImageAccount>();
+  /** The last work on the volumes of each environment. */
+  readonly #mounting = new Map<string, Promise<unknown>>();
+  #sweepAgain: NodeJS.Timeout | undefined = undefined;
+
+  constructor(options: ContainersOptions) {
+    this.#options = options;
+    this.#engine = new ContainerEngine(options.socket);
+    this.#images = new PulledImages(this.#engine, options.images, options.dataDirectory);
+  }
+
+  /** See `PulledImages.get`. */
+  async pull(image: string): Promise<void> {
+    await this.#images.get(image);
+  }
+
+  /** See `PulledImages.prune`. Does nothing while the engine is down. */
+  async prune(needed: () => Promise<ReadonlySet<string>>): Promise<void> {
+    await this.#images.prune(needed).catch((error: unknown) => {
+      if (!(error instanceof EngineGone)) throw error;
+    });
+  }
+
+  /** See `Region.imageWarnings`. */
+  async warningsOf(version: ImageVersion): Promise<readonly string[]> {
+    const { dataDirectory, network } = this.#options;
+    const image = await this.#images.get(version.image ?? "");
+    await using contents = this.#contentsOf(image, this.#folderOf(version.deployment));
+    const { warnings } = await this.#accountOf(image, contents);
+    const files =
+      version.files === undefined
+        ? undefined
+        : new EnvironmentFiles(join(dataDirectory, "files"), version.files);
+    const layout = files && new VolumeLayout(files.path, Object.keys(image.Config.Volumes ?? {}));
+    const ofVolumes = layout && [
+      ...(await layout.warnings()),
+      ...(await hiddenImageFilesWarnings(layout, contents)),
+    ];
+    // On the host network, Slipway assigns a free port.
+    const ofPort = version.portGuess && network !== "host" ? [`${portGuessText(version.portGuess)}.`] : [];
+    return [...warnings, ofPort, healthcheckWarning(version, network) ?? [], ofVolumes ?? []].flat();
+  }
+
+  /** See `Region.unsavedFiles`. */
+  async unsavedFiles(deployment: string): Promise<readonly string[]> {
+    const folder = this.#folderOf(deployment);
+    // One container of each program is enough.
+    const isFirst = ({ home }: { readonly home: string }): boolean =>
+      dirname(home) === folder && basename(home).endsWith(".0");
+    const found = await findContainers(this.#engine, this.#options.dataDirectory, isFirst).catch(() => []);
+    const running = await Promise.all(found.map(({ Id }) => unsavedFilesOf(this.#engine, Id)));
+    const exited = jsonIn(Buffer.from(readIfThere(join(folder, UNSAVED_FILE)) ?? "")) as string[] | undefined;
+    return [...new Set([...running.flat(), ...(exited ?? [])])];
+  }
+
+  /** Undefined if the instance has none. An image's check is written for its server, so workers have none. */
+  healthcheckOf(spec: InstanceSpec, home: string): ContainerHealthcheck | undefined {
+    const settings = spec.worker === undefined ? spec.imageConfig?.healthcheck : undefined;
+    if (settings === undefined || healthcheckWarning(spec, this.#options.network) !== undefined)
+      return undefined;
+    return new ContainerHealthcheck(this.#engine, settings, {
+      name: containerName(spec.deployment, home),
+      home,
+    });
+  }
+
+  /** Gets its image and makes its volumes. Also returns the port that it has to listen on. */
+  async define(wish: ContainerWish): Promise<{ readonly run: ContainerRun; readonly port: number }> {
+    const { socket, network, dataDirectory } = this.#options;
+    const { spec, commandLine, home, data, hasInput, needsCode = false, engineWaitMs } = wish;
+    await writeFile(join(dataDirectory, ENGINE_FILE), socket);
+    await writeFile(join(home, CONTAINER_MARK), "");
+    await rm(join(home, PASSED_FILE), { force: true });
+    const image = await this.#images.get(spec.image ?? "");
+    await using contents = this.#contentsOf(image, home);
+    const gateway = network === "host" ? undefined : await this.#gateway();
+    const port =
+      gateway === undefined
+        ? wish.port
+        : (spec.port ?? exposedPorts(image.Config.ExposedPorts)[0] ?? wish.port);
+    const account = await this.#accountOf(image, contents);
+    const declared = Object.keys(image.Config.Volumes ?? {});
+    const variables = {
+      HOST: gateway === undefined ? "127.0.0.1" : "0.0.0.0",
+      ...(data === undefined ? {} : { DATA_DIR }),
+      ...(image.Config.Env?.some((each) => each.startsWith("HOME=")) ? {} : { HOME: account.home }),
+      ...wish.variables,
+      PORT: String(port),
+      [OWNER_VARIABLE]: home,
+    };
+    const [program, ...words] = containerCommand(commandLine, spec.imageConfig);
+    if (commandWords(commandLine)[0] === "/bin/sh" && !(await contents.has("/bin/sh"))) throw noShell();
+    const published = { [`${port}/tcp`]: [{ HostIp: "127.0.0.1", HostPort: String(wish.port) }] };
+    const definition = {
+      Image: image.Id,
+      ...(program === undefined ? {} : { Entrypoint: [program], Cmd: words }),
+      Env: Object.entries(variables).map(([name, value]) => `${name}=${value}`),
+      User: `${account.uid}:${account.gid}`,
+      Labels: { ...labelsOf(dataDirectory, home), ...((hasInput || needsCode) && { [COMMAND_LABEL]: "1" }) },
+      OpenStdin: hasInput,
+      StdinOnce: hasInput,
+      // For an engine that shuts down, in seconds. Otherwise Slipway sends the signals.
+      StopTimeout: Math.ceil(wish.graceMs / 1_000),
+      StopSignal: String(spec.imageConfig?.stopSignal ?? SIGTERM),
+      // Slipway runs the check itself, because podman needs systemd for it.
+      Healthcheck: { Test: ["NONE"] },
+      ...(gateway && { ExposedPorts: { [`${port}/tcp`]: {} } }),
+      HostConfig: {
+        NetworkMode: network,
+        // So that it can listen on port 80 without a capability.
+        ...(gateway && { PortBindings: published, Sysctls: { "net.ipv4.ip_unprivileged_port_start": "0" } }),
+        Mounts:
+          data === undefined
+            ? []
+            : await this.#mount({ data, version: dirname(home), declared, account, contents }, wish.graceMs),
+        GroupAdd: account.groups.map(String),
+        CapDrop: ["ALL"],
+        SecurityOpt: ["no-new-privileges"],
+        PidsLimit: PIDS_MAX,
+        // Its keeper writes its log.
+        LogConfig: { Type: "none" },
+        ...(await this.#limitsOf(spec)),
+      },
+    };
+    const name = containerName(spec.deployment, home);
+    return {
+      run: { socket, name, home, gateway, needsCode, ...(engineWaitMs && { engineWaitMs }), definition },
+      port,
+    };
+  }
+
+  /** An instance has ended for good, and its folder is about to go. A process waits for no engine. */
+  async release(home: string): Promise<void> {
+    if (existsSync(join(home, CONTAINER_MARK))) await this.sweep(home);
+  }
+
+  /** Removes the containers of instances whose folders are gone. Never fails: while the engine is gone, it goes on trying. */
+  async sweep(leaving?: string): Promise<void> {
+    try {
+      const isStray = (home: string): boolean => home === leaving || !existsSync(home);
+      await removeStrays(this.#engine, this.#options.dataDirectory, isStray);
+    } catch {
+      clearTimeout(this.#sweepAgain);
+      this.#sweepAgain = setTimeout(() => void this.sweep(), SWEEP_AGAIN_MS).unref();
+    }
+  }
+
+  #folderOf(deployment: string): string {
+    return new VersionFolder(join(this.#options.dataDirectory, "apps"), deployment).path;
+  }
+
+  #contentsOf({ Id }: PulledImage, home: string): ImageContents {
+    return new ImageContents(this.#engine, Id, labelsOf(this.#options.dataDirectory, home));
+  }
+
+  /** Only root can give files to another user and still back them up. Otherwise containers run as Slipway's own user. */
+  async #accountOf(
+    { Id, Config: { User = "" } }: PulledImage,
+    contents: ImageContents,
+  ): Promise<ImageAccount> {
+    const account =
+      this.#accounts.get(Id) ??
+      resolveUser(User, User === "" ? { passwd: "", group: "" } : await contents.accountFiles());
+    this.#accounts.set(Id, account);
+    const uid = process.getuid?.() ?? 0;
+    if (uid === 0) return User === "" ? { ...account, warnings: [missingUserWarning()] } : account;
+    const warning =
+      User === ""
+        ? missingUserWarning(uid)
+        : `The image's USER "${User}" is not used, because Slipway does not run as root. The program runs as user ${uid}.`;
+    const warnings = User !== "" && account.uid === uid ? account.warnings : [warning];
+    return {
+      ...account,
+      uid,
+      gid: process.getgid?.() || uid,
+      groups: [account.gid, ...account.groups],
+      warnings,
+    };
+  }
+
+  /** The instances of a deployment start concurrently, and share their volumes. */
+  #mount(wanted: Omit<VolumeRequest, "vacate">, graceMs: number): Promise<readonly object[]> {
+    const vacate = (folder: string) =>
+      vacateVolume(this.#engine, this.#options.dataDirectory, folder, graceMs);
+    const request = { ...wanted, vacate };
+    const mounts = (this.#mounting.get(request.data) ?? Promise.resolve()).then(() => mountVolumes(request));
+    const settled: Promise<unknown> = Promise.allSettled([mounts]).then(
+      () => this.#mounting.get(request.data) === settled && this.#mounting.delete(request.data),
+    );
+    this.#mounting.set(request.data, settled);
+    return mounts;
+  }
+
+  async #gateway(): Promise<string> {
+    const { network } = this.#options;
+    type Range = { readonly Subnet?: string; readonly Gateway?: string };
+    type Network = { readonly IPAM: { readonly Config: readonly Range[] | null } };
+    const found = await this.#engine
+      .call<Network>("GET", `/networks/${encodeURIComponent(network)}`)
+      .catch((error: unknown) => (isMissing(error) ? undefined : Promise.reject(error)));
+    const { Subnet = "", Gateway } = found?.IPAM.Config?.find((range) => range.Subnet?.includes(".")) ?? {};
+    // Docker names no gateway until it has been started for the second time. It has taken the first address.
+    const gateway = Gateway || Subnet.replace(/(\d+)\/\d+$/, (_, last: string) => String(Number(last) + 1));
+    if (gateway !== "") return gateway;
+    throw new Error(
+      `the container engine has no network "${network}" with an IPv4 gateway. See --container-network`,
+    );
+  }
+
+  /** An engine that cannot set a limit would run the container without it. */
+  async #limitsOf({ memoryBytes, cpus }: InstanceSpec): Promise<{ readonly Memory?: number }> {
+    if (memoryBytes === undefined && cpus === undefined) return {};
+    const can = await this.#engine.call<EngineInfo>("GET", "/info");
+    const cannot = (name: string): Error =>
+      new Error(
+        `the container engine cannot hold it to "${name}" of slipway.json: it lacks the control group`,
+      );
+    if (memoryBytes !== undefined && !can.MemoryLimit) throw cannot("memory");
+    if (cpus !== undefined && !can.CpuCfsQuota) throw cannot("cpus");
+    return {
+      ...(memoryBytes === undefined ? {} : { Memory: memoryBytes, MemorySwap: memoryBytes }),
+      ...(cpus === undefined ? {} : { CpuPeriod: PERIOD_US, CpuQuota: Math.round(cpus * PERIOD_US) }),
+    };
+  }
+}
+
+function noShell(): TerminalError {
+  const advice = "A command for it is a program and its arguments, without variables, && or |";
+  return new TerminalError(`The command needs /bin/sh, but the image has no shell. ${advice}.`, {
+    code: "settings_invalid",
+    status: 422,
+  });
+}
+
+/** The same for every container of an instance. */
+function containerName(deployment: string, home: string): string {
+  return `slipway-${deployment}-${createHash("sha256").update(home).digest("hex").slice(0, 12)}`;
+}

@@ -1,0 +1,149 @@
+import { execFile, spawn } from "node:child_process";
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import { realpath } from "node:fs/promises";
+import { posix } from "node:path";
+import type { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
+import { promisify } from "node:util";
+
+import type { AccountFiles } from "../../model/image-user.ts";
+import { padded, readerOf, readHeader } from "../../storage/tar-header.ts";
+import { isMissing, LIBPOD, type ContainerEngine } from "./container-engine.ts";
+import { isRealFolder } from "./volume-layout.ts";
+
+const ACCOUNT_BYTES_MAX = 1024 * 1024;
+const PIECE_BYTES = 64 * 1024;
+const LINKS_MAX = 4;
+const EXECUTABLE = 0o100;
+
+/** The files of an image that the engine has. They can be read only through a container, which is created when needed and never started. */
+export class ImageContents implements AsyncDisposable {
+  readonly #engine: ContainerEngine;
+  readonly #image: string;
+  readonly #labels: object;
+  #container: Promise<string> | undefined = undefined;
+
+  constructor(engine: ContainerEngine, image: string, labels: object) {
+    this.#engine = engine;
+    this.#image = image;
+    this.#labels = labels;
+  }
+
+  async has(path: string): Promise<boolean> {
+    return (await this.#archive("HEAD", path))?.resume() !== undefined;
+  }
+
+  async accountFiles(): Promise<AccountFiles> {
+    return { passwd: await this.#text("/etc/passwd"), group: await this.#text("/etc/group") };
+  }
+
+  /** Copies a folder's contents with their owners and modes into the empty folder `target`. Does nothing if the image lacks the folder. */
+  async copy(path: string, target: string): Promise<void> {
+    const mounted = await this.#mountedFolder(path);
+    if (mounted !== undefined) return void (await promisify(execFile)("cp", ["-a", `${mounted}/.`, target]));
+    const archive = await this.#archive("GET", `${path}/.`);
+    if (archive === undefined) return;
+    // The engine writes this archive from a real folder, so no entry lies behind a link.
+    const tar = spawn("tar", ["-x", "-p", "--numeric-owner", "-f", "-", "-C", target], {
+      stdio: ["pipe", "ignore", "pipe"],
+    });
+    const [, errors, failure] = await Promise.all([
+      once(tar, "close"),
+      text(tar.stderr),
+      pipeline(archive, tar.stdin).catch((error: Error) => error),
+    ]);
+    if (tar.exitCode !== 0 || !archive.complete) {
+      const reason = errors.split("\n")[0] || failure?.message;
+      throw new Error(`the image's files at ${path} could not be copied to the volume: ${reason}`);
+    }
+  }
+
+  /** A digest of each file and link within a folder, by its path in the image. Empty placeholders, such as `.keep`, are omitted. */
+  async digestsOf(path: string): Promise<ReadonlyMap<string, string>> {
+    const digests = new Map<string, string>();
+    const archive: Readable | undefined = await this.#archive("GET", `${path}/.`);
+    if (archive === undefined) return digests;
+    try {
+      const read = readerOf(archive[Symbol.asyncIterator]());
+      for (let entry = await readHeader(read); entry !== undefined; entry = await readHeader(read)) {
+        const [file, target] = [posix.join(path, entry.path.toString()), entry.target.toString()];
+        const hash = createHash("sha256").update(
+          JSON.stringify([target, entry.mode & EXECUTABLE, entry.size]),
+        );
+        for (let left = padded(entry.size); left > 0; left -= PIECE_BYTES)
+          hash.update(await read(Math.min(left, PIECE_BYTES)));
+        const isPlaceholder = entry.size === 0 && target === "" && posix.basename(file).startsWith(".");
+        if (entry.type !== "5" && !isPlaceholder) digests.set(file, hash.digest("base64"));
+      }
+      return digests;
+    } finally {
+      archive.destroy();
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const id = await this.#container?.catch(() => undefined); // The caller has received this error.
+    if (id !== undefined) await this.#engine.remove(id);
+  }
+
+  /** podman's archives lose the owners of files. Root can read them from the container's file system, which is unmounted on removal. */
+  async #mountedFolder(path: string): Promise<string | undefined> {
+    if (process.getuid?.() !== 0 || !(await this.#engine.isPodman())) return undefined;
+    const stat = (await this.#archive("HEAD", path))?.resume().headers["x-docker-container-path-stat"];
+    if (typeof stat !== "string") return undefined;
+    const { linkTarget } = JSON.parse(Buffer.from(stat, "base64").toString()) as { linkTarget?: string };
+    const mount = await this.#engine.read("POST", `${LIBPOD}/containers/${await this.#container}/mount`);
+    const root = await realpath(/\/[^"\n]+/.exec(mount)?.[0] ?? "").catch(() => undefined);
+    if (root === undefined) return undefined;
+    const folder = posix.join(root, posix.resolve("/", linkTarget || path));
+    return (await isRealFolder(folder)) ? folder : undefined;
+  }
+
+  async #create(): Promise<string> {
+    const [image, labels, entrypoint, user] = [this.#image, this.#labels, ["/none"], "0:0"];
+    // Docker fills an image's volumes when it creates a container. podman would show them as empty folders.
+    const [path, body] = (await this.#engine.isPodman())
+      ? [
+          `${LIBPOD}/containers/create`,
+          { image, labels, entrypoint, user, netns: { nsmode: "none" }, image_volume_mode: "ignore" },
+        ]
+      : [
+          "/containers/create",
+          {
+            Image: image,
+            Labels: labels,
+            Entrypoint: entrypoint,
+            User: user,
+            HostConfig: { NetworkMode: "none" },
+          },
+        ];
+    return (await this.#engine.call<{ readonly Id: string }>("POST", path, { body })).Id;
+  }
+
+  /** Empty if there is no such file. */
+  async #text(path: string, links = 0): Promise<string> {
+    const archive: Readable | undefined = await this.#archive("GET", path);
+    if (archive === undefined) return "";
+    try {
+      const read = readerOf(archive[Symbol.asyncIterator]());
+      const entry = await readHeader(read);
+      if (entry?.type === "2" && links < LINKS_MAX)
+        return await this.#text(posix.resolve(posix.dirname(path), entry.target.toString()), links + 1);
+      return Buffer.from(await read(Math.min(entry?.size ?? 0, ACCOUNT_BYTES_MAX))).toString();
+    } finally {
+      archive.destroy();
+    }
+  }
+
+  async #archive(method: string, path: string) {
+    const id = await (this.#container ??= this.#create());
+    try {
+      return await this.#engine.open(method, `/containers/${id}/archive?path=${encodeURIComponent(path)}`);
+    } catch (error) {
+      if (isMissing(error)) return undefined;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,41 @@
+import { join } from "node:path";
+
+import { jsonIn } from "../../images/manifests.ts";
+import { readIfThere, replaceFile } from "../local/version-folder.ts";
+
+/** The images that this data directory has pulled into the engine. Only these are ever pruned. */
+export class PullRecord {
+  readonly #file: string;
+  /** The image as plans name it, by the reference under which the engine has it. */
+  readonly #images: Map<string, string>;
+  #saved: Promise<unknown> = Promise.resolve();
+
+  constructor(dataDirectory: string) {
+    this.#file = join(dataDirectory, "pulled-images.json");
+    // A damaged file counts as empty, which only leaves images in the engine.
+    const stored = jsonIn(Buffer.from(readIfThere(this.#file) ?? "")) as Record<string, string> | undefined;
+    this.#images = new Map(Object.entries(stored ?? {}));
+  }
+
+  entries(): readonly (readonly [reference: string, image: string])[] {
+    return [...this.#images];
+  }
+
+  add(reference: string, image: string): Promise<void> {
+    this.#images.set(reference, image);
+    return this.#save();
+  }
+
+  delete(reference: string): Promise<void> {
+    this.#images.delete(reference);
+    return this.#save();
+  }
+
+  #save(): Promise<void> {
+    const saving = this.#saved.then(() =>
+      replaceFile(this.#file, JSON.stringify(Object.fromEntries(this.#images))),
+    );
+    this.#saved = saving.catch(() => undefined); // The caller receives the error.
+    return saving;
+  }
+}

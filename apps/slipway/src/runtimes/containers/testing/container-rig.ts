@@ -1,0 +1,45 @@
+import { spawnSync } from "node:child_process";
+import type { TestContext } from "node:test";
+
+import { until } from "@holdfast/testkit";
+
+import { podmanMissing, type Podman } from "../../../../test-servers/podman.ts";
+import type { Images } from "../../../model/interfaces/images.ts";
+import type { RegionsOptions } from "../../local/open-regions.ts";
+import { HOST, openRig } from "../../local/testing/region-rig.ts";
+import { Containers } from "../containers.ts";
+
+export const goMissing = spawnSync("go", ["version"]).status !== 0 && "go is not installed";
+/** Why tests with podman cannot run here, or false. */
+export const skip = podmanMissing() ?? goMissing;
+
+const AS_NAMED: Images = { pullOf: (reference) => Promise.resolve({ reference }) };
+
+/** A region whose deployments have this image of `step-app`. */
+export async function openContainerRig(
+  t: TestContext,
+  {
+    podman,
+    image,
+    images = AS_NAMED,
+  }: { podman: Pick<Podman, "address" | "network" | "run">; image: string; images?: Images },
+  options: Partial<RegionsOptions> = {},
+) {
+  const settings = { socket: podman.address.slice("unix://".length), network: podman.network, images };
+  const rig = await openRig(t, options, (dataDirectory) => ({
+    containers: new Containers({ ...settings, dataDirectory }),
+  }));
+  const containers = async (): Promise<string> =>
+    (await podman.run("ps", "--all", "--quiet", `--filter=label=slipway.data=${rig.root}`)).trim();
+  return {
+    ...rig,
+    containers,
+    program: "/app",
+    appOf: (deployment: string, steps: string) =>
+      Promise.resolve({ deployment, host: HOST, artifact: "", image, start: steps && `/app ${steps}` }),
+    async untilNothingRuns(): Promise<void> {
+      await rig.untilNothingRuns();
+      await until(async () => (await containers()) === "", "the removal of all containers");
+    },
+  };
+}

@@ -1,0 +1,38 @@
+/** Stops the containers that use a volume, so that files can move out of it. */
+
+import { TerminalError } from "@holdfast/sdk";
+
+import { KeptProcess } from "../supervisor/kept-process.ts";
+import type { ContainerEngine } from "./container-engine.ts";
+import { COMMAND_LABEL, findContainers } from "./strays.ts";
+
+/**
+ * Each instance is stopped by its keeper, which completes the graceful stop even if Slipway is killed. Its region then restarts it.
+ * `graceMs` applies to a keeper that does not report the grace period of its instance.
+ *
+ * @throws TerminalError "volume_in_use", before anything is stopped, if a command uses the volume. A command cannot be restarted.
+ */
+export async function vacateVolume(
+  engine: ContainerEngine,
+  dataDirectory: string,
+  folder: string,
+  graceMs: number,
+): Promise<void> {
+  const users = await findContainers(engine, dataDirectory, ({ Mounts }) =>
+    (Mounts ?? []).some(({ Source }) => Source === folder),
+  );
+  if (users.some(({ Labels, State }) => COMMAND_LABEL in Labels && State === "running"))
+    throw new TerminalError(
+      "The image moves a VOLUME to a child folder, but a running command uses that volume. Retry when the command has finished.",
+      { code: "volume_in_use", status: 409 },
+    );
+  await Promise.all(
+    users.map(async ({ Id, home, Labels }) => {
+      const program = COMMAND_LABEL in Labels ? undefined : await KeptProcess.takeOver(home);
+      program?.stop(program.graceMs ?? graceMs);
+      await program?.exited;
+      // A keeper that was killed leaves its container behind.
+      await engine.remove(Id);
+    }),
+  );
+}

@@ -1,0 +1,125 @@
+/**
+ * Decides which of an environment's stored volumes an image gets. Each volume is a folder in `volumes/`, named by its path in the
+ * container. A file keeps its path in the container when a VOLUME moves to a parent or a child folder.
+ */
+
+import { lstat, realpath } from "node:fs/promises";
+import { basename, dirname, join, posix } from "node:path";
+import { unescape } from "node:querystring";
+
+import { entriesOf } from "../local/created-files.ts";
+import { hasFile } from "../local/files-within.ts";
+
+/** DATA_DIR in a container. No image has anything there. */
+export const DATA_DIR = "/slipway/data";
+
+export class VolumeLayout {
+  readonly #folder: string;
+  readonly #declared: readonly string[];
+
+  /** `files` is the environment's folder. `declared` has the image's volumes in any spelling. */
+  constructor(files: string, declared: readonly string[]) {
+    this.#folder = join(files, "volumes");
+    this.#declared = [...new Set(declared.map((path) => posix.resolve("/", path)))].filter(
+      (path) => path !== DATA_DIR,
+    );
+  }
+
+  folderOf(path: string): string {
+    return join(this.#folder, encodeURIComponent(path));
+  }
+
+  /** The paths to mount, children first: the declared volumes, and stored ones within them that would hide no file. */
+  async mounts(): Promise<readonly string[]> {
+    const paths = [...this.#declared];
+    for (const path of (await this.#stored()).toReversed()) {
+      const parent = parentAmong(paths, path);
+      if (paths.includes(path) || parent === undefined) continue;
+      const folder = this.folderOf(path);
+      // After a crash, all its files may still be waiting to move in.
+      if (!(await hasFile(folder)) && !(await hasFile(placesOf(folder).incoming))) continue;
+      if ((await this.#filesAt(parent, path)) === undefined) paths.push(path);
+    }
+    return paths.toSorted(childrenFirst);
+  }
+
+  /** The path of the closest stored volume that contains this path. */
+  async parentOf(path: string): Promise<string | undefined> {
+    return parentAmong(await this.#stored(), path);
+  }
+
+  /** The folder in a stored parent volume that has files at this path, if there is one. */
+  async filesInParent(path: string): Promise<string | undefined> {
+    const parent = await this.parentOf(path);
+    return parent === undefined ? undefined : this.#filesAt(parent, path);
+  }
+
+  /** One warning for each folder with files that the image will not see. */
+  async warnings(): Promise<readonly string[]> {
+    const mounts = await this.mounts();
+    const warnings: string[] = [];
+    const warn = (path: string, folder: string): void =>
+      void warnings.push(
+        `This version does not see the files that an earlier version stored in the volume ${path}. ` +
+          `They remain in ${folder} until you move or delete them.`,
+      );
+    for (const path of await this.#stored()) {
+      const folder = this.folderOf(path);
+      const isMounted = mounts.includes(path);
+      if (!isMounted && (await hasFileOutside(folder, path, mounts))) warn(path, folder);
+      const hidden = isMounted && (await hasFile(folder)) ? await this.filesInParent(path) : undefined;
+      if (hidden !== undefined) warn(path, hidden);
+    }
+    return warnings;
+  }
+
+  /** Children first. */
+  async #stored(): Promise<readonly string[]> {
+    const names = (await entriesOf(this.#folder)).map(({ name }) => name);
+    // An administrator may have put other folders there.
+    const paths = names.flatMap((name) => (name.startsWith("%2F") ? [unescape(name)] : []));
+    return paths.toSorted(childrenFirst);
+  }
+
+  /** Containers control the contents of a volume, so a path with a link in it does not count. */
+  async #filesAt(parent: string, path: string): Promise<string | undefined> {
+    const root = await realpath(this.folderOf(parent)).catch(() => undefined);
+    if (root === undefined) return undefined;
+    const folder = join(root, posix.relative(parent, path));
+    return (await isRealFolder(folder)) && (await hasFile(folder)) ? folder : undefined;
+  }
+}
+
+/** The paths that belong to the folder of a volume. `volume-mounts.ts` describes them. */
+export function placesOf(folder: string): Readonly<Record<"incoming" | "userFile" | "seedFile", string>> {
+  const place = (kind: string): string => join(dirname(dirname(folder)), kind, basename(folder));
+  return { incoming: place("incoming"), userFile: place("volume-users"), seedFile: place("volume-seeds") };
+}
+
+/** Whether the absolute path is a folder and has no link in it. */
+export async function isRealFolder(path: string): Promise<boolean> {
+  return (await realpath(path).catch(() => undefined)) === path && (await lstat(path)).isDirectory();
+}
+
+export function isWithin(parent: string, path: string): boolean {
+  return path !== parent && path.startsWith(posix.join(parent, "/"));
+}
+
+function childrenFirst(one: string, other: string): number {
+  return other.length - one.length;
+}
+
+function parentAmong(paths: readonly string[], path: string): string | undefined {
+  return paths.toSorted(childrenFirst).find((each) => isWithin(each, path));
+}
+
+/** `folder` holds what a container saw at `path`. Files at the paths of `mounts` move there, and do not count. */
+async function hasFileOutside(folder: string, path: string, mounts: readonly string[]): Promise<boolean> {
+  if (mounts.includes(path)) return false;
+  if (!mounts.some((mount) => isWithin(path, mount))) return hasFile(folder);
+  for (const entry of await entriesOf(folder)) {
+    if (!entry.isDirectory()) return true;
+    if (await hasFileOutside(join(folder, entry.name), posix.join(path, entry.name), mounts)) return true;
+  }
+  return false;
+}

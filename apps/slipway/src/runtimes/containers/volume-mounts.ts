@@ -1,0 +1,138 @@
+/**
+ * Prepares an environment's volumes for a container. In the environment's folder:
+ *
+ *   volumes/NAME        the volume
+ *   incoming/NAME.part  an incomplete copy of the image's files. The next attempt deletes it.
+ *   incoming/NAME       the complete initial contents, which move into the volume entry by entry. The next attempt resumes that.
+ *   volume-seeds/NAME   the image's files with which the volume was filled (`volume-seeds.ts`)
+ *   volume-users/NAME   the user for whom the owners in the volume are right
+ *
+ * No container starts while `incoming/` has an entry for one of its volumes, so none sees a partly filled volume after a crash. The
+ * volume's folder is never replaced, because a running container may have it mounted.
+ */
+
+import { execFile } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { existsSync } from "node:fs";
+import { chmod, lstat, mkdir, open, readlink, realpath, rename, rm, stat, writeFile } from "node:fs/promises";
+import { basename, dirname, join, posix } from "node:path";
+import { promisify } from "node:util";
+
+import { SUBSTITUTE_ID, type ImageAccount } from "../../model/image-user.ts";
+import { entriesOf } from "../local/created-files.ts";
+import { hasFile } from "../local/files-within.ts";
+import { readIfThere } from "../local/version-folder.ts";
+import type { ImageContents } from "./image-contents.ts";
+import { DATA_DIR, isRealFolder, isWithin, placesOf, VolumeLayout } from "./volume-layout.ts";
+import { ownFiles, writeSeed } from "./volume-seeds.ts";
+
+const PRIVATE = { recursive: true, mode: 0o700 };
+const DELETE = { recursive: true, force: true };
+const run = promisify(execFile);
+
+export interface VolumeRequest {
+  /** The folder on this machine that becomes DATA_DIR. */
+  readonly data: string;
+  /** The folder of the deployment. */
+  readonly version: string;
+  readonly declared: readonly string[];
+  readonly account: Pick<ImageAccount, "uid" | "gid">;
+  readonly contents: Pick<ImageContents, "copy" | "digestsOf">;
+  /** Stops the containers that have this folder mounted. */
+  readonly vacate: (folder: string) => Promise<void>;
+}
+
+/** Returns the mounts in the engine's format. The caller allows one call at a time for each environment. */
+export async function mountVolumes(request: VolumeRequest): Promise<readonly object[]> {
+  const { data, version, declared, account } = request;
+  const user = `${account.uid}:${account.gid}`;
+  const layout = new VolumeLayout(dirname(data), declared);
+  const paths = await layout.mounts();
+  const done = join(version, "volumes-given");
+  const isFirstStart = !existsSync(done);
+  for (const path of paths) {
+    const folder = layout.folderOf(path);
+    const { incoming, userFile, seedFile } = placesOf(folder);
+    for (const each of [folder, ...[incoming, userFile, seedFile].map(dirname)]) await mkdir(each, PRIVATE);
+    if (!existsSync(incoming) && !(await hasFile(`${folder}/.`))) {
+      const inParent = await layout.filesInParent(path);
+      if (inParent !== undefined) {
+        // The live version would lose the files while it runs. Its restart waits for this call, and then mounts the new volume too.
+        await request.vacate(layout.folderOf((await layout.parentOf(path)) ?? path));
+        await takeFromParent(inParent, folder);
+      } else if (isFirstStart && (await entriesOf(folder)).length === 0)
+        await copyFromImage(request, path, folder, paths);
+    }
+    if (existsSync(incoming)) await moveIn(incoming, folder);
+    // Another version may have had another user, and a backup keeps no owners.
+    if (readIfThere(userFile) === user && (await stat(folder)).uid === account.uid) continue;
+    await rm(userFile, DELETE);
+    await chown("-fhR", user, folder);
+    await writeFile(userFile, user);
+  }
+  if (isFirstStart || (await stat(data)).uid !== account.uid) await chown("-fhR", user, data);
+  await writeFile(done, "");
+  const folders = [...paths.map((path) => [path, layout.folderOf(path)]), [DATA_DIR, data]];
+  return folders.map(([Target, Source]) => ({ Type: "bind", Source, Target }));
+}
+
+async function copyFromImage(
+  { contents, account }: VolumeRequest,
+  path: string,
+  folder: string,
+  mounts: readonly string[],
+): Promise<void> {
+  const { incoming, userFile, seedFile } = placesOf(folder);
+  const part = `${incoming}.part`;
+  await rm(part, DELETE);
+  await mkdir(part, PRIVATE);
+  await contents.copy(path, part);
+  await writeSeed(seedFile, ownFiles(await contents.digestsOf(path), path, mounts));
+  // These files belong to the nested volumes.
+  for (const nested of mounts.filter((each) => isWithin(path, each))) {
+    const copy = join(await realpath(part), posix.relative(path, nested));
+    if (await isRealFolder(copy)) await rm(copy, DELETE);
+  }
+  if (await hasFile(part)) await run("sync", ["-f", part]).catch(() => run("sync"));
+  const user = `${account.uid}:${account.gid}`;
+  // The image's owners are kept, unless the program replaces root, which could write everywhere.
+  if (account.uid === SUBSTITUTE_ID) await rm(userFile, DELETE);
+  else {
+    await chown("-fh", user, folder);
+    await writeFile(userFile, user);
+  }
+  await rename(part, incoming);
+}
+
+/** Renames through an open folder, so that a running container cannot redirect the move with a link. */
+async function takeFromParent(source: string, folder: string): Promise<void> {
+  const { incoming, userFile, seedFile } = placesOf(folder);
+  for (const file of [userFile, seedFile]) await rm(file, DELETE);
+  if (process.platform !== "linux") return rename(source, incoming);
+  await using parent = await open(dirname(source));
+  const opened = `/proc/self/fd/${parent.fd}`;
+  if ((await readlink(opened)) !== dirname(source))
+    throw new Error(`${source} was moved while it was in use`);
+  await rename(join(opened, basename(source)), incoming);
+}
+
+async function moveIn(incoming: string, folder: string): Promise<void> {
+  const stats = await lstat(incoming);
+  if (stats.isDirectory()) {
+    for (const { name } of await entriesOf(incoming)) {
+      const target = join(folder, name);
+      // Folders are not merged, because a running container could redirect that with a link.
+      if (await lstat(target).catch(() => undefined))
+        await rename(target, `${incoming}.replaced-${randomUUID()}`);
+      await rename(join(incoming, name), target);
+    }
+    await chmod(folder, stats.mode | PRIVATE.mode);
+  }
+  await rm(incoming, DELETE);
+}
+
+/** Unlike a walk by paths, chown cannot be redirected by links that a running container creates. "/." follows an administrator's link. */
+async function chown(options: string, user: string, folder: string): Promise<void> {
+  if (process.getuid?.() !== 0) return;
+  await run("chown", [options, user, `${folder}/.`]).catch(() => undefined); // A running version has deleted a file.
+}

@@ -1,0 +1,241 @@
+import { randomBytes } from "node:crypto";
+import type { ClientRequest, IncomingMessage } from "node:http";
+import type { Duplex } from "node:stream";
+import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { outboundRequest } from "../../network/outbound-request.ts";
+import type { AccessSource } from "./access.ts";
+import { FIELD_MANAGER, type ClusterObject } from "./kinds.ts";
+
+/** How long the API server may say nothing when an answer is due, ms. */
+const SILENCE_MS = 20_000;
+const MESSAGE_LETTERS = 600;
+const DETAILS_LETTERS = 4_000;
+const PAGE_ITEMS = 500;
+/** A request waits this long at most for a `Retry-After`, ms. During a longer pause it fails, so that users see the reason. */
+const RETRY_WAIT_MS_MAX = 10_000;
+const RETRY_AFTER_MS_MAX = 600_000;
+const ATTEMPTS_MAX = 4;
+
+/** The API server has answered with an error. Every other error means that it has not answered. */
+export class ApiError extends Error {
+  override readonly name = "ApiError";
+  readonly status: number;
+  /** The message with a higher limit on its length, for lists of validation errors. */
+  readonly details: string;
+  /** Set if the API server asks for a pause before the next request. */
+  readonly retryAfterMs: number | undefined;
+
+  constructor(status: number, message: string, retryAfterMs?: number) {
+    super(
+      message
+        .replaceAll(/\s+/g, " ")
+        .slice(0, MESSAGE_LETTERS)
+        .replace(/[. ]+$/, ""),
+    );
+    this.status = status;
+    this.details = message
+      .replaceAll(/\s+/g, " ")
+      .slice(0, DETAILS_LETTERS)
+      .replace(/[. ]+$/, "");
+    this.retryAfterMs = retryAfterMs;
+  }
+}
+
+export function hasStatus(error: unknown, ...statuses: readonly number[]): error is ApiError {
+  return error instanceof ApiError && statuses.includes(error.status);
+}
+
+export interface Call {
+  readonly method?: "GET" | "POST" | "PATCH" | "DELETE";
+  readonly query?: Readonly<Record<string, string | number | boolean>>;
+  readonly body?: object;
+  /** The body of a PATCH is a merge patch, not a server-side apply. */
+  readonly isMerge?: boolean;
+  /** Zero: no limit. */
+  readonly silenceMs?: number;
+  readonly signal?: AbortSignal;
+  /** Gets the text of each Warning header of the response. */
+  readonly onWarning?: (text: string) => void;
+}
+
+export interface ObjectList {
+  readonly metadata: { readonly resourceVersion: string; readonly continue?: string };
+  readonly items: readonly ClusterObject[];
+}
+
+/** Requests to the API server of a cluster. Its errors' messages are sentences without their end, for people. */
+export class ClusterApi {
+  readonly #source: AccessSource;
+  readonly #closing: AbortSignal;
+  /** The latest response with `Retry-After`. No request is sent before `until`, by `performance.now()`. */
+  #throttle: { readonly until: number; readonly error: ApiError } | undefined = undefined;
+
+  constructor(source: AccessSource, closing: AbortSignal) {
+    this.#source = source;
+    this.#closing = closing;
+  }
+
+  async call<Answer>(path: string, call: Call = {}): Promise<Answer> {
+    return JSON.parse(await text(await this.stream(path, call))) as Answer;
+  }
+
+  /** Reads all pages of a list. They form one snapshot; if it expires between two pages, this fails with the status 410. */
+  async list(path: string, labelSelector: string): Promise<ObjectList> {
+    const items: ClusterObject[] = [];
+    for (let token = ""; ;) {
+      const query = { labelSelector, limit: PAGE_ITEMS, ...(token !== "" && { continue: token }) };
+      const page = await this.call<ObjectList>(path, { query });
+      for (const item of page.items) items.push(item);
+      token = page.metadata.continue ?? "";
+      if (token === "") return { metadata: page.metadata, items };
+    }
+  }
+
+  /** Server-side apply. It takes no field from another manager: that is an error with the status 409. */
+  apply<Answer>(path: string, body: object): Promise<Answer> {
+    const query = { fieldManager: FIELD_MANAGER, fieldValidation: "Strict" };
+    return this.call(path, { method: "PATCH", query, body });
+  }
+
+  async stream(path: string, call: Call = {}): Promise<IncomingMessage> {
+    return (await this.#send(path, call, {})).response;
+  }
+
+  /** Opens a WebSocket. */
+  async upgrade(path: string, call: Call, protocol: string): Promise<Duplex> {
+    const headers = {
+      connection: "Upgrade",
+      upgrade: "websocket",
+      "sec-websocket-version": "13",
+      "sec-websocket-key": randomBytes(16).toString("base64"),
+      "sec-websocket-protocol": protocol,
+    };
+    const { response, socket } = await this.#send(path, call, headers);
+    if (socket !== undefined) return socket;
+    response.destroy();
+    throw new Error("the API server opens no WebSocket");
+  }
+
+  /** Retries a request that the API server rejects with `Retry-After`. */
+  async #send(path: string, call: Call, headers: Readonly<Record<string, string>>) {
+    const signal = AbortSignal.any([this.#closing, ...(call.signal === undefined ? [] : [call.signal])]);
+    for (let attempts = 1; ; attempts++) {
+      while (this.#throttle !== undefined && performance.now() < this.#throttle.until) {
+        const waitMs = this.#throttle.until - performance.now();
+        if (waitMs > RETRY_WAIT_MS_MAX) throw this.#throttle.error;
+        await sleep(waitMs, undefined, { signal });
+      }
+      try {
+        return await this.#sendOnce(path, { ...call, signal }, headers);
+      } catch (error) {
+        if (!(error instanceof ApiError) || error.retryAfterMs === undefined) throw error;
+        const until = performance.now() + error.retryAfterMs;
+        if (until > (this.#throttle?.until ?? 0)) this.#throttle = { until, error };
+        if (attempts === ATTEMPTS_MAX) throw error;
+      }
+    }
+  }
+
+  async #sendOnce(path: string, call: Call, headers: Readonly<Record<string, string>>) {
+    const { method = "GET", query = {}, body, silenceMs = SILENCE_MS } = call;
+    const patchType = call.isMerge === true ? "application/merge-patch+json" : "application/apply-patch+yaml";
+    const access = await this.#source.get();
+    const { server, token } = access;
+    const url = new URL(`${server.origin}${server.pathname.replace(/\/$/, "")}${path}`);
+    for (const [name, value] of Object.entries(query)) url.searchParams.set(name, String(value));
+    const request = outboundRequest(url, access, {
+      method,
+      signal: call.signal ?? this.#closing,
+      timeout: SILENCE_MS,
+      headers: {
+        ...headers,
+        ...access.headers,
+        "user-agent": FIELD_MANAGER,
+        ...(token !== undefined && { authorization: `Bearer ${token}` }),
+        ...(body && {
+          "content-type": method === "PATCH" ? patchType : "application/json",
+          "content-length": Buffer.byteLength(JSON.stringify(body)),
+        }),
+      },
+    });
+    const answer = await answerTo(request.end(body && Buffer.from(JSON.stringify(body))), silenceMs).catch(
+      (error: NodeJS.ErrnoException) => {
+        throw new Error(`the API server at ${server.host} does not answer (${error.code ?? error.message})`);
+      },
+    );
+    const { statusCode: status = 0 } = answer.response;
+    for (const [, quoted = ""] of (answer.response.headers.warning ?? "").matchAll(
+      /\d{3} \S+ "((?:[^"\\]|\\.)*)"/g,
+    ))
+      call.onWarning?.(quoted.replaceAll(/\\(.)/g, "$1").replace(/[. ]+$/, ""));
+    if (status < 300) return answer;
+    const said = await text(answer.response).catch(() => "");
+    const message = messageIn(said) ?? `the API server answers ${status}`;
+    // Each request would name another resource.
+    const [, who, where] = /User (".*") cannot \w+ resource .* in the namespace (".*")/.exec(message) ?? [];
+    if (status === 403 && who !== undefined)
+      throw new ApiError(
+        status,
+        `${who} lacks rights in the namespace ${where}, or that is gone. "slipway doctor" names the rights`,
+      );
+    if (status !== 401) throw new ApiError(status, message, retryAfterOf(answer.response));
+    this.#source.refused();
+    throw new ApiError(
+      status,
+      `the API server at ${server.host} refuses Slipway's credentials, which may have expired`,
+    );
+  }
+}
+
+function answerTo(request: ClientRequest, silenceMs: number) {
+  return new Promise<{ readonly response: IncomingMessage; readonly socket?: Duplex }>((resolve, reject) => {
+    request.on("error", reject);
+    request.on("timeout", () => request.destroy(new Error("it is silent")));
+    request.once("response", (response) => {
+      request.setTimeout(silenceMs);
+      resolve({ response });
+    });
+    request.once("upgrade", (response, socket) => resolve({ response, socket: socket.setTimeout(0) }));
+  });
+}
+
+/** The API server sends seconds. A proxy in front of it may send a date. */
+function retryAfterOf({ statusCode = 0, headers }: IncomingMessage): number | undefined {
+  if (statusCode !== 429 && statusCode < 500) return undefined;
+  const value = headers["retry-after"] ?? "";
+  const ms = /^\d+$/.test(value) ? 1_000 * Number(value) : Date.parse(value) - Date.now();
+  return Number.isNaN(ms) ? undefined : Math.min(Math.max(0, ms), RETRY_AFTER_MS_MAX);
+}
+
+function messageIn(body: string): string | undefined {
+  try {
+    const { message } = JSON.parse(body) as { readonly message?: unknown };
+    return typeof message === "string" ? message : undefined;
+  } catch {
+    return undefined; // The page of a proxy.
+  }
+}
+
+/**
+ * The whole lines of an answer, each with its end. A last one without an end counts only if the answer is complete.
+ * Of a line with far more than `bytesMax`, the middle is left out.
+ */
+export async function* linesOf(
+  response: AsyncIterable<Buffer>,
+  bytesMax = Number.POSITIVE_INFINITY,
+): AsyncGenerator<Buffer> {
+  let begun: Buffer[] = [];
+  for await (const chunk of response) {
+    let from = 0;
+    for (let end = chunk.indexOf("\n"); end >= 0; end = chunk.indexOf("\n", from)) {
+      yield Buffer.concat([...begun, chunk.subarray(from, end + 1)]);
+      begun = [];
+      from = end + 1;
+    }
+    if (from < chunk.length && begun.reduce((sum, { length }) => sum + length, 0) < bytesMax)
+      begun.push(chunk.subarray(from));
+  }
+  if (begun.length > 0) yield Buffer.concat(begun);
+}

@@ -1,0 +1,593 @@
+import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { TerminalError } from "@holdfast/sdk";
+
+import type { Images } from "../../model/interfaces/images.ts";
+import type {
+  Address,
+  CheckRequest,
+  CheckResult,
+  DesiredInstances,
+  Instance,
+  InstanceSpec,
+  Region,
+  RunningCommand,
+  VersionSpec,
+  WorkerReadiness,
+} from "../../model/interfaces/region.ts";
+import { referencesOf } from "../../model/patch/references.ts";
+import { needsImage } from "../../model/plan.ts";
+import { workerLabel, workerLog } from "../../model/workers.ts";
+import { lastWords } from "../local/last-words.ts";
+import { GRACE_MS } from "../local/open-regions.ts";
+import { AccessSource } from "./access.ts";
+import { Capacity } from "./capacity.ts";
+import { ClusterApi } from "./cluster-api.ts";
+import type { ClusterSettings } from "./cluster-settings.ts";
+import { dryRun } from "./dry-run.ts";
+import { failureOfJob } from "./interruptions.ts";
+import { annotationOf, containerOf, labelOf, type ClusterObject } from "./kinds.ts";
+import { MemoryFile } from "./memory.ts";
+import { hasEnded, Namespace } from "./namespace.ts";
+import { ownerOf, programOf, versionOf, type Program, type Site } from "./objects.ts";
+import { podCommand } from "./pod-command.ts";
+import { eventsOf, probeFailuresIn } from "./pod-events.ts";
+import { addressOf, isOfVersion, PodInstances, statusOf, viewOf } from "./pod-instances.ts";
+import { PodLogs } from "./pod-logs.ts";
+import { failingProbeOf } from "./probes.ts";
+import { Patience, waitOfCommand, waitOfInstances, type Wait } from "./progress.ts";
+import { exitReason, lastExitOf, releaseReason } from "./reasons.ts";
+import { Reconciler } from "./reconciler.ts";
+import { Releases } from "./releases.ts";
+import { rolloutTermsOf } from "./rollout-terms.ts";
+import { WorkerReadinessTracker } from "./worker-readiness.ts";
+
+const ROLLOUT_S = 600;
+/** Between two looks at everything, ms. A change is looked at without delay. */
+const TICK_MS = 250;
+/** Between two passes of the reconciler while nothing changes, ms. */
+const IDLE_MS = 1_000;
+/** How long a deployment that can do without this region waits for its cluster, ms. */
+const DISPENSABLE_MS = 10_000;
+/** How long the last lines of a command that has ended are waited for, ms. */
+const LAST_LINES_MS = 5_000;
+/** Pods of one program that are listed although they do not exist yet. An autoscaler's `minReplicas` can be any number. */
+const MISSING_PODS_MAX = 100;
+
+export interface KubernetesRegionOptions extends Omit<ClusterSettings, "name"> {
+  /** See `Site`. */
+  readonly identity: string;
+  readonly images: Images;
+  /** File for its `Memory`. */
+  readonly memory: string;
+  readonly logPath: (name: string, deployment: string) => string;
+  /** Slipway's own, for the commands of a kubeconfig. */
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly healthTimeoutMs: number;
+  /** The other regions in clusters. A worker waits for those of the version before in any of them. */
+  readonly peers?: () => readonly KubernetesRegion[];
+  readonly onWarning: (message: string) => void;
+}
+
+/** A region that is a namespace of a cluster. Each program of a deployment is a Deployment there, and each instance a pod. */
+export class KubernetesRegion implements Region {
+  readonly name: string;
+  readonly takes = "images";
+  readonly #options: KubernetesRegionOptions;
+  readonly #site: Site;
+  readonly #closing = new AbortController();
+  readonly #memory: MemoryFile;
+  readonly #namespace: Namespace;
+  readonly #reconciler: Reconciler;
+  readonly #instances: PodInstances;
+  readonly #logs: PodLogs;
+  readonly #capacity: Capacity;
+  readonly #releases: Releases;
+  readonly #workers = new WorkerReadinessTracker({
+    waitOf: (program) => this.#waitOf(program),
+    isEarly: (program) => this.#isEarly(program),
+    minReadyMsOf: (program) => rolloutTermsOf(this.#site, program).minReadyMs,
+    patience: () => this.#patience(),
+  });
+  /** One entry for each call of `whenHealthy` in flight. */
+  readonly #awaited = new Set<{ readonly deployment: string }>();
+  readonly #listeners = new Set<() => void>();
+  /** Called after each change and each tick. */
+  readonly #waiters = new Set<() => void>();
+  /** Release commands and those of `slipway run`, with the ends of the latter. */
+  readonly #commands = new Map<Program, Promise<unknown> | undefined>();
+  /** What the dry run of each deployment waits for. */
+  readonly #checkNotes = new Map<string, string>();
+  #desired: DesiredInstances | undefined = undefined;
+  /** The web processes and workers of `#desired`. */
+  #programs: readonly Program[] = [];
+  /** When the last pass of the reconciler began, unless something has changed since. */
+  #passedAt = 0;
+  #isPassing = false;
+  #shown = "";
+  #warned: ReadonlySet<string> = new Set();
+
+  constructor(name: string, options: KubernetesRegionOptions) {
+    const { identity, images, environment, onWarning } = options;
+    this.name = name;
+    this.#options = options;
+    const site = (this.#site = { region: name, identity, graceMs: GRACE_MS });
+    this.#memory = new MemoryFile(options.memory);
+    const { pods, instances, logs, placed, begun, releases, capacity } = this.#memory.read();
+    const api = new ClusterApi(new AccessSource(options, environment, onWarning), this.#closing.signal);
+    const onChange = (): void => this.#changed();
+    const namespace = new Namespace({ api, name: options.namespace, owner: ownerOf(site), pods, onChange });
+    this.#namespace = namespace;
+    this.#capacity = new Capacity(namespace, (program) => rolloutTermsOf(site, program), capacity);
+    this.#releases = new Releases(namespace, releases);
+    this.#reconciler = new Reconciler({
+      namespace,
+      site,
+      images,
+      placed,
+      begun,
+      sizeOf: (program) => this.#capacity.sizeOf(program),
+      onWarning,
+      onPlaced: () => this.#remember(),
+    });
+    this.#instances = new PodInstances(namespace, instances, () => this.#look());
+    this.#logs = new PodLogs(namespace, logs);
+  }
+
+  apply(desired: DesiredInstances): void {
+    const { signal } = this.#closing;
+    if (desired.generation <= (this.#desired?.generation ?? -1) || signal.aborted) return;
+    // Neither of them fails.
+    if (this.#desired === undefined) void Promise.all([this.#namespace.run(signal), this.#tick(signal)]);
+    this.#desired = desired;
+    this.#programs = desired.instances.map((spec) =>
+      programOf(this.#site, spec, spec.worker === undefined ? "web" : "worker"),
+    );
+    for (const program of this.#commands.keys())
+      if (program.role === "run" && this.#webOf(program.spec.deployment) === undefined)
+        this.#commands.delete(program);
+    this.#changed();
+  }
+
+  async whenHealthy(
+    deployment: string,
+    signal: AbortSignal,
+    isDispensable?: () => boolean,
+  ): Promise<Address> {
+    const patience = this.#patience();
+    const failed = `${deployment} did not become healthy in ${this.name}`;
+    const call = { deployment };
+    this.#awaited.add(call);
+    this.#changed();
+    const result = await this.#until((): Address | Wait | undefined => {
+      const program = this.#webOf(deployment);
+      if (this.#desired === undefined) return undefined;
+      if (program === undefined) throw this.#failure(deployment, `${failed}: it is no longer wanted`);
+      const wait = this.#waitOf(program);
+      const serving = this.#currentOf(program).find(({ isServing }) => isServing);
+      if (wait === undefined) return serving && addressOf(serving);
+      const reason = patience.judge(wait, Date.now());
+      const isLeftOut =
+        wait.stage === "cluster" && patience.awayMs > DISPENSABLE_MS && isDispensable?.() === true;
+      return reason === undefined && !isLeftOut ? undefined : { ...wait, reason: reason ?? wait.reason };
+    }, signal).finally(() => this.#awaited.delete(call));
+    if (!("stage" in result)) return result;
+    if (result.culprit !== undefined) await this.#logs.copyTail(result.culprit);
+    const events = probeFailuresIn(
+      await eventsOf(this.#namespace, result.pod, AbortSignal.any([signal, this.#closing.signal])),
+      result.lastLines !== undefined,
+    );
+    const reported = events.length === 0 ? "" : `. The kubelet reported: ${events.join("; ")}`;
+    throw this.#failure(deployment, `${failed}: ${result.reason}${reported}`, result);
+  }
+
+  lacksCapacity(deployment: string): boolean {
+    const program = this.#webOf(deployment);
+    if (program === undefined) return false;
+    return this.#capacity.isShort(
+      program,
+      this.#currentOf(program).filter(({ isServing }) => isServing).length,
+    );
+  }
+
+  readinessOf(deployment: string, worker: string): WorkerReadiness {
+    return this.#workers.of(deployment, worker);
+  }
+
+  /** It waits for a cluster that is away only if the deployment has been there. */
+  async whenStopped(deployment: string): Promise<void> {
+    await this.#until(() => (this.#desired === undefined || this.#isLeaving(deployment) ? undefined : true));
+  }
+
+  list(): readonly Instance[] {
+    return this.#programs.flatMap((program) => {
+      const views = this.#instances.of(program).map(viewOf);
+      const { deployment, worker } = program.spec;
+      const missing = {
+        deployment,
+        ...(worker !== undefined && { worker }),
+        status: "starting",
+        restarts: 0,
+      } as const;
+      const taken = new Set(views.map(({ index }) => index));
+      const length = Math.min(this.#capacity.replicasOf(program), views.length + MISSING_PODS_MAX);
+      for (let index = 0; views.length < length; index++)
+        if (!taken.has(index))
+          views.push({ ...missing, index, address: undefined, startedAt: undefined, lastExit: undefined });
+      return views;
+    });
+  }
+
+  notes(): ReadonlyMap<string, readonly string[]> {
+    const notes = new Map<string, readonly string[]>();
+    const add = (deployment: string, note: string): void =>
+      void notes.set(deployment, [...new Set([...(notes.get(deployment) ?? []), `${this.name}: ${note}.`])]);
+    const away = this.#namespace.failure ?? this.#reconciler.failure;
+    for (const program of [...this.#programs, ...this.#commands.keys()]) {
+      const { deployment, worker } = program.spec;
+      const wait = this.#waitOf(program);
+      const whose = worker === undefined ? "" : `the worker "${worker}" `;
+      if (this.#isEarly(program))
+        add(
+          deployment,
+          `${whose || "the release command "}waits until those of the version before have ended`,
+        );
+      else if (wait?.stage === "cluster") add(deployment, `${whose}waits for the cluster: ${wait.reason}`);
+      else if (wait !== undefined && wait.stage !== "health")
+        add(deployment, `${whose}waits: ${wait.reason}`);
+      else if (away !== undefined) add(deployment, `what runs goes on, but ${away}`);
+      for (const note of this.#notesOfPods(program)) add(deployment, note);
+    }
+    for (const deployment of this.#reconciler.placed)
+      if (away !== undefined && !notes.has(deployment))
+        add(deployment, `its removal waits for the cluster: ${away}`);
+    for (const [deployment, note] of this.#checkNotes) add(deployment, note);
+    for (const [change, deployment] of this.#reconciler.changes) add(deployment, change);
+    return notes;
+  }
+
+  onChange(listener: () => void): () => void {
+    const own = (): void => listener(); // So that a listener may be added twice.
+    this.#listeners.add(own);
+    return () => this.#listeners.delete(own);
+  }
+
+  /** Its Job has the same name each time. So after a restart of Slipway this waits for the command that was begun, or finds its end. */
+  async runOnce(spec: InstanceSpec, command: string, signal: AbortSignal): Promise<void> {
+    const { deployment } = spec;
+    const program = programOf(this.#site, { ...spec, start: command }, "release", command);
+    const failed = `The release command "${command}" of ${deployment} failed`;
+    const patience = this.#patience();
+    this.#commands.set(program, undefined);
+    this.#changed();
+    try {
+      const reported = await this.#until(() => {
+        const known = this.#releases.outcomeOf(program.name, this.#reconciler.hasLost(program), Date.now());
+        if (known !== undefined) return known;
+        const wait = this.#waitOf(program);
+        const reason = patience.judge(wait, Date.now());
+        return wait === undefined || reason === undefined ? undefined : { ...wait, reason };
+      }, signal);
+      if ("stage" in reported) {
+        if (reported.culprit !== undefined) await this.#logs.copyTail(reported.culprit);
+        const hasJobFailed = failureOfJob(this.#namespace.get("Job", program.name)) !== undefined;
+        const code = hasJobFailed ? "release_failed" : reported.code;
+        throw this.#failure(deployment, `${failed}: ${releaseReason(reported)}`, { code });
+      }
+      const [pod] = this.#namespace.podsOf(program.name);
+      const latest = Date.now() + LAST_LINES_MS;
+      const isLogDone = (ended: ClusterObject): boolean =>
+        this.#logs.isWhole(ended) || this.#namespace.podsOf(program.name).length === 0 || Date.now() > latest;
+      if (pod !== undefined && containerOf(pod)?.state?.terminated !== undefined)
+        await this.#until(() => isLogDone(pod) || undefined, signal);
+      const whileOpen = AbortSignal.any([signal, this.#closing.signal]);
+      const outcome = await this.#releases.confirm(program.name, reported, whileOpen);
+      if (outcome.kind === "exited" && outcome.exitCode === 0) return;
+      const exit = pod && lastExitOf(pod, spec.memoryBytes);
+      const reason = outcome.kind === "exited" ? (exit?.reason ?? exitReason(outcome)) : outcome.reason;
+      throw this.#failure(deployment, `${failed}: ${reason}`, {
+        code: "release_failed",
+        lastLines: exit?.lastLines ?? [],
+      });
+    } finally {
+      this.#commands.delete(program);
+      this.#changed();
+    }
+  }
+
+  startCommand(deployment: string, commandLine: string): Promise<RunningCommand | undefined> {
+    const web = this.#webOf(deployment);
+    if (web === undefined) return Promise.resolve(undefined);
+    const program = programOf(this.#site, { ...web.spec, start: commandLine }, "run", randomUUID());
+    const { name } = program;
+    const namespace = this.#namespace;
+    const patience = this.#patience();
+    const until = async (isSo: (pod: ClusterObject) => boolean): Promise<ClusterObject | undefined> =>
+      (await this.#until(() => {
+        const pod = namespace.get("Pod", name);
+        if (pod !== undefined && isSo(pod)) return pod;
+        if (pod === undefined && (!this.#commands.has(program) || this.#reconciler.hasLost(program)))
+          return null;
+        const wait = this.#waitOf(program);
+        const reason = patience.judge(wait, Date.now());
+        // A user waits for this command, so it fails when the cluster is away for long.
+        if (reason !== undefined || (pod === undefined && patience.awayMs > DISPENSABLE_MS))
+          throw new Error(reason ?? wait?.reason);
+        return undefined;
+      })) ?? undefined;
+    const dismiss = (): void => void (this.#commands.delete(program) && this.#changed());
+    this.#commands.set(program, undefined);
+    const command = podCommand({
+      namespace,
+      name,
+      until,
+      dismiss,
+      isWanted: () => this.#commands.has(program),
+    });
+    this.#commands.set(program, command.exited);
+    this.#changed();
+    return Promise.resolve(command);
+  }
+
+  commandsOf(deployment: string): readonly Promise<unknown>[] {
+    return [...this.#commands].flatMap(([{ spec }, end]) =>
+      spec.deployment === deployment && end !== undefined ? [end] : [],
+    );
+  }
+
+  /** Each node gets the image when it gets a pod. */
+  prepare({ image }: VersionSpec): Promise<void> {
+    return image === undefined ? Promise.reject(needsImage(this.name)) : Promise.resolve();
+  }
+
+  async check(request: CheckRequest, signal: AbortSignal): Promise<CheckResult> {
+    const { deployment } = request.web;
+    const { images, onWarning, rolloutTimeout = ROLLOUT_S } = this.#options;
+    try {
+      return await dryRun(request, {
+        namespace: this.#namespace,
+        site: this.#site,
+        images,
+        rolloutMs: 1_000 * rolloutTimeout,
+        dispensableMs: DISPENSABLE_MS,
+        hasRival: () => this.#hasRival(request.web),
+        signal: AbortSignal.any([signal, this.#closing.signal]),
+        onWait: (note) => {
+          this.#checkNotes.set(deployment, note);
+          this.#look();
+        },
+        onWarning,
+      });
+    } finally {
+      if (this.#checkNotes.delete(deployment)) this.#look();
+    }
+  }
+
+  /** Most volumes are for one node at a time, and most programs want their files for themselves. */
+  keepsFiles(deployment: string): Promise<boolean> {
+    const references = referencesOf(this.#webOf(deployment)?.spec.cluster?.patch ?? []);
+    return Promise.resolve(references.some(({ kind }) => kind === "PersistentVolumeClaim"));
+  }
+
+  filesInFolder(): Promise<readonly string[]> {
+    return Promise.resolve([]);
+  }
+
+  /** Pods go on in any case: they follow the rows, and not Slipway's process. The next Slipway ends those of `slipway run`. */
+  close(): Promise<void> {
+    if (this.#closing.signal.aborted) return Promise.resolve();
+    this.#remember();
+    this.#closing.abort();
+    this.#logs.keep([]);
+    for (const look of this.#waiters) look();
+    return Promise.resolve();
+  }
+
+  #webOf(deployment: string): Program | undefined {
+    return this.#programs.find(({ role, spec }) => role === "web" && spec.deployment === deployment);
+  }
+
+  #currentOf(program: Program) {
+    const version = versionOf(this.#site, program.spec);
+    return this.#instances.of(program).filter((instance) => isOfVersion(instance, version));
+  }
+
+  #isAwaited(deployment: string): boolean {
+    return [...this.#awaited].some((each) => each.deployment === deployment);
+  }
+
+  /** Whether another version of the environment is starting, or runs its release command. */
+  #hasRival({ files, deployment }: InstanceSpec): boolean {
+    const isInFlight = (program: Program): boolean =>
+      program.role === "release" ||
+      (this.#isAwaited(program.spec.deployment) && !this.#capacity.isLive(program));
+    return [...this.#programs, ...this.#commands.keys()].some(
+      (program) =>
+        program.spec.files === files && program.spec.deployment !== deployment && isInFlight(program),
+    );
+  }
+
+  #waitOf(program: Program): Wait | undefined {
+    const { name, role, spec } = program;
+    const refusal = this.#reconciler.refusals.get(name);
+    if (role === "release" || role === "run")
+      return waitOfCommand(this.#namespace, this.#namespace.podsOf(name)[0], refusal);
+    // A live version that starts again has requests waiting, and no switch to delay.
+    const isBeforeSwitch =
+      role === "web" && this.#isAwaited(spec.deployment) && !this.#capacity.isLive(program);
+    return waitOfInstances(this.#namespace, program, this.#currentOf(program), refusal, {
+      pods: this.#capacity.requiredOf(program),
+      minReadyMs: isBeforeSwitch ? rolloutTermsOf(this.#site, program).minReadyMs : 0,
+    });
+  }
+
+  #notesOfPods(program: Program): readonly string[] {
+    if (program.role === "release" || program.role === "run") return [];
+    const notes = this.#instances
+      .of(program)
+      .filter((instance) => statusOf(instance) === "unready")
+      .map(
+        ({ pod }) =>
+          `the pod ${pod.metadata.name} is not ready: ${failingProbeOf(pod) ?? "a container is not running"}`,
+      );
+    const { count, autoscaler } = rolloutTermsOf(this.#site, program);
+    const replicas = this.#capacity.replicasOf(program);
+    if (autoscaler !== undefined || replicas <= count) return notes;
+    const scaled = `the Deployment ${program.name} has ${replicas} replicas instead of ${count} because of manual scaling`;
+    return [...notes, `${scaled}. New versions keep that size until you change "instances" or scale it back`];
+  }
+
+  #patience(): Patience {
+    const { rolloutTimeout = ROLLOUT_S, healthTimeoutMs } = this.#options;
+    return new Patience({ rollout: 1_000 * rolloutTimeout, health: healthTimeoutMs });
+  }
+
+  #isLeaving(deployment: string): boolean {
+    const wanted = [...this.#programs, ...this.#commands.keys()].filter(
+      ({ spec }) => spec.deployment === deployment,
+    );
+    if (wanted.length === 0 && this.#reconciler.placed.has(deployment)) return true;
+    const isSurplus = (pod: ClusterObject): boolean =>
+      !wanted.some(({ name }) => name === labelOf(pod, "program"));
+    return this.#namespace
+      .all("Pod")
+      .some((pod) => labelOf(pod, "deployment") === deployment && !hasEnded(pod) && isSurplus(pod));
+  }
+
+  /** A worker of another version of the environment has not ended yet, or the release command of one that was given up. */
+  #isEarly({ role, name, spec }: Program): boolean {
+    if (role === "web" || role === "run" || spec.files === undefined) return false;
+    if (this.#namespace.get(role === "worker" ? "Deployment" : "Job", name) !== undefined) return false;
+    const going = [spec.deployment, ...(role === "release" ? (this.#desired?.releasing ?? []) : [])];
+    const isInTheWay = (pod: ClusterObject): boolean =>
+      labelOf(pod, "role") === role &&
+      !hasEnded(pod) &&
+      annotationOf(pod, "environment") === spec.files &&
+      !going.includes(labelOf(pod, "deployment"));
+    const peers = role === "worker" ? (this.#options.peers?.() ?? []) : [];
+    return [this, ...peers].some((region) => region.#namespace.all("Pod").some(isInTheWay));
+  }
+
+  #failure(
+    deployment: string,
+    message: string,
+    wait: Pick<Wait, "code" | "lastLines"> = { code: "region_unhealthy" },
+  ): TerminalError {
+    const lastLines = wait.lastLines?.length
+      ? wait.lastLines
+      : lastWords(this.#options.logPath(this.name, deployment));
+    return new TerminalError(`${message}.`, {
+      code: wait.code,
+      status: 422,
+      data: { region: this.name, lastLines },
+    });
+  }
+
+  /** Resolves with the first answer that is not undefined. `ask` sees every state of the namespace, also a pod's last one. */
+  #until<Answer>(ask: () => Answer | undefined, signal?: AbortSignal): Promise<Answer> {
+    return new Promise((resolve, reject) => {
+      const look = (): void => {
+        try {
+          signal?.throwIfAborted();
+          if (this.#closing.signal.aborted) throw new Error(`${this.name} has been closed.`);
+          const answer = ask();
+          if (answer === undefined) return;
+          resolve(answer);
+        } catch (error) {
+          reject(error as Error);
+        }
+        this.#waiters.delete(look);
+        signal?.removeEventListener("abort", look);
+      };
+      this.#waiters.add(look);
+      signal?.addEventListener("abort", look);
+      look();
+    });
+  }
+
+  async #tick(signal: AbortSignal): Promise<void> {
+    for (let ticks = 0; !signal.aborted; ticks++) {
+      this.#instances.check();
+      this.#instances.examineExits(signal);
+      this.#workers.follow(this.#programs, Date.now());
+      for (const look of this.#waiters) look();
+      if (Date.now() - this.#passedAt > IDLE_MS) void this.#pass();
+      if (ticks % 4 === 0) this.#remember();
+      await sleep(TICK_MS, undefined, { signal }).catch(() => undefined);
+    }
+  }
+
+  /** What is wanted has changed, or what is there. */
+  #changed(): void {
+    this.#look();
+    this.#passedAt = 0;
+  }
+
+  async #pass(): Promise<void> {
+    if (this.#isPassing) return;
+    this.#isPassing = true;
+    this.#passedAt = Date.now();
+    const programs = [...this.#programs, ...this.#commands.keys()];
+    const early = new Set(programs.filter((program) => this.#isEarly(program)).map(({ name }) => name));
+    await this.#reconciler.pass({ programs, early, releasing: new Set(this.#desired?.releasing) }); // It handles its errors.
+    this.#isPassing = false;
+    this.#look();
+  }
+
+  /** Brings instances and logs up to date, and tells those who wait or listen. */
+  #look(): void {
+    if (this.#closing.signal.aborted || this.#desired === undefined) return;
+    const { logPath } = this.#options;
+    this.#instances.follow(this.#programs);
+    this.#releases.follow(this.#reconciler.begun);
+    const isAwaited = (deployment: string): boolean => this.#isAwaited(deployment);
+    this.#capacity.follow(
+      { programs: this.#programs, live: this.#desired.live ?? {}, isAwaited },
+      Date.now(),
+    );
+    for (const program of this.#programs) {
+      const { deployment, worker } = program.spec;
+      for (const { pod, index } of this.#instances.of(program))
+        this.#logs.copy(
+          pod,
+          logPath(worker === undefined ? this.name : workerLog(workerLabel(worker, index)), deployment),
+        );
+    }
+    for (const { role, name, spec } of this.#commands.keys())
+      if (role === "release")
+        for (const pod of this.#namespace.podsOf(name))
+          this.#logs.copy(pod, logPath(this.name, spec.deployment));
+    this.#logs.keep(this.#namespace.all("Pod"));
+    for (const look of this.#waiters) look();
+    const shown = JSON.stringify([this.list(), [...this.notes()], this.#namespace.failure]);
+    if (shown === this.#shown) return;
+    this.#shown = shown;
+    this.#remember();
+    this.#warn();
+    for (const listener of this.#listeners) listener();
+  }
+
+  #warn(): void {
+    const { failure } = this.#namespace;
+    const warnings = new Set(this.#reconciler.changes.keys());
+    if (failure !== undefined) warnings.add(`${failure}. What runs there goes on, and changes wait`);
+    for (const warning of warnings)
+      if (!this.#warned.has(warning)) this.#options.onWarning(`${this.name}: ${warning}.`);
+    this.#warned = warnings;
+  }
+
+  #remember(): void {
+    if (this.#closing.signal.aborted) return;
+    const placed = [...this.#reconciler.placed];
+    this.#memory.write({
+      pods: this.#namespace.all("Pod"),
+      instances: this.#instances.memory,
+      logs: this.#logs.memory,
+      placed,
+      begun: Object.fromEntries(this.#reconciler.begun),
+      releases: this.#releases.memory,
+      capacity: this.#capacity.memory,
+    });
+  }
+}

@@ -1,0 +1,341 @@
+import { connect } from "node:net";
+
+import type { Address, Instance, InstanceStatus, InstanceTrouble } from "../../model/interfaces/region.ts";
+import { probe, type ProbeResult } from "../local/health-probe.ts";
+import {
+  annotationOf,
+  conditionOf,
+  CONTAINER,
+  containerOf,
+  type ClusterObject,
+  type Terminated,
+} from "./kinds.ts";
+import type { InstanceMemory, Memory } from "./memory.ts";
+import type { Namespace } from "./namespace.ts";
+import { portOf, type Program } from "./objects.ts";
+import { eventsOf, restartCauseIn } from "./pod-events.ts";
+import { areContainersReady, hasRestartingProbe, suspectProbesOf } from "./probes.ts";
+import { lastExitOf, obstacleOf, type Obstacle } from "./reasons.ts";
+
+/** Between the health checks of a pod that passes them, ms. The others are checked at each `check`. */
+const CHECK_MS = 2_000;
+/** A pod loses its traffic after this many consecutive failed checks, or immediately if nothing listens. */
+const MISSES_MAX = 2;
+const CONNECT_MS_MAX = 2_000;
+/** A pod that accepts connections without responding may be busy with a long request. No request fails before this time, ms. */
+const UNRESPONSIVE_MS = 30_000;
+/** After this time, another pod gets those of its requests that can be retried, ms. */
+const STALLED_MS = 10_000;
+/** An address that has not answered for this long may have gone to another pod. Only the cluster can say that it has not, ms. */
+const DOUBT_MS = 30_000;
+/** Number of ends after which a program counts as broken. */
+const ENDS_MAX = 3;
+/** After this time of running, its earlier ends are forgotten, as Kubernetes does, ms. */
+const FORGIVEN_MS = 600_000;
+
+/** A pod of the web process or of a worker. */
+export interface PodInstance {
+  readonly program: Program;
+  readonly index: number;
+  pod: ClusterObject;
+  /** It passes Slipway's health checks. */
+  isAnswering: boolean;
+  /** It gets traffic. */
+  isServing: boolean;
+  /** Since when it has been serving without a break, ms since the Unix epoch. */
+  servingSince: number | undefined;
+  hasServed: boolean;
+  /** See `Instance`. */
+  isUnresponsive: boolean;
+  isStalled: boolean;
+  /** What the last health check found, if it failed. */
+  reason: string | undefined;
+  /** Whether the last failed health check could connect. */
+  isListening: boolean;
+  misses: number;
+  /** When the first of the current run of checks without a response began. */
+  silentSince: number | undefined;
+  answeredAt: number;
+  /** Infinite while a check is in flight. */
+  checkAt: number;
+  /** The last exit whose events were requested, and the cause that they name. */
+  examined?: { readonly finishedAt: string | undefined; cause?: string | undefined };
+}
+
+interface Check {
+  readonly address: Address;
+  readonly begunAt: number;
+  readonly result: ProbeResult;
+  /** False if not even a TCP connection could be opened. */
+  readonly isReachable: boolean;
+}
+
+/**
+ * Decides which pods get traffic: those that pass Slipway's health check and whose kubelet reports all containers as ready. The
+ * last report stays valid while the API server or the node's connection to it is down, so traffic depends on neither.
+ */
+export class PodInstances {
+  readonly #namespace: Namespace;
+  readonly #onChange: () => void;
+  readonly #remembered: Map<string, InstanceMemory>;
+  /** By the pods' uids. */
+  #instances = new Map<string, PodInstance>();
+
+  constructor(namespace: Namespace, remembered: Memory["instances"], onChange: () => void) {
+    this.#namespace = namespace;
+    this.#remembered = new Map(Object.entries(remembered));
+    this.#onChange = onChange;
+  }
+
+  get memory(): Memory["instances"] {
+    const own = [...this.#instances].map(
+      ([uid, { index, isServing, isAnswering, hasServed, servingSince }]) =>
+        [uid, { index, isServing, isAnswering, hasServed, servingSince }] as const,
+    );
+    return Object.fromEntries([...this.#remembered, ...own]);
+  }
+
+  of({ name }: Pick<Program, "name">): readonly PodInstance[] {
+    return [...this.#instances.values()]
+      .filter(({ program }) => program.name === name)
+      .toSorted((one, other) => one.index - other.index);
+  }
+
+  /** Takes what the namespace has now. */
+  follow(programs: readonly Program[]): void {
+    const next = new Map<string, PodInstance>();
+    for (const program of programs) {
+      const pods = this.#namespace.podsOf(program.name).filter((pod) => this.#namespace.isStaying(pod));
+      const taken = new Set(
+        pods.map(
+          ({ metadata: { uid = "" } }) => (this.#instances.get(uid) ?? this.#remembered.get(uid))?.index,
+        ),
+      );
+      const instances = pods.map((pod) => {
+        const { uid = "" } = pod.metadata;
+        const instance =
+          this.#instances.get(uid) ?? newInstance(program, pod, this.#remembered.get(uid), taken);
+        update(instance, pod);
+        next.set(uid, instance);
+        return instance;
+      });
+      this.#assignTraffic(instances);
+    }
+    this.#remembered.clear();
+    this.#instances = next;
+  }
+
+  /** Begins the health checks that are due. */
+  check(): void {
+    for (const instance of this.#instances.values()) {
+      const { program, pod, checkAt, hasServed } = instance;
+      const address = addressOf(instance);
+      if (address === undefined || Date.now() < checkAt || containerOf(pod)?.state?.running === undefined)
+        continue;
+      instance.checkAt = Number.POSITIVE_INFINITY;
+      const { host, health: path, protocol } = program.spec;
+      const begunAt = Date.now();
+      void Promise.all([
+        probe({ port: address.port, host, path, protocol, isStarting: !hasServed }, [address.host]),
+        (hasServed && instance.silentSince === undefined) || isOnNetwork(address),
+      ]).then(([result, isReachable]) => this.#judge(instance, { address, begunAt, result, isReachable }));
+    }
+  }
+
+  /** Reads the events once for each exit that a probe may have caused. An exit code does not show that: Go as process 1 exits with 2. */
+  examineExits(signal: AbortSignal): void {
+    if (!this.#namespace.isCurrent) return;
+    for (const instance of this.#instances.values()) {
+      const { pod } = instance;
+      const run = lastRunOf(pod);
+      if (run === undefined || run.finishedAt === instance.examined?.finishedAt || !hasRestartingProbe(pod))
+        continue;
+      const examined: PodInstance["examined"] = { finishedAt: run.finishedAt };
+      instance.examined = examined;
+      void eventsOf(this.#namespace, pod.metadata.uid, signal).then(
+        (events) => {
+          examined.cause = restartCauseIn(events, run);
+          if (examined.cause !== undefined) this.#onChange();
+        },
+        () => undefined, // The region has closed.
+      );
+    }
+  }
+
+  #assignTraffic(instances: readonly PodInstance[]): void {
+    const isReady = ({ isAnswering, hasServed, pod }: PodInstance): boolean =>
+      isAnswering && areContainersReady(pod) && (hasServed || conditionOf(pod, "Ready")?.status === "True");
+    // Without the API server, Slipway would never learn that a pod has become ready again.
+    const isLastResort = this.#namespace.failure !== undefined && !instances.some(isReady);
+    for (const instance of instances) {
+      instance.isServing = isLastResort ? instance.isAnswering && instance.hasServed : isReady(instance);
+      instance.hasServed ||= instance.isServing;
+      instance.servingSince = instance.isServing ? (instance.servingSince ?? Date.now()) : undefined;
+    }
+  }
+
+  #judge(instance: PodInstance, check: Check): void {
+    const { result, begunAt, isReachable } = check;
+    const stateOf = (): string =>
+      [instance.isAnswering, instance.isUnresponsive, instance.isStalled, instance.reason].join();
+    const before = stateOf();
+    const now = Date.now();
+    const isDoubtful =
+      !this.#namespace.isCurrent && !instance.isAnswering && now - instance.answeredAt > DOUBT_MS;
+    if (result.kind !== "healthy") {
+      instance.misses += 1;
+      if (result.kind === "absent" || instance.misses >= MISSES_MAX) instance.isAnswering = false;
+      instance.reason = failureOf(instance, check, result);
+      instance.isListening = result.kind !== "absent" && isReachable;
+    } else if (!isDoubtful) {
+      instance.isAnswering = containerOf(instance.pod)?.state?.running !== undefined;
+      instance.reason = undefined;
+      instance.misses = 0;
+      instance.answeredAt = now;
+    }
+    // An error status or a closed port shows that the pod is alive. It may still finish its requests.
+    instance.silentSince = result.kind === "silent" ? (instance.silentSince ?? begunAt) : undefined;
+    const isShared = this.of(instance.program).some((other) => other !== instance && other.isServing);
+    const silentMs = now - (instance.silentSince ?? now);
+    const isSilent = instance.silentSince !== undefined && instance.misses >= MISSES_MAX;
+    instance.isUnresponsive = isSilent && (!isReachable || silentMs >= UNRESPONSIVE_MS);
+    instance.isStalled = isSilent && isShared && silentMs >= STALLED_MS;
+    instance.checkAt = now + (instance.isAnswering && instance.misses === 0 ? CHECK_MS : 0);
+    if (before !== stateOf()) this.#onChange();
+  }
+}
+
+function lastRunOf(pod: ClusterObject): Terminated | undefined {
+  const { state, lastState } = containerOf(pod) ?? {};
+  return state?.terminated ?? lastState?.terminated;
+}
+
+function update(instance: PodInstance, pod: ClusterObject): void {
+  const [before, now] = [containerOf(instance.pod), containerOf(pod)];
+  if (now?.state?.running === undefined || now.restartCount !== before?.restartCount) {
+    instance.isAnswering = false;
+    instance.checkAt = Number.isFinite(instance.checkAt) ? 0 : instance.checkAt;
+  }
+  // The pod may have been unready between two observations, for example while Slipway was down.
+  const readySince = (each: ClusterObject) => conditionOf(each, "ContainersReady")?.lastTransitionTime;
+  if (readySince(pod) !== readySince(instance.pod)) instance.servingSince = undefined;
+  instance.pod = pod;
+}
+
+function failureOf(
+  { pod, hasServed }: PodInstance,
+  { address: { host, port }, isReachable }: Check,
+  result: Exclude<ProbeResult, { kind: "healthy" }>,
+): string {
+  const found = result.kind === "absent" ? `nothing listens on its port ${port}` : result.reason;
+  const isReady = !hasServed && containerOf(pod)?.ready === true;
+  if (result.kind === "silent" && !isReachable && isReady)
+    return `its node reaches it, but at ${host}, port ${port}, ${found}. Slipway needs a route to the pods' addresses, and no network policy in its way`;
+  if (result.kind !== "absent") return found;
+  const policy = isReady
+    ? ". If it already does, a network policy may be rejecting Slipway's connections"
+    : "";
+  return `${found}. The application must listen on 0.0.0.0 and on the port in PORT, which "port" in slipway.json sets${policy}`;
+}
+
+/** A refused connection counts: it is a response from the pod's network stack. */
+function isOnNetwork({ host, port }: Address): Promise<boolean> {
+  const socket = connect({ host, port, timeout: CONNECT_MS_MAX });
+  return new Promise<boolean>((resolve) => {
+    socket.once("connect", () => resolve(true)).once("timeout", () => resolve(false));
+    socket.on("error", ({ code }: NodeJS.ErrnoException) => resolve(code === "ECONNREFUSED"));
+  }).finally(() => socket.destroy());
+}
+
+function newInstance(
+  program: Program,
+  pod: ClusterObject,
+  known: InstanceMemory | undefined,
+  taken: Set<number | undefined>,
+): PodInstance {
+  let index = known?.index ?? 0;
+  if (known === undefined) while (taken.has(index)) index += 1;
+  taken.add(index);
+  const { isServing = false, isAnswering = isServing, hasServed = isServing, servingSince } = known ?? {};
+  return {
+    program,
+    pod,
+    index,
+    isAnswering,
+    isServing,
+    servingSince,
+    hasServed,
+    isUnresponsive: false,
+    isStalled: false,
+    reason: undefined,
+    isListening: false,
+    misses: 0,
+    silentSince: undefined,
+    answeredAt: isAnswering ? Date.now() : 0,
+    checkAt: 0,
+  };
+}
+
+export function addressOf({ program: { role, spec }, pod }: PodInstance): Address | undefined {
+  const host = pod.status?.podIP;
+  if (role !== "web" || host === undefined) return undefined;
+  return { host, port: portOf(spec), ...(spec.protocol && { protocol: spec.protocol }) };
+}
+
+export function isOfVersion({ pod }: PodInstance, version: string): boolean {
+  return annotationOf(pod, "version") === version;
+}
+
+/** Undefined unless it has ended too often, and has not run for long since. */
+export function endsOf({ pod, program }: PodInstance): Obstacle | undefined {
+  const { restartCount = 0, state } = containerOf(pod) ?? {};
+  const ends = restartCount + (state?.running === undefined ? 1 : 0);
+  const exit = lastExitOf(pod, program.spec.memoryBytes);
+  if (
+    exit === undefined ||
+    ends < ENDS_MAX ||
+    (state?.running !== undefined && Date.now() - exit.at > FORGIVEN_MS)
+  )
+    return undefined;
+  const advice = lastRunOf(pod)?.exitCode === 0 ? ". The process must keep running in the foreground" : "";
+  return { code: "region_unhealthy", reason: `${exit.reason}${advice}`, isFinal: true };
+}
+
+export function statusOf({ program, pod, isServing, hasServed }: PodInstance): InstanceStatus {
+  const isRunning = containerOf(pod)?.state?.running !== undefined;
+  const isWorker = program.role === "worker";
+  if (isWorker ? isRunning && areContainersReady(pod) : isServing) return "healthy";
+  if (isRunning && (hasServed || isWorker) && !areContainersReady(pod)) return "unready";
+  return lastExitOf(pod) === undefined && !hasServed ? "starting" : "restarting";
+}
+
+export function viewOf(instance: PodInstance): Instance {
+  const { program, index, pod, hasServed, isUnresponsive, isStalled, examined } = instance;
+  const { deployment, worker, memoryBytes } = program.spec;
+  const { restartCount: restarts = 0, state } = containerOf(pod) ?? {};
+  const reported = examined?.finishedAt === lastRunOf(pod)?.finishedAt ? examined?.cause : undefined;
+  const cause = reported ?? suspectProbesOf(pod, CONTAINER);
+  const explained = (text: string): string => (cause === undefined ? text : `${text}. ${cause}`);
+  const exit = lastExitOf(pod, memoryBytes);
+  const lastExit = exit && { ...exit, reason: explained(exit.reason) };
+  const named = worker === undefined ? {} : { worker };
+  const obstacle = obstacleOf(pod);
+  const isStuck = obstacle?.isFinal === true || obstacle?.pull?.isDenied === true;
+  const ends = endsOf(instance);
+  const reason = isStuck ? obstacle.reason : ends && explained(ends.reason);
+  const kind: InstanceTrouble["kind"] =
+    hasServed || (worker !== undefined && lastExit !== undefined) ? "end" : "start";
+  return {
+    deployment,
+    ...named,
+    index,
+    status: statusOf(instance),
+    address: hasServed ? addressOf(instance) : undefined,
+    ...(isUnresponsive && { isUnresponsive }),
+    ...(isStalled && { isStalled }),
+    restarts,
+    startedAt: Date.parse(state?.running?.startedAt ?? "") || undefined,
+    lastExit,
+    ...(reason !== undefined && { trouble: { kind, reason, ...named } }),
+  };
+}

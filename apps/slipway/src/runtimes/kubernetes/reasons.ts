@@ -1,0 +1,154 @@
+/** Says in words what the cluster reports of pods. */
+
+import { itemsOf } from "../../model/cluster-patch.ts";
+import type { FailureCode } from "../../model/failure-codes.ts";
+import type { InstanceExit } from "../../model/interfaces/region.ts";
+import { INIT_CONTAINER_ADVICE } from "../../model/patch/warnings.ts";
+import { fileCapabilitiesAdvice } from "../local/file-capabilities.ts";
+import { conditionOf, containerOf, type ClusterObject, type Terminated } from "./kinds.ts";
+import { pendingStartupOf } from "./probes.ts";
+
+const LINES_MAX = 20;
+const KILLED = 137;
+const PULLING = new Set(["ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"]);
+/** Errors of a registry or a runtime that a retry does not fix. */
+const NEVER_PULLED =
+  /not ?found|manifest unknown|no match for platform|HTTP response to HTTPS|couldn't parse image/i;
+const DENIED = /denied|authoriz|no basic auth/i;
+const PASSING = /timeout|connection re|no such host|\b(429|5\d\d) [A-Z]/;
+const ON_ITS_WAY = new Set(["ContainerCreating", "PodInitializing", "CrashLoopBackOff"]);
+
+/** Why a program does not run. */
+export interface Obstacle {
+  readonly code: FailureCode;
+  /** A sentence without its end. */
+  readonly reason: string;
+  /** Waiting does not help. */
+  readonly isFinal?: boolean;
+  /** The pod waits for an init container. */
+  readonly isInitializing?: boolean;
+  readonly pull?: FailedPull;
+  /** The init container or sidecar whose output may explain the obstacle. */
+  readonly culprit?: PodContainer;
+}
+
+export interface PodContainer {
+  readonly pod: ClusterObject;
+  readonly name: string;
+}
+
+interface FailedPull {
+  /** The pod's uid and the container's name. */
+  readonly container: string;
+  /** The registry has rejected the credentials, or the kubelet has sent none. */
+  readonly isDenied: boolean;
+  /** The kubelet is pausing before its next attempt. */
+  readonly isBackingOff: boolean;
+}
+
+/** Undefined once the application's container has been started. */
+export function obstacleOf(pod: ClusterObject): Obstacle | undefined {
+  const scheduled = conditionOf(pod, "PodScheduled");
+  if (scheduled?.status === "False")
+    return {
+      code: "no_node",
+      reason: `it fits on no node: ${trimmed(scheduled.message?.replace(/\.? (no new claims|preemption:).*/s, ""))}`,
+    };
+  const { containerStatuses = [], initContainerStatuses = [], phase, message } = pod.status ?? {};
+  for (const { name, state, lastState, restartCount } of [...initContainerStatuses, ...containerStatuses]) {
+    const { reason = "", message: said = reason } = state?.waiting ?? {};
+    if (PULLING.has(reason)) return obstacleOfPull(`${pod.metadata.uid} ${name}`, reason, said);
+    const ended = state?.terminated ?? (state?.waiting && lastState?.terminated);
+    if (name !== containerOf(pod)?.name && ended !== undefined && ended.exitCode !== 0)
+      return {
+        code: "region_unhealthy",
+        reason: `in its container "${name}", ${exitReason(ended)}`,
+        isFinal: restartCount >= 2 || phase === "Failed",
+        culprit: { pod, name },
+      };
+    if (reason !== "" && !ON_ITS_WAY.has(reason) && lastState?.terminated === undefined)
+      return { code: "region_unhealthy", reason: `its container "${name}" cannot be made: ${trimmed(said)}` };
+  }
+  const own = containerOf(pod);
+  if ((own?.state?.running ?? own?.state?.terminated ?? own?.lastState?.terminated) !== undefined)
+    return undefined;
+  if (phase === "Failed") return { code: "no_node", reason: `its node has given it up: ${trimmed(message)}` };
+  // Init containers start in order, so the last running one is the one that the pod waits for.
+  const init = initContainerStatuses.findLast(({ state }) => state?.running !== undefined);
+  if (init !== undefined && conditionOf(pod, "Initialized")?.status !== "True") {
+    const reason = pendingStartupOf(pod) ?? `its init container "${init.name}" has not finished`;
+    return { code: "region_unhealthy", reason, isInitializing: true, culprit: { pod, name: init.name } };
+  }
+  const reason =
+    scheduled === undefined ? "it has no node yet" : "its node is getting its image and its volumes";
+  return { code: "region_unhealthy", reason };
+}
+
+/** Why a release command has not started, with the remedy if an init container is the cause. */
+export function releaseReason({ reason, culprit }: Obstacle): string {
+  const isInit = itemsOf(culprit?.pod.spec?.["initContainers"]).some(
+    ({ name, restartPolicy }) => name === culprit?.name && restartPolicy !== "Always",
+  );
+  return isInit ? `${reason}. ${INIT_CONTAINER_ADVICE}` : reason;
+}
+
+function obstacleOfPull(container: string, reason: string, message: string): Obstacle {
+  const [isDenied, isMissing, isPassing] = [
+    DENIED.test(message),
+    NEVER_PULLED.test(message),
+    PASSING.test(message),
+  ];
+  const isLocal = /"(localhost|127\.[\d.]+|\[::1\])[:/]/.test(message);
+  const hint =
+    isLocal && !isDenied && !isMissing
+      ? ". A node cannot reach a registry on Slipway's loopback: name another with --registry"
+      : "";
+  return {
+    code: "image_pull_failed",
+    reason: `its image cannot be pulled: ${trimmed(message)}${hint}`,
+    isFinal: isMissing && !isDenied && !isPassing,
+    pull: { container, isDenied: isDenied && !isPassing, isBackingOff: reason === "ImagePullBackOff" },
+  };
+}
+
+/** Why a Deployment has too few pods: a quota, or a policy of the cluster. */
+export function obstacleOfDeployment(deployment: ClusterObject | undefined): Obstacle | undefined {
+  const { status, message = "" } = conditionOf(deployment, "ReplicaFailure") ?? {};
+  if (status !== "True") return undefined;
+  const isFinal = /violates PodSecurity|denied the request|must specify/.test(message);
+  return { code: "cluster_refused", reason: `the cluster refuses its pods: ${trimmed(message)}`, isFinal };
+}
+
+export function exitReason({ exitCode, reason, message }: Terminated, memoryBytes?: number): string {
+  // A runtime may miss why the kernel has killed a program.
+  if (reason === "OOMKilled" || (exitCode === KILLED && reason === "Error" && memoryBytes !== undefined)) {
+    const limit = memoryBytes === undefined ? "" : `: its limit is ${Math.round(memoryBytes / 2 ** 20)} MB`;
+    return `it was killed${reason === "Error" ? ", most likely" : ""} for memory${limit}. Raise "memory" in slipway.json`;
+  }
+  const advice = exitCode === 0 ? "" : fileCapabilitiesAdvice(message ?? "", "cluster");
+  if (reason === "StartError" || reason === "ContainerCannotRun") {
+    const hint = message?.includes('"/bin/sh"')
+      ? ". A command with variables, && or | needs a shell in the image"
+      : advice;
+    return `its command could not be started: ${trimmed(message)}${hint}`;
+  }
+  if (reason === "ContainerStatusUnknown") return "its node has lost it";
+  return `its process ended with exit code ${exitCode}${advice}`;
+}
+
+/** How the application's container has last ended. */
+export function lastExitOf(pod: ClusterObject, memoryBytes?: number): InstanceExit | undefined {
+  const { state, lastState } = containerOf(pod) ?? {};
+  const ended = state?.terminated ?? lastState?.terminated;
+  if (ended === undefined) return undefined;
+  const log = ended.reason === "StartError" ? "" : (ended.message ?? "").trimEnd();
+  return {
+    at: Date.parse(ended.finishedAt ?? "") || 0,
+    reason: exitReason(ended, memoryBytes),
+    lastLines: log === "" ? [] : log.split("\n").slice(-LINES_MAX),
+  };
+}
+
+export function trimmed(message: string | undefined): string {
+  return (message ?? "no reason is given").replaceAll(/\s+/g, " ").replace(/[. ]+$/, "");
+}

@@ -1,0 +1,173 @@
+import { request } from "node:http";
+import { connect } from "node:tls";
+
+import type { Address } from "../../model/interfaces/region.ts";
+import { HEADERS_BYTES_MAX } from "../../network/headers-limit.ts";
+import { checkGrpcHealth, getWithHttp2, type Question } from "../../network/http2-question.ts";
+
+const PROBE_TIMEOUT_MS = 2_000;
+const STATUS_OK = 200;
+const STATUS_CLIENT_ERROR = 400;
+const STATUS_NOT_FOUND = 404;
+const STATUS_SERVER_ERROR = 500;
+/** How Django, Rails and others answer a host name that they were not told of. */
+const HOST_REFUSALS = [400, 403, 421];
+/** A server that listens on "localhost" may have chosen either. */
+const LOOPBACKS = ["127.0.0.1", "::1"];
+/** For the errors of a server that speaks the other protocol. */
+const HINTS: Readonly<Record<string, string>> = {
+  HPE_INVALID_CONSTANT: '. If it speaks gRPC or HTTP/2, its slipway.json needs "protocol": "h2c"',
+  ECONNRESET: '. If it speaks gRPC or HTTP/2, its slipway.json needs "protocol": "h2c"',
+  ERR_HTTP2_ERROR: '. Its slipway.json says "protocol": "h2c", so it has to speak HTTP/2 without TLS',
+};
+/** The errors of a plain request to a TLS server. */
+const TLS_ERRORS = new Set(["ECONNRESET", "HPE_INVALID_CONSTANT"]);
+const BODY_CHARACTERS_MAX = 4_096;
+
+export type ProbeResult =
+  | { readonly kind: "healthy"; readonly address: Address }
+  /** It answers, but not well. */
+  | { readonly kind: "unhealthy"; readonly reason: string }
+  | { readonly kind: "silent"; readonly reason: string }
+  /** Nothing listens on its port. */
+  | { readonly kind: "absent" };
+
+export interface ProbeTarget {
+  readonly port: number;
+  /** For the Host header. */
+  readonly host: string;
+  /** Default: /healthz, or the front page where there is no /healthz. */
+  readonly path: string | undefined;
+  readonly protocol?: Address["protocol"];
+  /** Set until the instance has been healthy once. The check then also detects a server that requires TLS. */
+  readonly isStarting?: boolean;
+}
+
+/** Asks once. Any answer from 200 to 499 counts, and up to 399 if the path was chosen for this. */
+export async function probe(
+  { port, host: hostHeader, path, protocol, isStarting }: ProbeTarget,
+  hosts: readonly string[] = LOOPBACKS,
+): Promise<ProbeResult> {
+  const tooHigh = path === undefined ? STATUS_SERVER_ERROR : STATUS_CLIENT_ERROR;
+  let result: ProbeResult = { kind: "absent" };
+  for (const host of hosts) {
+    const address = protocol === undefined ? { host, port } : { host, port, protocol };
+    const status = await ask(address, hostHeader, path);
+    if (isStarting === true && (await requiresTls(address, hostHeader, status)))
+      return {
+        kind: "unhealthy",
+        reason: `it requires TLS on port ${port}. Slipway terminates TLS at its edge, so the application must serve plain HTTP`,
+      };
+    if (typeof status === "number" && status >= STATUS_OK && status < tooHigh) {
+      return { kind: "healthy", address };
+    }
+    if (typeof status === "number") {
+      result = {
+        kind: "unhealthy",
+        reason: `it answers its health check${path === undefined ? "" : ` ${path}`} with ${status}${HOST_REFUSALS.includes(status) ? `. If it checks the host name, it has to allow ${hostHeader}` : ""}`,
+      };
+    } else if (status !== "ECONNREFUSED" && host === hosts[0]) {
+      result = {
+        kind: "silent",
+        reason: `it does not answer its health check (${status})${hintFor(status, protocol)}`,
+      };
+    }
+  }
+  return result;
+}
+
+function hintFor(code: string, protocol: Address["protocol"]): string {
+  return protocol === "h2c" && code === "ECONNRESET" ? "" : (HINTS[code] ?? "");
+}
+
+/** Go, nginx, Apache and Tomcat respond with 400 and name the cause. Another 400 can come from a server that accepts both protocols. */
+async function requiresTls(address: Address, hostHeader: string, status: number | string): Promise<boolean> {
+  const isSuspect =
+    status === STATUS_CLIENT_ERROR
+      ? /\b(HTTPS|TLS|SSL)\b/.test(await startOfBody(address, hostHeader))
+      : TLS_ERRORS.has(String(status));
+  return isSuspect && acceptsTls(address);
+}
+
+function startOfBody({ host, port }: Address, hostHeader: string): Promise<string> {
+  const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
+  const asked = request({
+    host,
+    port,
+    path: "/healthz",
+    headers: { host: hostHeader },
+    agent: false,
+    signal,
+  });
+  let body = "";
+  asked.on("error", () => undefined); // "close" follows.
+  asked.once("response", (response) =>
+    response
+      .setEncoding("latin1")
+      .on("error", () => undefined)
+      .on("data", (text: string) => (body += text).length > BODY_CHARACTERS_MAX && asked.destroy()),
+  );
+  return new Promise((resolve) => asked.once("close", () => resolve(body)).end());
+}
+
+/** Sends no data, so the certificate does not matter. An alert also comes from a TLS server. */
+function acceptsTls({ host, port }: Address): Promise<boolean> {
+  const socket = connect({ host, port, rejectUnauthorized: false });
+  const timer = setTimeout(() => socket.destroy(), PROBE_TIMEOUT_MS);
+  return new Promise<boolean>((resolve) => {
+    socket.once("secureConnect", () => resolve(true)).once("close", () => resolve(false));
+    socket.on("error", ({ code = "" }: NodeJS.ErrnoException) => resolve(/^ERR_SSL_.*_ALERT_/.test(code)));
+  }).finally(() => {
+    clearTimeout(timer);
+    socket.destroy();
+  });
+}
+
+async function ask(address: Address, hostHeader: string, path: string | undefined): Promise<number | string> {
+  if (path !== undefined) return get(address, path, hostHeader);
+  const grpc =
+    address.protocol === "h2c"
+      ? await checkGrpcHealth(questionTo(address, hostHeader)).catch(() => undefined)
+      : undefined;
+  if (grpc?.isKnown === true) return grpc.status;
+  const first = await get(address, "/healthz", hostHeader);
+  const status = first === STATUS_NOT_FOUND ? await get(address, "/", hostHeader) : first;
+  // A server that knows only gRPC may reset other requests. It has answered the call.
+  return typeof status === "string" ? (grpc?.status ?? status) : status;
+}
+
+function questionTo(address: Address, hostHeader: string): Question {
+  return { address, headers: { ":authority": hostHeader }, signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) };
+}
+
+function codeOf({ name, code, message }: NodeJS.ErrnoException): string {
+  if (name === "AbortError") return `nothing within ${PROBE_TIMEOUT_MS / 1_000} s`;
+  return code ?? message;
+}
+
+/** The status, or the code of the error. */
+function get(address: Address, path: string, hostHeader: string): Promise<number | string> {
+  const { host, port, protocol } = address;
+  if (protocol === "h2c")
+    return getWithHttp2(questionTo(address, hostHeader), path).then(({ status }) => status, codeOf);
+  return new Promise((resolve) => {
+    const asked = request({
+      host,
+      port,
+      path,
+      headers: { host: hostHeader },
+      agent: false,
+      maxHeaderSize: HEADERS_BYTES_MAX,
+      signal: AbortSignal.timeout(PROBE_TIMEOUT_MS),
+    });
+    asked.once("error", (error) => resolve(codeOf(error)));
+    asked.once("response", (response) => {
+      response.on("error", () => undefined); // The body does not matter, the status has arrived.
+      response.resume();
+      resolve(response.statusCode ?? STATUS_SERVER_ERROR);
+    });
+    // Neither an error nor an answer: it changed to another protocol, for example.
+    asked.once("close", () => resolve("no answer"));
+    asked.end();
+  });
+}

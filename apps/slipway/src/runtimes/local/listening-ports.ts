@@ -1,0 +1,69 @@
+/** Which TCP ports a program listens on. Linux only. */
+
+import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+
+import { findAllWithin } from "../../processes/leftovers.ts";
+
+const LISTENING = "0A";
+const HEX = 16;
+
+/** Ports that any process of the group listens on, in ascending order. None on other systems. */
+export function portsOfGroup(leader: number): readonly number[] {
+  if (process.platform !== "linux") return [];
+  return portsOf(processesOf(leader));
+}
+
+/** The same for the container of an instance, as it sees them. */
+export function portsOfContainer(home: string): readonly number[] {
+  return portsOf(findAllWithin(home).map(String).filter(isInContainer));
+}
+
+/** Its keeper names the same folder, and is not. */
+function isInContainer(pid: string): boolean {
+  return linkOf(`/proc/${pid}/ns/pid`) !== linkOf("/proc/self/ns/pid");
+}
+
+function portsOf(pids: readonly string[]): readonly number[] {
+  const sockets = new Set(pids.flatMap(socketsOf));
+  const network = `/proc/${pids[0] ?? "self"}/net`;
+  const ports = [`${network}/tcp`, `${network}/tcp6`].flatMap((table) =>
+    linesOf(table)
+      .map((line) => line.trim().split(/\s+/))
+      .filter((fields) => fields[3] === LISTENING && sockets.has(`socket:[${fields[9]}]`))
+      .map((fields) => Number.parseInt(fields[1]?.split(":")[1] ?? "", HEX)),
+  );
+  return [...new Set(ports)].toSorted((one, other) => one - other);
+}
+
+function processesOf(leader: number): readonly string[] {
+  return readdirSync("/proc").filter((pid) => {
+    if (!/^\d+$/.test(pid)) return false;
+    // "PID (NAME) STATE PARENT GROUP …", where the name may hold anything.
+    const [stat = ""] = linesOf(`/proc/${pid}/stat`);
+    return stat.slice(stat.lastIndexOf(")") + 2).split(" ")[2] === String(leader);
+  });
+}
+
+function socketsOf(pid: string): readonly string[] {
+  try {
+    return readdirSync(`/proc/${pid}/fd`).map((file) => linkOf(`/proc/${pid}/fd/${file}`));
+  } catch {
+    return []; // It has ended, or belongs to another user.
+  }
+}
+
+function linkOf(path: string): string {
+  try {
+    return readlinkSync(path);
+  } catch {
+    return ""; // It was closed meanwhile.
+  }
+}
+
+function linesOf(path: string): readonly string[] {
+  try {
+    return readFileSync(path, "latin1").split("\n");
+  } catch {
+    return []; // It has ended, or IPv6 is switched off.
+  }
+}

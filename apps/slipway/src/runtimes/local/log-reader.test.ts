@@ -1,0 +1,98 @@
+import assert from "node:assert/strict";
+import { readFileSync, rmSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { it, type TestContext } from "node:test";
+
+import { temporaryDirectory } from "@holdfast/testkit";
+
+import { systemClock } from "../../platform/system-clock.ts";
+import { LimitedLog } from "../../processes/limited-log.ts";
+import { followLog, type LogPosition, readLog } from "./log-reader.ts";
+
+const LINE = 10;
+const LIMIT = 20 * LINE;
+
+function open(t: TestContext) {
+  const path = join(temporaryDirectory(t), "logs", "fra.log");
+  const log = new LimitedLog(path, LIMIT);
+  t.after(() => log.close());
+  const print = (from: number, to: number): void => {
+    for (let line = from; line < to; line++) log.write(encode(`${String(line).padStart(LINE - 1)}\n`));
+  };
+  return { path, log, print };
+}
+
+const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
+const numbers = (lines: readonly string[]): number[] => lines.map(Number);
+
+it("a log never has more than its limit, begins with a whole line, and keeps what was before", (t) => {
+  const { path, log, print } = open(t);
+  print(0, 15);
+  log.write(encode("a line of some length\nand another one\n".repeat(3)));
+  assert.ok(statSync(path).size <= LIMIT);
+  assert.match(readFileSync(path, "utf8"), /^(a line|and another)/);
+  assert.match(readFileSync(`${path}.1`, "utf8"), /^ +0\n/);
+  log.write(encode("x".repeat(LIMIT - 1)));
+  assert.ok(statSync(path).size <= LIMIT, "also without line ends");
+});
+
+it("a log whose folder was deleted goes on in a new one", (t) => {
+  const { path, print } = open(t);
+  print(0, 30);
+  rmSync(join(path, ".."), { recursive: true });
+  print(30, 60);
+  assert.deepEqual(numbers(readLog(path, 1).lines), [59]);
+});
+
+it("a full disk loses lines, and is no error for the program", { skip: process.platform !== "linux" }, () => {
+  const log = new LimitedLog("/dev/full");
+  log.write(encode("lost\n"));
+  log.close();
+});
+
+it("pages go back to the oldest line, also of what was put aside", (t) => {
+  const { path, print } = open(t);
+  assert.deepEqual(readLog(`${path}.none`, 5), { lines: [], older: undefined, end: undefined });
+  print(0, 35);
+  const seen: number[] = [];
+  let before: LogPosition | undefined = undefined;
+  for (let pages = 0; pages < 10; pages++) {
+    const page = readLog(path, 7, before);
+    seen.unshift(...numbers(page.lines));
+    before = page.older;
+    if (before === undefined) break;
+  }
+  assert.deepEqual(
+    seen,
+    Array.from({ length: 35 }, (_, index) => index),
+  );
+});
+
+it("following a log yields every line once, also when it is put aside meanwhile", async (t) => {
+  const { path, log, print } = open(t);
+  print(0, 5);
+  const stop = new AbortController();
+  const { end } = readLog(path, 2);
+  const seen: number[] = [];
+  log.write(encode("   5"));
+  const printing = (async () => {
+    await systemClock.sleep(20);
+    log.write(encode("\n"));
+    print(6, 30);
+    await systemClock.sleep(300);
+    print(30, 45);
+  })();
+  for await (const { lines } of followLog(path, {
+    clock: systemClock,
+    signal: stop.signal,
+    ...(end && { after: end }),
+  })) {
+    seen.push(...numbers(lines));
+    if (seen.at(-1) === 44) stop.abort();
+  }
+  await printing;
+  assert.deepEqual(
+    seen,
+    Array.from({ length: 40 }, (_, index) => index + 5),
+  );
+});

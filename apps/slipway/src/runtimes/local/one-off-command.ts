@@ -1,0 +1,80 @@
+import { spawn, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import type { Socket } from "node:net";
+import { constants } from "node:os";
+import { Readable } from "node:stream";
+
+import type { InstanceSpec, RunningCommand } from "../../model/interfaces/region.ts";
+import { returnPort, takeFreePort } from "../../network/free-port.ts";
+import { sendJson } from "../../processes/json-lines.ts";
+import { killLeftovers } from "../../processes/leftovers.ts";
+import { signalGroup } from "../../processes/program.ts";
+import { containersIn, enterFolder, type StartOptions } from "./start-program.ts";
+
+/** Shells report a program that a signal has ended with this number and that of the signal. */
+const SIGNALLED = 128;
+
+/**
+ * Begins a command line, and leaves a second shell in its process group that waits on descriptor 3. When that closes, because Slipway
+ * lets go or is killed, the shell ends the group. Unlike with a leash, the standard input stays free for the command.
+ */
+function guard(graceMs: number): string {
+  const end = `kill -TERM 0; sleep ${Math.ceil(graceMs / 1_000)}; kill -KILL 0`;
+  return `(trap "" TERM; (read _ <&3; ${end}) >/dev/null 2>&1 </dev/null &); exec 3<&-; `;
+}
+
+/** Starts a command in the folder of a deployment, under `name` there. It is not taken over by the next Slipway. */
+export async function startCommand(
+  spec: InstanceSpec,
+  { name, commandLine }: { readonly name: string; readonly commandLine: string },
+  options: StartOptions,
+): Promise<RunningCommand> {
+  const port = await takeFreePort();
+  try {
+    const place = await enterFolder(spec, { name, commandLine, port, hasInput: true }, options);
+    const graceMs = spec.graceMs ?? options.graceMs;
+    const [program, words] =
+      place.container === undefined
+        ? ["/bin/sh", ["-c", guard(graceMs) + commandLine, "sh"]]
+        : [process.execPath, [containersIn(options).commandHolder, String(graceMs)]];
+    const child = spawn(program, words, {
+      cwd: place.directory,
+      env: place.environment,
+      stdio: ["pipe", "pipe", "pipe", "pipe"],
+      detached: true,
+    });
+    await once(child, "spawn");
+    for (const stream of child.stdio) stream?.on("error", () => undefined); // It has ended, which `exited` tells.
+    if (place.container !== undefined) sendJson(child.stdio[3] as Socket, place.container);
+    const exited = new Promise<number>((resolve) => {
+      child.once("exit", (code, signal) => {
+        signalGroup(child.pid, "SIGKILL"); // What it has left running, and the guard.
+        killLeftovers(options.folders.homeOf(spec.deployment, name)); // What has left the group.
+        returnPort(port);
+        resolve(code ?? SIGNALLED + (signal === null ? 0 : constants.signals[signal]));
+      });
+    });
+    const output = outputOf(child);
+    const stop = (): void => void child.stdio[3]?.destroy();
+    return { input: child.stdin, output, exited, stop, ignoreOutput: () => void output.destroy() };
+  } catch (error) {
+    returnPort(port);
+    throw error;
+  }
+}
+
+/** Both outputs, as they come. */
+function outputOf(child: ChildProcess): Readable {
+  const resume = (): void => {
+    child.stdout?.resume();
+    child.stderr?.resume();
+  };
+  const output = new Readable({ objectMode: true, read: resume });
+  for (const kind of ["stdout", "stderr"] as const) {
+    child[kind]?.on("data", (data: Uint8Array) => {
+      if (!output.destroyed && !output.push({ kind, data })) child[kind]?.pause();
+    });
+  }
+  child.once("close", () => output.push(null));
+  return output.once("close", resume);
+}

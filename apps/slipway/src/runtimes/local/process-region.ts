@@ -1,0 +1,359 @@
+import { randomBytes } from "node:crypto";
+import { extname } from "node:path";
+
+import { reasonOf } from "@holdfast/protocol";
+import { TerminalError } from "@holdfast/sdk";
+
+import type {
+  Address,
+  DesiredInstances,
+  ImageVersion,
+  Instance,
+  InstanceSpec,
+  Region,
+  RunningCommand,
+  VersionSpec,
+} from "../../model/interfaces/region.ts";
+import { ownCommand } from "../../model/plan.ts";
+import { workerLabel, workerLog } from "../../model/workers.ts";
+import { isOfStore } from "../../storage/directory-store.ts";
+import { diskFull, isDiskFull } from "../../storage/free-space.ts";
+import { ENGINE_GONE } from "../containers/container-run.ts";
+import { KeptProcess } from "../supervisor/kept-process.ts";
+import type { Departure, Departures } from "./departures.ts";
+import { lastWords } from "./last-words.ts";
+import { startCommand } from "./one-off-command.ts";
+import { whenAborted } from "./restart-turns.ts";
+import { runOnce } from "./run-once.ts";
+import { containersIn } from "./start-program.ts";
+import { nameOf, SupervisedInstance, type SupervisionOptions, versionOf } from "./supervised-instance.ts";
+
+/** Number of ends in a row after which a deployment counts as broken. Restarts continue, because the cause may be elsewhere. */
+const FAILURES_MAX = 3;
+
+export interface ProcessRegionOptions extends Omit<SupervisionOptions, "region" | "onChange"> {
+  readonly logPath: (name: string, deployment: string) => string;
+  readonly departures: Departures;
+}
+
+interface Command extends Departure {
+  readonly started: Promise<RunningCommand>;
+  /** Never fails. */
+  readonly ended: Promise<unknown>;
+}
+
+/** A region on this machine. Each instance is a process with its own port, or a container if its deployment has an image. */
+export class ProcessRegion implements Region {
+  readonly name: string;
+  readonly takes: "folders" | undefined;
+  readonly #options: ProcessRegionOptions;
+  /** By deployment and name. */
+  readonly #running = new Map<string, SupervisedInstance>();
+  /** Those that have not been asked to end by this region. */
+  readonly #commands = new Set<Command>();
+  /** Deployments whose release command is running. */
+  readonly #releasing = new Set<string>();
+  readonly #watchers = new Set<() => void>();
+  /** Resolves when it is known which instances of an earlier Slipway go on. */
+  readonly #sorted = Promise.withResolvers<void>();
+  #generation = -1;
+  #isClosed = false;
+
+  constructor(name: string, options: ProcessRegionOptions) {
+    this.name = name;
+    this.takes = options.containers === undefined ? "folders" : undefined;
+    this.#options = options;
+    this.#sorted.promise.catch(() => undefined); // Callers that wait for it get the error.
+  }
+
+  apply({ generation, instances }: DesiredInstances): void {
+    if (generation <= this.#generation || this.#isClosed) return;
+    const isFirst = this.#generation === -1;
+    this.#generation = generation;
+    const wanted = new Map(instances.flatMap((spec) => this.#instancesOf(spec)));
+    for (const [key, instance] of this.#running) {
+      const spec = wanted.get(key)?.spec;
+      if (spec !== undefined && versionOf(spec) === versionOf(instance.spec)) continue;
+      this.#running.delete(key);
+      this.#leave(instance.spec.deployment, instance.name, instance.stop());
+    }
+    for (const command of this.#commands) {
+      if (!instances.some(({ deployment }) => deployment === command.deployment)) this.#dismiss(command);
+    }
+    if (isFirst) void this.#sortOut(new Set(wanted.keys())); // It handles its errors.
+    for (const [key, { spec, index }] of wanted) {
+      if (!this.#running.has(key)) this.#running.set(key, this.#start(spec, index));
+    }
+    this.#changed();
+  }
+
+  async whenHealthy(deployment: string, signal: AbortSignal): Promise<Address> {
+    const { clock } = this.#options;
+    // Its time begins when it may start. The workers of the version before have half a minute to end.
+    let begunAt = Number.POSITIVE_INFINITY;
+    void Promise.allSettled(this.#webOf(deployment).map(({ mayStart }) => mayStart)).then(
+      () => (begunAt = clock.now()),
+    );
+    for (;;) {
+      signal.throwIfAborted();
+      if (this.#isClosed) throw new Error(`${this.name} has been closed.`);
+      const instances = this.#webOf(deployment);
+      const addresses = instances.flatMap(({ view }) =>
+        view.status === "healthy" ? (view.address ?? []) : [],
+      );
+      const [address] = addresses;
+      if (address !== undefined && addresses.length === instances.length) return address;
+      // After a restart, a caller may ask before the region has its desired state.
+      if (instances.length === 0 && this.#generation >= 0)
+        throw this.#unhealthy(deployment, "it is no longer wanted");
+      for (const { failures, isHopeless, reason } of instances) {
+        if (isHopeless) throw this.#unhealthy(deployment, reason);
+        // The engine may be back in time, and its absence says nothing about the program.
+        if (failures >= FAILURES_MAX && !ENGINE_GONE.test(reason))
+          throw this.#unhealthy(deployment, `it was started ${failures} times, and ${reason}`);
+      }
+      const { healthTimeoutMs } = instances[0] ?? this.#options;
+      const left = begunAt + healthTimeoutMs - clock.now();
+      if (left <= 0) {
+        const late = instances.find(({ view }) => view.status !== "healthy");
+        throw this.#unhealthy(
+          deployment,
+          `within ${healthTimeoutMs / 1_000} s: ${late?.reason ?? "it was never started"}`,
+        );
+      }
+      await this.#nextChange(Math.min(left, healthTimeoutMs), signal);
+    }
+  }
+
+  async whenStopped(deployment: string): Promise<void> {
+    await this.#sorted.promise;
+    await Promise.all(this.#options.departures.of((leaving) => leaving.deployment === deployment));
+  }
+
+  list(): readonly Instance[] {
+    return [...this.#running.values()].map(({ view }) => view);
+  }
+
+  notes(): ReadonlyMap<string, readonly string[]> {
+    const notes = new Map<string, readonly string[]>();
+    for (const { spec, note } of this.#running.values())
+      if (note !== undefined) notes.set(spec.deployment, [note]);
+    return notes;
+  }
+
+  onChange(listener: () => void): () => void {
+    const watch = (): void => listener(); // An own function each time, so that a listener may be added twice.
+    this.#watchers.add(watch);
+    return () => this.#watchers.delete(watch);
+  }
+
+  async runOnce(spec: InstanceSpec, command: string, signal: AbortSignal): Promise<void> {
+    const { deployment } = spec;
+    const log = this.#options.logPath(this.name, deployment);
+    const options = { ...this.#options, region: this.name, name: `${this.name}.once`, log };
+    this.#releasing.add(deployment);
+    try {
+      await Promise.race([this.#whenAlone(spec, options.name), whenAborted(signal)]);
+      const { code, reason } = await runOnce(spec, command, options, signal);
+      if (code === 0) return;
+      throw new TerminalError(
+        `The release command "${ownCommand(command)}" of ${deployment} failed: ${reason}.`,
+        {
+          code: "release_failed",
+          status: 422,
+          data: { region: this.name, lastLines: lastWords(log) },
+        },
+      );
+    } catch (error) {
+      if (error instanceof TerminalError || !ENGINE_GONE.test(reasonOf(error))) throw error;
+      const message = `The release command of ${deployment} was not run: ${reasonOf(error)}.`;
+      throw new TerminalError(message, { code: "containers_unavailable", status: 503 });
+    } finally {
+      this.#releasing.delete(deployment);
+    }
+  }
+
+  async startCommand(deployment: string, commandLine: string): Promise<RunningCommand | undefined> {
+    const name = `${this.name}.run-${randomBytes(4).toString("hex")}`;
+    await this.#webOf(deployment)[0]?.mayStart;
+    const spec = this.#webOf(deployment)[0]?.spec;
+    if (spec === undefined) return undefined;
+    const started = startCommand(spec, { name, commandLine }, { ...this.#options, region: this.name });
+    const ended = started.then(({ exited }) => exited).catch(() => undefined); // The caller gets the error.
+    const command = { deployment, name, started, ended };
+    this.#commands.add(command);
+    void ended.then(() => this.#dismiss(command));
+    return started;
+  }
+
+  commandsOf(deployment: string): readonly Promise<unknown>[] {
+    return [...this.#commands].filter((each) => each.deployment === deployment).map(({ ended }) => ended);
+  }
+
+  async prepare(version: VersionSpec): Promise<void> {
+    if (version.image !== undefined) await containersIn(this.#options).pull(version.image);
+    try {
+      await this.#options.folders.prepare(version);
+    } catch (error) {
+      if (isOfStore(error)) throw error;
+      if (isDiskFull(error)) throw diskFull(`The disk was full when ${version.deployment} was unpacked.`);
+      throw this.#unhealthy(
+        version.deployment,
+        `it could not be unpacked: ${reasonOf(error).replace(/\.$/, "")}`,
+      );
+    }
+  }
+
+  imageWarnings(version: ImageVersion): Promise<readonly string[]> {
+    return containersIn(this.#options).warningsOf(version);
+  }
+
+  async unsavedFiles(deployment: string): Promise<readonly string[]> {
+    return (await this.#options.containers?.unsavedFiles(deployment)) ?? [];
+  }
+
+  async pruneImages(needed: () => Promise<ReadonlySet<string>>): Promise<void> {
+    await this.#options.containers?.prune(needed);
+  }
+
+  keepsFiles(deployment: string): Promise<boolean> {
+    return this.#options.folders.keepsFiles(deployment);
+  }
+
+  filesInFolder(deployment: string): Promise<readonly string[]> {
+    return this.#options.folders.filesInFolder(deployment);
+  }
+
+  async close({ keep = false }: { readonly keep?: boolean } = {}): Promise<void> {
+    this.#isClosed = true;
+    this.#sorted.reject(new Error(`${this.name} has been closed.`));
+    const instances = [...this.#running.values()];
+    this.#running.clear();
+    this.#changed();
+    for (const command of this.#commands) this.#dismiss(command);
+    await Promise.all([
+      ...instances.map((instance) => (keep ? instance.letGo() : instance.stop())),
+      ...this.#options.departures.of(() => true),
+    ]);
+  }
+
+  #instancesOf(spec: InstanceSpec): readonly (readonly [string, { spec: InstanceSpec; index: number }])[] {
+    return Array.from({ length: spec.count ?? 1 }, (_, index) => [
+      keyOf(spec.deployment, nameOf(this.name, spec, index)),
+      { spec, index },
+    ]);
+  }
+
+  #webOf(deployment: string): readonly SupervisedInstance[] {
+    return [...this.#running.values()].filter(
+      ({ spec }) => spec.deployment === deployment && spec.worker === undefined,
+    );
+  }
+
+  #start(spec: InstanceSpec, index: number): SupervisedInstance {
+    const { departures, logPath } = this.#options;
+    const { deployment, worker } = spec;
+    const name = nameOf(this.name, spec, index);
+    const isFree = Promise.allSettled(
+      departures.of((each) => each.deployment === deployment && each.name === name),
+    );
+    const log =
+      worker === undefined
+        ? logOfInstance(logPath(this.name, deployment), index)
+        : logPath(workerLog(workerLabel(worker, index)), deployment);
+    const options = { ...this.#options, region: this.name, onChange: () => this.#changed() };
+    return new SupervisedInstance(
+      spec,
+      { index, log, isFree, mayStart: this.#whenAlone(spec, name) },
+      options,
+    );
+  }
+
+  /** Versions of one environment share files. Those that are leaving have to let go of them before a program starts. */
+  async #whenAlone({ deployment, files }: InstanceSpec, name: string): Promise<void> {
+    const { folders, departures } = this.#options;
+    // Only then have all regions been told of the same change, so that those are known that leave in another one.
+    await folders.whenSorted;
+    const isInTheWay = (each: Departure): boolean =>
+      each.deployment === deployment
+        ? each.name === name
+        : files !== undefined && folders.filesOf(each.deployment) === files;
+    await Promise.allSettled(departures.of(isInTheWay));
+  }
+
+  /** Ends what an earlier Slipway has left running and is not wanted any more. Called with the first desired state. */
+  async #sortOut(wanted: ReadonlySet<string>): Promise<void> {
+    const { folders, graceMs } = this.#options;
+    const stop = async (home: string): Promise<void> => {
+      const program = await KeptProcess.takeOver(home);
+      program?.stop(program.graceMs ?? graceMs);
+      await program?.exited;
+    };
+    try {
+      for (const { deployment, instances } of await folders.list()) {
+        const unwanted = instances.filter(
+          (name) => folders.isOf(this.name, name) && !wanted.has(keyOf(deployment, name)),
+        );
+        if (this.#releasing.has(deployment)) continue;
+        for (const name of unwanted) this.#leave(deployment, name, stop(folders.homeOf(deployment, name)));
+        if (instances.length === 0) await folders.clear(deployment);
+      }
+    } finally {
+      folders.sorted(this.name);
+      void this.#options.containers?.sweep();
+      this.#sorted.resolve();
+    }
+  }
+
+  /** Gives the folder of an instance free when it has ended. */
+  #leave(deployment: string, name: string, ended: Promise<unknown>): void {
+    const { folders, departures, containers } = this.#options;
+    const left = ended
+      .then(() => containers?.release(folders.homeOf(deployment, name)))
+      .then(() => folders.leave(deployment, name))
+      .then(() => folders.clear(deployment));
+    departures.add({ deployment, name }, left);
+  }
+
+  /** Ends a command, unless it has ended by itself. */
+  #dismiss(command: Command): void {
+    if (!this.#commands.delete(command)) return;
+    command.started.then((running) => running.stop()).catch(() => undefined); // It was never started.
+    this.#leave(command.deployment, command.name, command.ended);
+  }
+
+  /** Resolves after a change of any instance, and at the latest after `ms`. */
+  async #nextChange(ms: number, signal: AbortSignal): Promise<void> {
+    const given = new AbortController();
+    const look = (): void => given.abort();
+    this.#watchers.add(look);
+    try {
+      await this.#options.clock.sleep(ms, AbortSignal.any([given.signal, signal])).catch(() => undefined);
+    } finally {
+      this.#watchers.delete(look);
+    }
+  }
+
+  #changed(): void {
+    for (const look of this.#watchers) look();
+  }
+
+  #unhealthy(deployment: string, reason: string): TerminalError {
+    return new TerminalError(`${deployment} did not become healthy in ${this.name}: ${reason}.`, {
+      code: ENGINE_GONE.test(reason) ? "containers_unavailable" : "region_unhealthy",
+      status: 422,
+      data: { region: this.name, lastLines: lastWords(this.#options.logPath(this.name, deployment)) },
+    });
+  }
+}
+
+/** Each instance has a log of its own: `fra.log`, `fra-1.log`, … */
+function logOfInstance(first: string, index: number): string {
+  if (index === 0) return first;
+  const ending = extname(first);
+  return `${first.slice(0, first.length - ending.length)}-${index}${ending}`;
+}
+
+function keyOf(deployment: string, name: string): string {
+  return `${deployment} ${name}`;
+}

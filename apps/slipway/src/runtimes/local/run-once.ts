@@ -1,0 +1,50 @@
+import { existsSync } from "node:fs";
+
+import type { InstanceSpec } from "../../model/interfaces/region.ts";
+import { ownCommand } from "../../model/plan.ts";
+import { returnPort, takeFreePort } from "../../network/free-port.ts";
+import { KeptProcess, type ProgramExit } from "../supervisor/kept-process.ts";
+import { startProgram, type StartOptions } from "./start-program.ts";
+
+export interface OnceOptions extends StartOptions {
+  /** Its name in the folder of the deployment. */
+  readonly name: string;
+  readonly log: string;
+}
+
+/**
+ * Runs a command in the folder of a deployment. It ends with this process, because its caller runs it again then. What an earlier
+ * process began and is still ending is waited for: two migrations at a time would be worse than none.
+ */
+export async function runOnce(
+  spec: InstanceSpec,
+  command: string,
+  options: OnceOptions,
+  signal: AbortSignal,
+): Promise<ProgramExit> {
+  const { folders, name, log } = options;
+  const graceMs = spec.graceMs ?? options.graceMs;
+  const home = folders.homeOf(spec.deployment, name);
+  const earlier = existsSync(home) ? await KeptProcess.takeOver(home) : undefined;
+  earlier?.stop(graceMs);
+  await earlier?.exited;
+  const port = await takeFreePort();
+  try {
+    signal.throwIfAborted();
+    const program = { name, commandLine: command, port, log, note: {}, needsCode: true };
+    const running = await startProgram(spec, program, { ...options, lingerMs: 0 });
+    const stop = (): void => running.stop(graceMs);
+    signal.addEventListener("abort", stop, { once: true });
+    if (signal.aborted) stop();
+    const exit = await running.exited;
+    signal.removeEventListener("abort", stop);
+    signal.throwIfAborted();
+    if (exit === undefined)
+      throw new Error(`${spec.deployment}: the exit code of "${ownCommand(command)}" is unknown.`);
+    return exit;
+  } finally {
+    returnPort(port);
+    await options.containers?.release(home);
+    await folders.leave(spec.deployment, name);
+  }
+}

@@ -1,0 +1,340 @@
+import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
+
+import { reasonOf } from "@holdfast/protocol";
+
+import type { Clock } from "../../model/interfaces/clock.ts";
+import type {
+  Address,
+  Instance,
+  InstanceExit,
+  InstanceSpec,
+  InstanceStatus,
+  InstanceTrouble,
+} from "../../model/interfaces/region.ts";
+import { returnPort, takeFreePort, takePort } from "../../network/free-port.ts";
+import { KeptProcess, type ProgramExit, readExit } from "../supervisor/kept-process.ts";
+import { fileCapabilitiesAdvice } from "./file-capabilities.ts";
+import { watchHealth, type WatchedProgram, type WatchTimes } from "./health-watch.ts";
+import { lastWords } from "./last-words.ts";
+import { type RestartTurns, whenAborted } from "./restart-turns.ts";
+import { startProgram, type StartOptions } from "./start-program.ts";
+
+const BACKOFF_MS = 200;
+const BACKOFF_MS_MAX = 10_000;
+/** Having been healthy for this long, an instance that ends is restarted at once. */
+const STABLE_MS = 10_000;
+/** Having run for this long since it was healthy, an instance counts as well, whatever was before, ms. */
+const WELL_MS = 60_000;
+/** So many failures of the same kind in a row are no accident. */
+const ACCIDENTS_MAX = 2;
+const PORT_TAKEN = /EADDRINUSE|address already in use/i;
+const PORT_ADVICE = "It has to listen on the port that its environment variable PORT names";
+/** For exit code 0. A typical cause is a start command that runs the server in the background. */
+const END_ADVICE = "The process must keep running in the foreground";
+/** Time to end for a program that hangs, ms. */
+const HANGING_GRACE_MS = 2_000;
+
+export interface SupervisionOptions extends StartOptions {
+  readonly clock: Clock;
+  readonly turns: RestartTurns;
+  readonly times: WatchTimes;
+  /** Told of everything that changes what `Instance` says. */
+  readonly onChange: () => void;
+}
+
+export interface InstancePlace {
+  readonly index: number;
+  readonly log: string;
+  /** Resolves when no other program has its name any more. */
+  readonly isFree: Promise<unknown>;
+  /** Resolves when what has to end before its start has ended. An instance that is taken over does not wait for that. */
+  readonly mayStart: Promise<unknown>;
+}
+
+/** What the next Slipway has to know about a running instance. */
+interface Note {
+  /** See `versionOf`. */
+  readonly version: string;
+  readonly port: number;
+  /** See `StartedProgram`. */
+  readonly ownPort?: number;
+  readonly restarts: number;
+  readonly lastExit: InstanceExit | undefined;
+}
+
+/** Keeps one instance running: takes it over or starts it, checks its health, and restarts it when it ends or hangs. */
+export class SupervisedInstance {
+  readonly spec: InstanceSpec;
+  /** Why it is not healthy, as far as that is known. */
+  reason = "it has not been started yet";
+  /** Ends in a row without having been healthy for a while. */
+  failures = 0;
+  /** Whether waiting will not help, because the reason is in the program. */
+  isHopeless = false;
+  /** A sentence about the image's HEALTHCHECK, while that fails or cannot run. */
+  note: string | undefined = undefined;
+  readonly #place: InstancePlace;
+  readonly #options: SupervisionOptions;
+  readonly #stopping = new AbortController();
+  readonly #finished: Promise<void>;
+  #isKept = false;
+  #hasLookedBack = false;
+  #status: InstanceStatus = "starting";
+  #address: Address | undefined = undefined;
+  #startedAt: number | undefined = undefined;
+  #restarts = -1;
+  #lastExit: InstanceExit | undefined = undefined;
+  /** Starts in a row after which it never became healthy. */
+  #failedStarts = 0;
+  /** Crashes since it last stayed healthy for a minute. */
+  #crashes = 0;
+  /** Its present start takes longer than it may. */
+  #isLate = false;
+
+  constructor(spec: InstanceSpec, place: InstancePlace, options: SupervisionOptions) {
+    this.spec = spec;
+    this.#place = place;
+    this.#options = options;
+    this.#finished = this.#supervise();
+  }
+
+  get view(): Instance {
+    const { deployment, worker } = this.spec;
+    const whose = worker === undefined ? {} : { worker };
+    return {
+      deployment,
+      ...whose,
+      index: this.#place.index,
+      status: this.#status,
+      address: this.#address,
+      restarts: Math.max(0, this.#restarts),
+      startedAt: this.#startedAt,
+      lastExit: this.#lastExit,
+      ...(this.#trouble && { trouble: { ...this.#trouble, ...whose } }),
+    };
+  }
+
+  get #trouble(): InstanceTrouble | undefined {
+    const last = this.#lastExit?.reason ?? this.reason;
+    if (this.#status === "stopping") return undefined;
+    if (this.#status !== "healthy") {
+      if (this.#failedStarts > ACCIDENTS_MAX) return { kind: "start", reason: last };
+      if (this.isHopeless || this.#isLate) return { kind: "start", reason: this.reason };
+    }
+    return this.#crashes > ACCIDENTS_MAX ? { kind: "end", reason: last } : undefined;
+  }
+
+  /** Time to become healthy, ms. The start period of an image's HEALTHCHECK extends it. */
+  get healthTimeoutMs(): number {
+    return this.#options.healthTimeoutMs + (this.spec.imageConfig?.healthcheck?.startPeriodMs ?? 0);
+  }
+
+  get mayStart(): Promise<unknown> {
+    return this.#place.mayStart;
+  }
+
+  /** Its name in the folder of its deployment. */
+  get name(): string {
+    return nameOf(this.#options.region, this.spec, this.#place.index);
+  }
+
+  /** Ends it. Resolves when it has ended. */
+  async stop(): Promise<void> {
+    this.#become("stopping", undefined);
+    this.#stopping.abort();
+    await this.#finished;
+  }
+
+  /** Leaves it running for the next Slipway. */
+  async letGo(): Promise<void> {
+    this.#isKept = true;
+    this.#stopping.abort();
+    await this.#finished;
+  }
+
+  async #supervise(): Promise<void> {
+    const { clock, turns } = this.#options;
+    const { signal } = this.#stopping;
+    await Promise.race([this.#place.isFree, whenAborted(signal)]);
+    let endTurn = (): void => undefined;
+    // What an earlier Slipway has left running has to be ended even if nobody wants the instance any more.
+    do {
+      const healthyMs = await this.#live(endTurn).catch((error: unknown) => {
+        this.#noteExit(clock.now(), `it could not be started: ${reasonOf(error).replace(/\.$/, "")}`);
+        return 0;
+      });
+      endTurn();
+      if (signal.aborted) return;
+      this.failures = healthyMs >= STABLE_MS ? 0 : this.failures + 1;
+      this.#failedStarts = healthyMs > 0 ? 0 : this.#failedStarts + 1;
+      if (healthyMs > 0) this.#crashes += 1;
+      this.#become("restarting", undefined);
+      const wait = this.failures === 0 ? 0 : BACKOFF_MS * 2 ** (this.failures - 1);
+      await clock.sleep(Math.min(wait, BACKOFF_MS_MAX), signal).catch(() => undefined);
+      endTurn = await turns.take(`${this.spec.deployment} ${this.spec.worker ?? ""}`, signal);
+    } while (!signal.aborted);
+  }
+
+  /** One life of the program. Resolves with how long it was healthy. */
+  async #live(endTurn: () => void): Promise<number> {
+    const { clock, times } = this.#options;
+    const graceMs = this.spec.graceMs ?? this.#options.graceMs;
+    const { signal } = this.#stopping;
+    const program = (await this.#takeOver()) ?? (await this.#start());
+    if (program === undefined) return 0;
+    const ended = new AbortController();
+    const leave = (): void => (this.#isKept ? program.letGo() : program.stop(graceMs));
+    signal.addEventListener("abort", leave, { once: true });
+    if (signal.aborted) leave();
+    this.#startedAt = program.startedAt;
+    let healthySince: number | undefined = undefined;
+    const over = AbortSignal.any([ended.signal, signal]);
+    const later = async (ms: number, change: () => void): Promise<void> => {
+      await clock.sleep(ms, over).catch(() => undefined);
+      if (over.aborted) return;
+      change();
+      this.#options.onChange();
+    };
+    this.#isLate = false;
+    void later(this.healthTimeoutMs, () => (this.#isLate = healthySince === undefined));
+    const onHealthy = (address: Address | undefined): void => {
+      healthySince = clock.now();
+      void later(WELL_MS, () => (this.#crashes = 0));
+      this.#become("healthy", address);
+      endTurn();
+    };
+    const onReason = (reason: string, isHopeless: boolean): void => {
+      this.reason = reason;
+      if (isHopeless === this.isHopeless) return;
+      this.isHopeless = isHopeless;
+      this.#options.onChange();
+    };
+    const watching = watchHealth(
+      this.#watched(program),
+      { onHealthy, onReason, onNote: (note) => this.#setNote(note) },
+      { clock, times, ended: over },
+    ).then((hanging) => {
+      if (hanging !== undefined) program.stop(HANGING_GRACE_MS);
+      return hanging;
+    });
+    const exit = await program.exited;
+    ended.abort();
+    const hanging = await watching;
+    signal.removeEventListener("abort", leave);
+    returnPort((program.note as Note).port);
+    if (exit !== undefined && !signal.aborted) this.#noteEnd(exit, hanging);
+    return healthySince === undefined ? 0 : clock.now() - healthySince;
+  }
+
+  #watched({ note, pid }: KeptProcess): WatchedProgram {
+    const { folders, containers } = this.#options;
+    const { port, ownPort = port } = note as Note;
+    const home = folders.homeOf(this.spec.deployment, this.name);
+    return {
+      spec: this.spec,
+      port,
+      ownPort,
+      pid,
+      home,
+      healthcheck: containers?.healthcheckOf(this.spec, home),
+    };
+  }
+
+  #setNote(note: string | undefined): void {
+    if (note === this.note) return;
+    this.note = note;
+    this.#options.onChange();
+  }
+
+  /** What an earlier Slipway has left running, if it is still what is wanted. */
+  async #takeOver(): Promise<KeptProcess | undefined> {
+    const { folders, graceMs } = this.#options;
+    const home = folders.homeOf(this.spec.deployment, this.name);
+    if (this.#hasLookedBack || !existsSync(home)) return undefined;
+    const program = await KeptProcess.takeOver(home);
+    this.#hasLookedBack = true;
+    if (program === undefined) {
+      const exit = readExit(home);
+      if (exit === undefined || exit.wasAsked) return undefined;
+      this.#remember(exit.note as Note);
+      this.#noteEnd(exit, undefined);
+      return undefined;
+    }
+    const note = program.note as Note;
+    if (note.version === versionOf(this.spec)) {
+      this.#remember(note);
+      const { revivals } = program;
+      this.#restarts += revivals?.count ?? 0;
+      if (revivals) this.#lastExit = { at: revivals.at, reason: revivals.reason, lastLines: [] };
+      takePort(note.port);
+      return program;
+    }
+    program.stop(program.graceMs ?? graceMs);
+    await program.exited;
+    return undefined;
+  }
+
+  /** Undefined if it is no longer wanted. */
+  async #start(): Promise<KeptProcess | undefined> {
+    const { signal } = this.#stopping;
+    // Only the first start waits.
+    if (this.#startedAt === undefined) await Promise.race([this.#place.mayStart, whenAborted(signal)]);
+    if (signal.aborted) return undefined;
+    const port = await takeFreePort();
+    this.#restarts += 1;
+    const note: Note = {
+      version: versionOf(this.spec),
+      port,
+      restarts: this.#restarts,
+      lastExit: this.#lastExit,
+    };
+    const program = { name: this.name, commandLine: this.spec.start, port, log: this.#place.log, note };
+    try {
+      return await startProgram(this.spec, program, this.#options);
+    } catch (error) {
+      returnPort(port);
+      throw error;
+    }
+  }
+
+  #remember({ restarts, lastExit }: Note): void {
+    this.#restarts = restarts;
+    this.#lastExit = lastExit;
+  }
+
+  #noteEnd({ at, code, reason, wasAsked }: ProgramExit, hanging: string | undefined): void {
+    if (hanging !== undefined) this.#noteExit(at, hanging);
+    // Somebody else has asked it to end, such as a service manager or its keeper. That says nothing about the program.
+    else if (!wasAsked) this.#noteExit(at, code === 0 ? `${reason}. ${END_ADVICE}` : reason);
+  }
+
+  #noteExit(at: number, reason: string): void {
+    const lastLines = lastWords(this.#place.log);
+    const isTaken = this.spec.worker === undefined && lastLines.some((line) => PORT_TAKEN.test(line));
+    const output = [reason, ...lastLines].join("\n");
+    const advice = this.spec.image === undefined ? "" : fileCapabilitiesAdvice(output, "container");
+    this.reason = isTaken
+      ? `${reason}, because it listens on a port that is taken. ${PORT_ADVICE}`
+      : `${reason}${advice}`;
+    this.#lastExit = { at, reason: this.reason, lastLines };
+  }
+
+  #become(status: InstanceStatus, address: Address | undefined): void {
+    this.#status = status;
+    this.#address = address;
+    this.#options.onChange();
+  }
+}
+
+/** An instance's name in the folder of its deployment. */
+export function nameOf(region: string, { worker }: InstanceSpec, index: number): string {
+  return worker === undefined ? `${region}.${index}` : `${region}.${worker}.${index}`;
+}
+
+/** Differs where the program would notice a difference. */
+export function versionOf({ artifact, image, start, folder, variables, files }: InstanceSpec): string {
+  const sorted = Object.entries(variables ?? {}).toSorted(([one], [other]) => (one < other ? -1 : 1));
+  const parts = [artifact, start, folder ?? "", files ?? "", sorted, ...(image === undefined ? [] : [image])];
+  return createHash("sha256").update(JSON.stringify(parts)).digest("hex");
+}

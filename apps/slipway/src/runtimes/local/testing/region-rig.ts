@@ -1,0 +1,89 @@
+import { mkdtempSync, writeFileSync } from "node:fs";
+import { request } from "node:http";
+import { enableCompileCache } from "node:module";
+import { join } from "node:path";
+import type { TestContext } from "node:test";
+
+import { TemporaryDirectory, until } from "@holdfast/testkit";
+
+import type { Address } from "../../../model/interfaces/region.ts";
+import { systemClock } from "../../../platform/system-clock.ts";
+import { findAllWithin } from "../../../processes/leftovers.ts";
+import { DirectoryStore } from "../../../storage/directory-store.ts";
+import { endAll } from "../../../testing/end-all.ts";
+import { openRegions, type RegionsOptions } from "../open-regions.ts";
+import type { ProcessRegion } from "../process-region.ts";
+
+enableCompileCache(); // Keepers inherit it, as they do from Slipway.
+
+export const HOST = "shop.localhost";
+/** Long enough for a busy machine; only what waits for a failure waits this long. */
+const HEALTH_TIMEOUT_MS = 60_000;
+
+/** A region on a data directory of its own. `more` gives the options that depend on that directory. */
+export async function openRig(
+  t: TestContext,
+  options: Partial<RegionsOptions> = {},
+  more: (root: string) => Partial<RegionsOptions> = () => ({}),
+) {
+  const root = new TemporaryDirectory().path;
+  const store = await DirectoryStore.open(join(root, "store"));
+  const opened: ProcessRegion[] = [];
+  t.after(async () => {
+    await opened.at(-1)?.close();
+    endAll(root);
+  });
+
+  /** A Slipway's view of the data directory. Another one takes over what the last has left. */
+  function openRegion(): ProcessRegion {
+    const { regions } = openRegions({
+      names: ["fra"],
+      clock: systemClock,
+      store,
+      dataDirectory: root,
+      logPath: (_, deployment) => logOf(deployment),
+      environment: process.env,
+      healthTimeoutMs: HEALTH_TIMEOUT_MS,
+      ...more(root),
+      ...options,
+    });
+    opened.push(...regions);
+    return regions[0] as ProcessRegion;
+  }
+
+  /** Keepers end some milliseconds after they have told how their instance ended. */
+  async function untilNothingRuns(): Promise<void> {
+    await until(
+      () => findAllWithin(root).length === 0,
+      () => `the end of ${findAllWithin(root).join(", ")}`,
+    );
+  }
+
+  function logOf(deployment: string): string {
+    return join(root, `${deployment}.log`);
+  }
+
+  /** A deployment that runs this program for Node as a process. */
+  async function specOf(deployment: string, program: string) {
+    const source = mkdtempSync(join(root, "source-"));
+    writeFileSync(join(source, "server.cjs"), program);
+    const { digest } = await store.put(source, deployment, () => false);
+    return { deployment, host: HOST, artifact: digest, start: "node server.cjs" };
+  }
+
+  return { root, region: openRegion(), openRegion, untilNothingRuns, logOf, specOf };
+}
+
+/** The body of the answer, or the message of the error. */
+export function get({ host, port }: Address, path: string, msMax?: number): Promise<string> {
+  return new Promise((resolve) => {
+    const limit = msMax === undefined ? {} : { signal: AbortSignal.timeout(msMax) };
+    const visit = request({ host, port, path, agent: false, ...limit }, (response) => {
+      let body = "";
+      response.setEncoding("utf8").on("data", (text: string) => (body += text));
+      response.once("end", () => resolve(body));
+    });
+    visit.once("error", (error) => resolve(error.message));
+    visit.end();
+  });
+}

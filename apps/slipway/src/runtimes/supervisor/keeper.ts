@@ -1,0 +1,136 @@
+// The process between Slipway and an instance of an application. It outlives Slipway (`processes/lifeline.ts`), and with it the instance, whose
+// log it writes, whose end it notes, and which it starts again while no Slipway is there to do that.
+//
+//   node keeper.ts SOCKET LINGER_MS FILE [container]
+//
+// What to run comes over the socket, because it holds secrets, and every user of the machine may read command lines. Nothing runs
+// before, so a keeper that its Slipway never reached does no harm.
+
+import { rmSync, writeFileSync } from "node:fs";
+import type { Socket } from "node:net";
+import { setTimeout as delay } from "node:timers/promises";
+
+import { onJson, sendJson } from "../../processes/json-lines.ts";
+import { Lifeline } from "../../processes/lifeline.ts";
+import { LimitedLog } from "../../processes/limited-log.ts";
+import { Program } from "../../processes/program.ts";
+import type { FromKeeper, ProgramExit, ProgramRun, Revivals, ToKeeper } from "./keeper-messages.ts";
+
+/**
+ * Slipway imports this, and so has the module in Node's cache of compiled code before the first keeper starts. A keeper that has to
+ * remove the types itself needs more than twice the memory for all its life.
+ */
+export const KEEPER = import.meta.filename;
+
+/** How long holders may take to read the last message, ms. */
+const FAREWELL_MS = 5_000;
+/** Pause before a program is started again, ms. Each life that is shorter than the longest pause doubles it. */
+const BACKOFF_MS = 200;
+const BACKOFF_MS_MAX = 10_000;
+const PRIVATE_MODE = 0o600;
+
+const holders = new Set<Socket>();
+let lifeline: Lifeline | undefined = undefined;
+let state: FromKeeper = { kind: "idle" };
+let program: Pick<Program, "pid" | "exited" | "end"> | undefined = undefined;
+/** Ends the pause between two lives of the program. */
+let pause: AbortController | undefined = undefined;
+let graceMs = 0;
+let isEnding = false;
+
+/** Keepers of processes do without its memory. */
+let containers: typeof import("../containers/container-program.ts") | undefined = undefined;
+
+if (process.argv[1] === KEEPER) {
+  if (process.argv.at(-1) === "container") containers = await import("../containers/container-program.ts");
+  lifeline = await Lifeline.open({
+    words: process.argv.slice(2),
+    onHolder: hold,
+    onAbandoned: () => end(graceMs),
+  });
+  // Service managers may ask all processes of a service to end.
+  for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const) process.on(signal, () => end(graceMs));
+}
+
+function hold(holder: Socket): void {
+  holders.add(holder);
+  holder.once("close", () => holders.delete(holder));
+  onJson(holder, (message) => obey(message as ToKeeper));
+  sendJson(holder, state);
+  pause?.abort(); // The holder has heard of the end, and starts the program itself.
+}
+
+function obey(message: ToKeeper): void {
+  if (message.kind === "end") end(message.graceMs);
+  else if (state.kind === "idle" && !isEnding) void keep(message.run); // It handles its errors.
+}
+
+function end(withinMs: number): void {
+  isEnding = true;
+  pause?.abort();
+  if (state.kind === "idle") leave();
+  else program?.end(withinMs);
+}
+
+async function keep(run: ProgramRun): Promise<void> {
+  ({ graceMs } = run);
+  let revivals: Revivals | undefined;
+  for (let count = 1, pauseMs = 0; ; count++) {
+    const begin = performance.now();
+    const exit = await live(run, revivals);
+    // What does not linger is a command, which is meant to end.
+    if (isEnding || holders.size > 0 || lifeline?.lingerMs === 0) break;
+    const wasShort = performance.now() - begin < BACKOFF_MS_MAX;
+    pauseMs = wasShort ? Math.min(2 * pauseMs || BACKOFF_MS, BACKOFF_MS_MAX) : 0;
+    const { signal } = (pause = new AbortController());
+    await delay(pauseMs, undefined, { signal }).catch(() => undefined);
+    if (signal.aborted) break;
+    revivals = { count, at: exit.at, reason: exit.reason };
+  }
+  leave();
+}
+
+/** One life of the program. */
+async function live(run: ProgramRun, revivals: Revivals | undefined): Promise<ProgramExit> {
+  const { note, exitFile } = run;
+  const log = new LimitedLog(run.log);
+  if (revivals !== undefined) {
+    log.note(`${new Date().toISOString()} it is started again, while Slipway does not run`);
+    quietly(() => rmSync(exitFile, { force: true }));
+  }
+  program =
+    run.container === undefined || containers === undefined
+      ? Program.start({ ...run, onOutput: (data) => log.write(data) })
+      : new containers.ContainerProgram(run.container, {
+          onOutput: ({ data }) => log.write(data),
+          onNote: (text) => log.note(`${new Date().toISOString()} ${text}`),
+        });
+  tell({ kind: "running", pid: program.pid, graceMs, startedAt: Date.now(), note, revivals });
+  const end = await program.exited;
+  program = undefined;
+  const exit: ProgramExit = { ...end, at: Date.now(), wasAsked: isEnding, note };
+  if (!isEnding) log.note(`${new Date(exit.at).toISOString()} ${end.reason}`);
+  log.close();
+  // Before anybody is told: a Slipway that dies at this moment finds it at its next start.
+  quietly(() => writeFileSync(exitFile, JSON.stringify(exit), { mode: PRIVATE_MODE }));
+  tell({ kind: "exited", exit });
+  return exit;
+}
+
+function quietly(write: () => void): void {
+  try {
+    write();
+  } catch {
+    // The disk is full, or the instance's folder is gone. Whoever holds this process is told anyway.
+  }
+}
+
+function tell(message: FromKeeper): void {
+  state = message;
+  for (const holder of holders) sendJson(holder, message);
+}
+
+function leave(): void {
+  lifeline?.close();
+  setTimeout(() => process.exit(), FAREWELL_MS).unref();
+}

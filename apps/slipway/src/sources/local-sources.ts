@@ -1,0 +1,176 @@
+import { randomBytes } from "node:crypto";
+import { mkdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+
+import { reasonOf } from "@holdfast/protocol";
+import { TerminalError } from "@holdfast/sdk";
+
+import { findSource } from "../builders/source.ts";
+import type { Database } from "../database/database.ts";
+import type { DeploymentSource } from "../model/deployment-source.ts";
+import type { ObjectFacts, ObjectStore } from "../model/interfaces/object-store.ts";
+import type { StepRecorder } from "../model/interfaces/step-recorder.ts";
+import { shownFiles, type Tree, type TreeStore } from "../model/interfaces/tree-store.ts";
+import type { Uploads } from "../model/interfaces/uploads.ts";
+import { unpackFrom } from "../storage/archive-file.ts";
+import { piecesOf } from "../storage/folder-blobs.ts";
+import { diskFull, isDiskFull } from "../storage/free-space.ts";
+import { SourceBudget } from "../storage/source-budget.ts";
+import type { Repositories } from "./repositories.ts";
+
+const BYTES_PER_KB = 1024;
+const SUFFIX_BYTES = 4;
+
+type GitSource = Extract<DeploymentSource, { readonly kind: "git" }>;
+
+export interface LocalSourcesParts {
+  readonly database: Database;
+  readonly store: TreeStore;
+  readonly recorder: StepRecorder;
+  readonly repositories: Repositories;
+  readonly objects: ObjectStore;
+  /** For files that are only there for a moment. */
+  readonly workDirectory: string;
+  readonly dataDirectory: string;
+  /** See `SourceOptions`. */
+  readonly buildsImages?: boolean;
+}
+
+/** Sources in folders of this machine, those that were pushed with Git, and those that were sent from other machines. */
+export class LocalSources implements Uploads {
+  readonly #parts: LocalSourcesParts;
+  /** By deployment. Its workflow looks for a source that is late, while whoever has begun it may still be packing. */
+  readonly #underWay = new Map<string, Promise<Tree | null>>();
+
+  constructor(parts: LocalSourcesParts) {
+    this.#parts = parts;
+  }
+
+  async find(deployment: string): Promise<Tree | null> {
+    const earlier = this.#underWay.get(deployment);
+    // An upload may have arrived since the earlier call has looked.
+    if (earlier !== undefined) return (await earlier) ?? this.find(deployment);
+    const found = this.#fetch(deployment).finally(() => this.#underWay.delete(deployment));
+    this.#underWay.set(deployment, found);
+    return found;
+  }
+
+  async #fetch(deployment: string): Promise<Tree | null> {
+    const row = await this.#parts.database.read
+      .selectFrom("deployment")
+      .select("source")
+      .where("id", "=", deployment)
+      .executeTakeFirst();
+    if (row === undefined) return null;
+    const source = JSON.parse(row.source) as DeploymentSource;
+    switch (source.kind) {
+      case "directory":
+        return this.pack(deployment, source.directory);
+      case "git":
+        return this.#checkOut(deployment, source);
+      case "upload":
+        return this.#take(deployment, source.upload);
+      case "image":
+      case "deployment":
+        return null;
+    }
+  }
+
+  /** What was sent from another machine. Null as long as it is on its way. */
+  async #take(deployment: string, upload: string): Promise<Tree | null> {
+    const { database, objects, store, recorder, workDirectory } = this.#parts;
+    const announced = await database.read
+      .selectFrom("upload")
+      .selectAll()
+      .where("id", "=", upload)
+      .executeTakeFirst();
+    if (announced === undefined) return null;
+    const step = { deployment, name: "upload", key: `upload:${deployment}` };
+    // A store that cannot be asked is shown as an attempt that has failed.
+    const isThere = await objects.has(upload).catch(async (error: unknown) => {
+      await recorder.record(step, () => Promise.reject(error as Error));
+      return true; // An earlier attempt has taken the source.
+    });
+    if (!isThere) return null;
+    const folder = join(workDirectory, `${deployment}-${randomBytes(SUFFIX_BYTES).toString("hex")}`);
+    const file = `${folder}.archive`;
+    try {
+      return await recorder.record(
+        step,
+        async () => {
+          requireSame(await objects.fetch(upload, file), announced);
+          await mkdir(folder, { recursive: true });
+          await unpackSource(file, folder);
+          return store.put(folder, deployment, () => false);
+        },
+        sizeOf,
+      );
+    } finally {
+      await rm(file, { force: true });
+      await rm(folder, { recursive: true, force: true });
+    }
+  }
+
+  /** The files of a commit that was pushed. */
+  async #checkOut(deployment: string, { repository, commit }: GitSource): Promise<Tree> {
+    const { repositories, workDirectory } = this.#parts;
+    const folder = join(workDirectory, `${deployment}-${randomBytes(SUFFIX_BYTES).toString("hex")}`);
+    try {
+      const notes = await repositories.checkOut(repository, commit, folder);
+      return await this.pack(deployment, folder, { notes });
+    } finally {
+      await rm(folder, { recursive: true, force: true });
+    }
+  }
+
+  /** Packs a folder as the source of a deployment. Doing it again gives the first result. */
+  async pack(
+    deployment: string,
+    directory: string,
+    commit?: { readonly notes: readonly string[] },
+  ): Promise<Tree> {
+    const { store, recorder, dataDirectory, buildsImages } = this.#parts;
+    const notes = [...(commit?.notes ?? [])];
+    return recorder.record(
+      { deployment, name: "upload", key: `upload:${deployment}` },
+      async () => {
+        const source = findSource(directory, dataDirectory, { isCommit: commit !== undefined, buildsImages });
+        const tree = await store.put(source.root, deployment, source.leaveOut);
+        notes.push(...source.notices);
+        return tree;
+      },
+      (tree) => (notes.length === 0 ? sizeOf(tree) : `${sizeOf(tree)}. ${notes.join(" ")}`),
+    );
+  }
+
+  /** Digest of the folder's present source. */
+  digestOf(directory: string): Promise<string> {
+    const { store, dataDirectory, buildsImages } = this.#parts;
+    const { root, leaveOut } = findSource(directory, dataDirectory, { buildsImages });
+    return store.digestOf(root, leaveOut);
+  }
+}
+
+function requireSame(arrived: ObjectFacts, announced: ObjectFacts): void {
+  if (arrived.bytes === announced.bytes && arrived.sha256 === announced.sha256) return;
+  const facts = `${arrived.bytes} bytes have arrived, with another digest than that of the ${announced.bytes} bytes that were sent`;
+  throw new TerminalError(`The source is damaged: ${facts}.`, { code: "upload_corrupt", status: 422 });
+}
+
+function sizeOf(tree: Tree): string {
+  return `${shownFiles(tree)}, ${Math.ceil(tree.bytes / BYTES_PER_KB)} kB`;
+}
+
+/** It has the right digest, so it was packed like this. */
+async function unpackSource(file: string, folder: string): Promise<void> {
+  try {
+    await unpackFrom(piecesOf(file), folder, new SourceBudget(folder));
+  } catch (error) {
+    if (error instanceof TerminalError) throw error;
+    if (isDiskFull(error)) throw diskFull(`The disk with ${folder} is full.`);
+    throw new TerminalError(`The source cannot be unpacked: ${reasonOf(error)}`, {
+      code: "source_invalid",
+      status: 422,
+    });
+  }
+}

@@ -1,0 +1,39 @@
+import { createHash } from "node:crypto";
+
+import { BlobMismatchError, type BlobFacts } from "../model/interfaces/blobs.ts";
+
+const KEY = /^\w[\w.-]*(?:\/\w[\w.-]*)+$/;
+
+/** No key leads out of its store. */
+export function checkedKey(key: string): string {
+  if (!KEY.test(key)) throw new Error(`"${key}" is not the key of a blob.`);
+  return key;
+}
+
+export function checkedFolder(folder: string): string {
+  if (!folder.endsWith("/") || !KEY.test(`${folder}a`)) throw new Error(`"${folder}" is no folder of blobs.`);
+  return folder;
+}
+
+/** Holds the last piece back until the digest is known. So whoever has got `bytes` bytes has got the right ones. */
+export async function* verified(
+  content: AsyncIterable<Uint8Array>,
+  { bytes, sha256 }: BlobFacts,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  const hash = createHash("sha256");
+  let count = 0;
+  let last: Uint8Array | undefined;
+  for await (const piece of content) {
+    if (piece.length === 0) continue;
+    count += piece.length;
+    if (count > bytes)
+      throw new BlobMismatchError(`It has more than the ${bytes} bytes that were announced.`);
+    hash.update(piece);
+    if (count < bytes) yield piece;
+    else last = piece;
+  }
+  if (count < bytes) throw new BlobMismatchError(`It has ${count} bytes, and ${bytes} were announced.`);
+  const actual = hash.digest("hex");
+  if (actual !== sha256) throw new BlobMismatchError(`It has the SHA-256 ${actual}, not ${sha256}.`);
+  if (last !== undefined) yield last;
+}

@@ -1,0 +1,173 @@
+import assert from "node:assert/strict";
+import { createHash, randomBytes } from "node:crypto";
+import { cpSync, writeFileSync } from "node:fs";
+import { afterEach, describe, it } from "node:test";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { S3_MISSING, s3Program } from "../../test-servers/s3-server.ts";
+import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
+import { BucketRig } from "../testing/bucket-rig.ts";
+import { putBlob, readBlob, testBlobs } from "./blobs.contract.ts";
+import { BucketBlobs } from "./bucket-blobs.ts";
+import { bucketNames } from "./bucket-names.ts";
+import { BucketObjects } from "./bucket-objects.ts";
+import { DirectoryStore } from "./directory-store.ts";
+import { FolderBlobs } from "./folder-blobs.ts";
+import { FolderObjects } from "./folder-objects.ts";
+import { addressOf, testObjects } from "./objects.contract.ts";
+import { ALL, testTrees, writeTree } from "./trees.contract.ts";
+
+const MB = 1024 * 1024;
+const unavailable = (pattern) => (error) =>
+  error instanceof StoreUnavailableError && pattern.test(error.message);
+const put = async (address, body) => (await fetch(address, { method: "PUT", body })).ok;
+
+describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING }, () => {
+  const rig = new BucketRig();
+  const blobsAt = async (place = rig.place(), directory = new TemporaryDirectory().path) =>
+    new BucketBlobs(place, await FolderBlobs.open(directory));
+  const objectsAt = (place = rig.place()) =>
+    new BucketObjects(place, new FolderObjects(new TemporaryDirectory().path, undefined, Date.now), Date.now);
+  const treesAt = async (directory, place = rig.place()) => {
+    const blobs = await blobsAt(place, directory);
+    const count = async () => (await place.bucket.list(place.own)).length;
+    return { store: await DirectoryStore.open(directory, blobs), count };
+  };
+  afterEach(() => Object.assign(rig, { isBusy: false, onRequest: () => undefined }));
+
+  testBlobs("blobs in a bucket", 17 * MB, () => blobsAt());
+  testObjects("objects in a bucket", () => ({ store: objectsAt(), put }));
+  testTrees("trees in a bucket", treesAt);
+
+  it("takes an upload of no other size than was announced", async () => {
+    const objects = objectsAt();
+    assert.equal(await put(await addressOf(objects, "u1"), "longer"), false);
+    const huge = { bytes: 5 * 1024 * MB, expiresAt: Date.now() + 60_000, api: "" };
+    await assert.rejects(objects.addressFor("u2", huge), { code: "upload_too_large" });
+  });
+
+  it("writes and reads 256 MiB with the memory of a few parts", async (t) => {
+    setFlagsFromString("--expose-gc");
+    const collect = runInNewContext("gc");
+    const blobs = await blobsAt(rig.place({ endpoint: rig.server.endpoint }));
+    const [piece, hash] = [randomBytes(MB), createHash("sha256")];
+    for (let count = 0; count < 256; count++) hash.update(piece);
+    const sha256 = hash.digest("hex");
+    let most = 0;
+    const measure = () => {
+      collect();
+      collect(); // Waits until the first has freed its buffers.
+      most = Math.max(most, process.memoryUsage().arrayBuffers);
+    };
+    measure();
+    const before = most;
+    async function* content() {
+      for (let count = 1; count <= 256; count++) {
+        if (count % 60 === 0) measure();
+        yield piece;
+      }
+    }
+    await blobs.put("a/large", content(), { bytes: 256 * MB, sha256 });
+    const read = createHash("sha256");
+    let bytes = 0;
+    for await (const each of await blobs.get("a/large")) {
+      read.update(each);
+      if ((bytes += each.length) % (60 * MB) < each.length) measure();
+    }
+    assert.equal(read.digest("hex"), sha256);
+    t.diagnostic(`${Math.round((most - before) / MB)} MiB`);
+    assert.ok(most - before < 100 * MB);
+  });
+
+  it("has nothing of a blob in whose upload the server is killed, and takes it afterwards", async () => {
+    const [blobs, content] = [await blobsAt(), randomBytes(17 * MB)];
+    rig.onRequest = ({ url }) => url.includes("partNumber=2") && rig.server.kill();
+    await assert.rejects(putBlob(blobs, "a/cut", content), unavailable(/cannot be reached/));
+    rig.onRequest = () => undefined;
+    await rig.server.start();
+    assert.equal(await blobs.sizeOf("a/cut"), undefined);
+    await putBlob(blobs, "a/cut", content);
+    assert.ok((await readBlob(blobs, "a/cut")).equals(content));
+  });
+
+  it("does not take a missing bucket for a missing blob", async () => {
+    const blobs = await blobsAt(rig.place({}, "nowhere"));
+    const missing = unavailable(/for the bucket nowhere: NoSuchBucket/);
+    await assert.rejects(blobs.sizeOf("a/b"), missing);
+    await assert.rejects(blobs.get("a/b"), missing);
+    await assert.rejects(putBlob(blobs, "a/b", Buffer.from("x")), missing);
+  });
+
+  it("gives up on a store that does not answer", async () => {
+    rig.onRequest = () => new Promise(() => undefined);
+    await assert.rejects(
+      (await blobsAt(rig.place({ answerMsMax: 20 }))).sizeOf("a/b"),
+      unavailable(/no answer/),
+    );
+  });
+
+  it("says that credentials are refused, and goes on when their file is renewed", async () => {
+    const credentialsFile = new TemporaryDirectory().file("credentials");
+    writeFileSync(credentialsFile, `${rig.server.credentialsText}[other]\naws_access_key_id = other\n`);
+    const place = rig.place({ credentialsFile, environment: {} });
+    const blobs = await blobsAt(place);
+    await putBlob(blobs, "a/b", Buffer.from("x"));
+    const old = Object.values(rig.server.keys);
+    await rig.server.changeKeys();
+    const error = await blobs.sizeOf("a/b").catch((thrown) => thrown);
+    assert.ok(unavailable(/refuses it .*access key/)(error), error);
+    assert.ok(old.every((key) => !error.message.includes(key)));
+    writeFileSync(credentialsFile, "");
+    await assert.rejects(blobs.sizeOf("a/b"), unavailable(/lacks aws_access_key_id/));
+    writeFileSync(credentialsFile, rig.server.credentialsText);
+    assert.equal(await blobs.sizeOf("a/b"), 1);
+
+    // This server issues no tokens, so only that they are sent can be seen.
+    writeFileSync(credentialsFile, `${rig.server.credentialsText}aws_session_token = a+b/c=\n`);
+    const tokens = new Set();
+    rig.onRequest = ({ headers }) => tokens.add(headers["x-amz-security-token"]);
+    await blobs.sizeOf("a/b").catch(() => undefined);
+    tokens.add(new URL(await addressOf(objectsAt(place), "u1")).searchParams.get("X-Amz-Security-Token"));
+    assert.deepEqual([...tokens], ["a+b/c="]);
+  });
+
+  it("releases a tree while the store is away, and deletes it when that is back", async () => {
+    const root = new TemporaryDirectory();
+    const { store, count } = await treesAt(root.file("store"));
+    const { digest } = await store.put(writeTree(root.file("a"), { a: "a" }), "shop-1", ALL);
+    rig.isBusy = true;
+    await assert.rejects(store.unpack(digest, root.file("out")), unavailable(/ServiceUnavailable/));
+    await store.release("shop-1");
+    rig.isBusy = false;
+    assert.equal(await count(), 1);
+    await store.release("shop-2");
+    assert.equal(await count(), 0);
+  });
+
+  it("keeps two data directories apart under one prefix, also if one is a copy of the other", async () => {
+    const [root, shared] = [new TemporaryDirectory(), rig.place()];
+    const open = async (name) => {
+      const { own, inherited } = await bucketNames(root.file(name));
+      const [first, ...rest] = [own, ...inherited].map((each) => `${shared.own}${each}/`);
+      const { store } = await treesAt(root.file(name), { ...shared, own: first, inherited: rest });
+      await store.deleteUnheld();
+      return store;
+    };
+    const source = writeTree(root.file("source"), { a: "a" });
+    const { digest } = await (await open("first")).put(source, "shop-1", ALL);
+    const other = await open("other");
+    await other.put(source, "shop-1", ALL);
+    await other.release("shop-1");
+    cpSync(root.file("first"), root.file("copy"), { recursive: true, preserveTimestamps: true });
+    const copy = await open("copy");
+    await copy.unpack(digest, root.file("of the copy"));
+    await copy.release("shop-1");
+    const first = await open("first");
+    await first.unpack(digest, root.file("of the first"));
+    await first.release("shop-1");
+    assert.deepEqual(await shared.bucket.list(shared.own), []);
+  });
+});

@@ -1,0 +1,167 @@
+import { createHash, randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
+import { mkdir, readdir, rename, rm, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+
+import { TerminalError } from "@holdfast/sdk";
+
+import { StoreUnavailableError, type Blobs } from "../model/interfaces/blobs.ts";
+import type { LeaveOut, PutOptions, Tree, TreeStore } from "../model/interfaces/tree-store.ts";
+import { ALGORITHM, digestOfPacked, packInto, unpackFrom } from "./archive-file.ts";
+import { FolderBlobs } from "./folder-blobs.ts";
+import { diskFull, isDiskFull } from "./free-space.ts";
+import { packTree } from "./tar-writer.ts";
+
+const SHOWN_DIGITS = 12;
+
+/**
+ * Trees as blobs, with a directory that says who holds them:
+ *
+ * - `incoming/`: being written. Left over from a crash, it is deleted at the next start.
+ * - `trees/<hex>.tar`: the key of a complete one.
+ * - `holders/<hex>/<holder>`: an empty file for each holder of a tree.
+ */
+export class DirectoryStore implements TreeStore {
+  readonly #directory: string;
+  readonly #blobs: Blobs;
+  /** Taking and dropping hold of trees happens one after the other. Packing does not. */
+  #turn: Promise<unknown> = Promise.resolve();
+
+  private constructor(directory: string, blobs: Blobs) {
+    this.#blobs = blobs;
+    this.#directory = directory;
+  }
+
+  /** Opens the store and deletes what a crash left in it. The caller holds the lock on the directory around it. */
+  static async open(directory: string, blobs?: Blobs): Promise<DirectoryStore> {
+    const folder = blobs === undefined ? await FolderBlobs.open(directory) : new FolderBlobs(directory);
+    const store = new DirectoryStore(directory, blobs ?? folder);
+    for (const name of ["incoming", "trees", "holders"]) await mkdir(store.#path(name), { recursive: true });
+    await store.deleteUnheld(folder);
+    return store;
+  }
+
+  /** Deletes the trees that nobody holds, such as those that were released while Slipway ran without their bucket. */
+  async deleteUnheld(blobs = this.#blobs): Promise<void> {
+    for (const key of await blobs.list("trees/")) {
+      const hex = /^trees\/([0-9a-f]{64})\.tar$/.exec(key)?.[1];
+      if (hex !== undefined) await this.#inTurn(() => this.#deleteIfUnheld(hex, blobs));
+    }
+  }
+
+  async put(directory: string, holder: string, leaveOut: LeaveOut, options: PutOptions = {}): Promise<Tree> {
+    const incoming = this.#path("incoming", randomBytes(8).toString("hex"));
+    try {
+      const { hex, files, bytes } = await packInto(incoming, directory, { ...options, leaveOut });
+      // Record the holder first, so that every complete tree has one.
+      await this.#addHolder(hex, holder);
+      await this.#blobs.moveIn(keyOf(hex), incoming);
+      return { digest: `${ALGORITHM}:${hex}`, files, bytes };
+    } catch (error) {
+      throw isDiskFull(error) ? diskFull(`The disk with ${this.#directory} is full.`) : error;
+    } finally {
+      await rm(incoming, { force: true });
+    }
+  }
+
+  async digestOf(directory: string, leaveOut: LeaveOut): Promise<string> {
+    const hash = createHash(ALGORITHM);
+    for await (const piece of packTree(directory, { leaveOut })) hash.update(piece);
+    return `${ALGORITHM}:${hash.digest("hex")}`;
+  }
+
+  async hold(digest: string, holder: string): Promise<boolean> {
+    const hex = hexOf(digest);
+    await this.#addHolder(hex, holder);
+    return (await this.#blobs.sizeOf(keyOf(hex))) !== undefined;
+  }
+
+  #addHolder(hex: string, holder: string): Promise<void> {
+    return this.#inTurn(async () => {
+      await mkdir(this.#path("holders", hex), { recursive: true });
+      await writeFile(this.#path("holders", hex, holder), "");
+    });
+  }
+
+  async unpack(digest: string, directory: string): Promise<void> {
+    const hex = hexOf(digest);
+    // Aside first: a directory that has its name is complete.
+    const aside = `${directory}.${randomBytes(4).toString("hex")}`;
+    await mkdir(aside, { recursive: true });
+    try {
+      const actual = await unpackFrom(await this.#read(hex), aside);
+      if (actual !== hex) throw new Error(`It has the digest ${actual}.`);
+      await mkdir(dirname(directory), { recursive: true });
+      await rename(aside, directory);
+    } catch (error) {
+      await rm(aside, { recursive: true, force: true });
+      const isDamaged = !isOfStore(error) && (await this.#isDamaged(hex));
+      throw isDamaged ? new Error(`The stored tree ${digest} is damaged.`, { cause: error }) : error;
+    }
+  }
+
+  async #read(hex: string): Promise<AsyncIterable<Uint8Array>> {
+    const packed = await this.#blobs.get(keyOf(hex));
+    if (packed !== undefined) return packed;
+    throw new TerminalError(`The files ${ALGORITHM}:${hex.slice(0, SHOWN_DIGITS)} are not in the store.`, {
+      code: "not_stored",
+      status: 410,
+    });
+  }
+
+  async #isDamaged(hex: string): Promise<boolean> {
+    const packed = await this.#blobs.get(keyOf(hex));
+    if (packed === undefined) return false;
+    return digestOfPacked(packed).then(
+      (actual) => actual !== hex,
+      (error: unknown) => !(error instanceof StoreUnavailableError),
+    );
+  }
+
+  async release(holder: string): Promise<void> {
+    await this.#inTurn(async () => {
+      const all = await readdir(this.#path("holders"));
+      for (const hex of all) await rm(this.#path("holders", hex, holder), { force: true });
+      try {
+        for (const hex of all) await this.#deleteIfUnheld(hex, this.#blobs);
+      } catch (error) {
+        // The empty folder of its holders stays, so the next release deletes the tree.
+        if (!(error instanceof StoreUnavailableError)) throw error;
+      }
+    });
+  }
+
+  async #deleteIfUnheld(hex: string, blobs: Blobs): Promise<void> {
+    const holders = this.#path("holders", hex);
+    if (existsSync(holders) && (await readdir(holders)).length > 0) return;
+    await blobs.delete(keyOf(hex));
+    await rm(holders, { recursive: true, force: true });
+  }
+
+  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
+    const result = this.#turn.then(work);
+    this.#turn = result.catch(() => undefined);
+    return result;
+  }
+
+  #path(...parts: readonly string[]): string {
+    return join(this.#directory, ...parts);
+  }
+}
+
+/** Whether `unpack` has failed for a reason that has its own way out. */
+export function isOfStore(error: unknown): boolean {
+  return (
+    error instanceof StoreUnavailableError || (error instanceof TerminalError && error.code === "not_stored")
+  );
+}
+
+function keyOf(hex: string): string {
+  return `trees/${hex}.tar`;
+}
+
+function hexOf(digest: string): string {
+  const match = /^sha256:([0-9a-f]{64})$/.exec(digest);
+  if (match?.[1] === undefined) throw new Error(`"${digest}" is not the digest of a tree.`);
+  return match[1];
+}

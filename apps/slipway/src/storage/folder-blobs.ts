@@ -1,0 +1,102 @@
+import { randomBytes } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { chmod, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { dirname, join, relative, sep } from "node:path";
+
+import type { BlobFacts, BlobRange, Blobs } from "../model/interfaces/blobs.ts";
+import { checkedFolder, checkedKey, verified } from "./blob-checks.ts";
+import { diskFull, isDiskFull, requireFreeSpace } from "./free-space.ts";
+import { PIECE_BYTES } from "./tar-writer.ts";
+
+const PRIVATE_FOLDER = 0o700;
+const PRIVATE_FILE = 0o600;
+
+/** Blobs as files of a directory, with their keys as paths. They are written in `incoming/`, synced, and renamed. */
+export class FolderBlobs implements Blobs {
+  readonly #directory: string;
+
+  constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  /** Deletes what a crash left half-written. The caller holds the lock on the directory around it. */
+  static async open(directory: string): Promise<FolderBlobs> {
+    await mkdir(directory, { recursive: true, mode: PRIVATE_FOLDER });
+    await chmod(directory, PRIVATE_FOLDER); // It may be older than this rule.
+    await rm(join(directory, "incoming"), { recursive: true, force: true });
+    await mkdir(join(directory, "incoming"));
+    return new FolderBlobs(directory);
+  }
+
+  async put(key: string, content: AsyncIterable<Uint8Array>, facts: BlobFacts): Promise<void> {
+    checkedKey(key);
+    await requireFreeSpace(this.#directory, facts.bytes);
+    const incoming = join(this.#directory, "incoming", randomBytes(8).toString("hex"));
+    try {
+      {
+        await using file = await open(incoming, "wx", PRIVATE_FILE);
+        for await (const piece of verified(content, facts)) await file.writeFile(piece);
+        await file.sync();
+      }
+      await this.moveIn(key, incoming);
+    } catch (error) {
+      await rm(incoming, { force: true });
+      throw isDiskFull(error) ? diskFull(`The disk with ${this.#directory} is full.`) : error;
+    }
+  }
+
+  async moveIn(key: string, file: string): Promise<void> {
+    const path = this.#pathOf(key);
+    const made = await mkdir(dirname(path), { recursive: true });
+    await rename(file, path);
+    // A new folder is an entry of the one around it.
+    const top = dirname(made ?? path);
+    for (let folder = dirname(path); folder.length >= top.length; folder = dirname(folder))
+      await syncDirectory(folder);
+  }
+
+  async get(key: string, range?: BlobRange): Promise<AsyncIterable<Uint8Array> | undefined> {
+    if ((await this.sizeOf(key)) === undefined) return undefined;
+    return piecesOf(this.#pathOf(key), range);
+  }
+
+  async sizeOf(key: string): Promise<number | undefined> {
+    const found = await stat(this.#pathOf(key)).catch(unlessMissing);
+    return found?.isFile() === true ? found.size : undefined;
+  }
+
+  async list(folder: string): Promise<readonly string[]> {
+    const path = join(this.#directory, checkedFolder(folder));
+    const entries = await readdir(path, { recursive: true, withFileTypes: true }).catch(unlessMissing);
+    return (entries ?? [])
+      .filter((entry) => entry.isFile())
+      .map(({ parentPath, name }) => relative(this.#directory, join(parentPath, name)).replaceAll(sep, "/"))
+      .toSorted();
+  }
+
+  async delete(key: string): Promise<void> {
+    await rm(this.#pathOf(key), { force: true });
+  }
+
+  #pathOf(key: string): string {
+    return join(this.#directory, checkedKey(key));
+  }
+}
+
+/** The file is opened when the first piece is asked for. */
+export async function* piecesOf(path: string, range?: BlobRange): AsyncGenerator<Uint8Array> {
+  const options = { start: range?.first, end: range?.last, highWaterMark: PIECE_BYTES };
+  yield* createReadStream(path, options) as AsyncIterable<Uint8Array>;
+}
+
+function unlessMissing(error: unknown): undefined {
+  const { code } = error as NodeJS.ErrnoException;
+  if (code === "ENOENT" || code === "ENOTDIR") return undefined;
+  throw error;
+}
+
+export async function syncDirectory(directory: string): Promise<void> {
+  if (process.platform === "win32") return; // Directories cannot be opened there, and need no sync.
+  await using handle = await open(directory, "r");
+  await handle.sync();
+}

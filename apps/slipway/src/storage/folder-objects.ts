@@ -1,0 +1,128 @@
+import { createHash, randomBytes } from "node:crypto";
+import { constants } from "node:fs";
+import { copyFile, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { dirname, join } from "node:path";
+
+import { TerminalError } from "@holdfast/sdk";
+
+import type { AddressOptions, ObjectFacts, ObjectStore } from "../model/interfaces/object-store.ts";
+import type { Secrets } from "../model/interfaces/secrets.ts";
+import { requireFreeSpace } from "./free-space.ts";
+import { TREE_BYTES_MAX } from "./tar-writer.ts";
+
+const SEALED_FOR = "upload";
+const PRIVATE = 0o700;
+/** What is still being written has a name that no key has. */
+const PART = ".part";
+const SEPARATOR = "~";
+const SUFFIX_BYTES = 4;
+
+/**
+ * Objects as files of a folder, `key~sha256`. An object has its name when it is complete and on the disk. The first one stays: what comes
+ * later under the same key is dropped.
+ */
+export class FolderObjects implements ObjectStore {
+  readonly #directory: string;
+  readonly #secrets: Secrets;
+  readonly #now: () => number;
+
+  constructor(directory: string, secrets: Secrets, now: () => number) {
+    this.#directory = directory;
+    this.#secrets = secrets;
+    this.#now = now;
+  }
+
+  addressFor(key: string, { expiresAt, api }: AddressOptions): Promise<string> {
+    const pass = this.#secrets.seal(JSON.stringify({ key, expiresAt }), SEALED_FOR);
+    return Promise.resolve(`${api}/v1/uploads/${key}?pass=${encodeURIComponent(pass)}`);
+  }
+
+  /** Takes what a client sends to the address that it was given. */
+  async accept(key: string, pass: string, content: AsyncIterable<Uint8Array>): Promise<ObjectFacts> {
+    this.#check(key, pass);
+    const known = await this.#factsOf(key);
+    if (known !== undefined) return known;
+    await mkdir(this.#directory, { recursive: true, mode: PRIVATE });
+    const part = join(this.#directory, `${key}.${randomBytes(SUFFIX_BYTES).toString("hex")}${PART}`);
+    try {
+      const facts = await writeUpload(part, content);
+      await rename(part, join(this.#directory, key + SEPARATOR + facts.sha256));
+      return facts;
+    } finally {
+      await rm(part, { force: true });
+    }
+  }
+
+  async has(key: string): Promise<boolean> {
+    return (await this.#nameOf(key)) !== undefined;
+  }
+
+  async #factsOf(key: string): Promise<ObjectFacts | undefined> {
+    const name = await this.#nameOf(key);
+    if (name === undefined) return undefined;
+    const { size: bytes } = await stat(join(this.#directory, name));
+    return { bytes, sha256: name.slice(key.length + SEPARATOR.length) };
+  }
+
+  async fetch(key: string, file: string): Promise<ObjectFacts> {
+    const facts = await this.#factsOf(key);
+    if (facts === undefined) throw new Error(`There is no object ${key}.`);
+    const path = join(this.#directory, key + SEPARATOR + facts.sha256);
+    await copyFile(path, file, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
+    return facts;
+  }
+
+  async delete(key: string): Promise<void> {
+    for (const name of await this.#names()) {
+      const isOurs = name.startsWith(key + SEPARATOR) || (name.startsWith(`${key}.`) && name.endsWith(PART));
+      if (isOurs) await rm(join(this.#directory, name), { force: true });
+    }
+  }
+
+  #check(key: string, pass: string): void {
+    let sealed: { readonly key?: unknown; readonly expiresAt?: unknown } = {};
+    try {
+      sealed = JSON.parse(this.#secrets.open(pass, SEALED_FOR)) as typeof sealed;
+    } catch {
+      // Made up: as good as none.
+    }
+    if (sealed.key !== key)
+      throw new TerminalError("This is not an address for an upload.", { code: "not_found", status: 404 });
+    if (Number(sealed.expiresAt) > this.#now()) return;
+    throw new TerminalError("The time for this upload is over.", { code: "upload_expired", status: 410 });
+  }
+
+  async #nameOf(key: string): Promise<string | undefined> {
+    return (await this.#names()).find((name) => name.startsWith(key + SEPARATOR));
+  }
+
+  async #names(): Promise<readonly string[]> {
+    try {
+      return await readdir(this.#directory);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
+      throw error;
+    }
+  }
+}
+
+/** Writes a new file, within the limits of a source and of the disk. */
+export async function writeUpload(part: string, content: AsyncIterable<Uint8Array>): Promise<ObjectFacts> {
+  const hash = createHash("sha256");
+  let bytes = 0;
+  await using file = await open(part, "wx", 0o600);
+  for await (const piece of content) {
+    bytes += piece.length;
+    if (bytes > TREE_BYTES_MAX) {
+      throw new TerminalError(`The upload has more than ${TREE_BYTES_MAX} bytes.`, {
+        code: "upload_too_large",
+        status: 413,
+      });
+    }
+    await requireFreeSpace(dirname(part), piece.length);
+    hash.update(piece);
+    await file.writeFile(piece);
+  }
+  await file.sync();
+  return { bytes, sha256: hash.digest("hex") };
+}

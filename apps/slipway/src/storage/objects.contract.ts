@@ -1,0 +1,62 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { describe, it } from "node:test";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import type { ObjectStore } from "../model/interfaces/object-store.ts";
+import { factsOf } from "./blobs.contract.ts";
+
+export interface ObjectsRig {
+  readonly store: ObjectStore;
+  /** Does what a client does with its address, and resolves with whether it was taken. */
+  readonly put: (address: string, content: string) => Promise<boolean>;
+}
+
+export function addressOf(store: ObjectStore, key: string, inMs = 60_000): Promise<string> {
+  return store.addressFor(key, { bytes: 5, expiresAt: Date.now() + inMs, api: "http://127.0.0.1:7070" });
+}
+
+/** Checks that the facts are those of the file. */
+export async function fetched(store: ObjectStore, key: string): Promise<string> {
+  const file = new TemporaryDirectory().file("copy");
+  assert.deepEqual(await store.fetch(key, file), factsOf(readFileSync(file)));
+  return readFileSync(file, "utf8");
+}
+
+/** What every place for uploads does. `open` gives an empty one. */
+export function testObjects(name: string, open: () => ObjectsRig): void {
+  describe(name, () => {
+    it("has an object when it is complete, with its size and digest", async () => {
+      const { store, put } = open();
+      assert.equal(await store.has("u1"), false);
+      assert.equal(await put(await addressOf(store, "u1"), "hello"), true);
+      assert.equal(await store.has("u1"), true);
+      assert.equal(await fetched(store, "u1"), "hello");
+    });
+
+    it("has one of two objects with one key, whole", async () => {
+      const { store, put } = open();
+      const address = await addressOf(store, "u1");
+      assert.deepEqual([await put(address, "hello"), await put(address, "other")], [true, true]);
+      assert.match(await fetched(store, "u1"), /^(hello|other)$/);
+    });
+
+    it("takes nothing at an address that is over, made up, or for another object", async () => {
+      const { store, put } = open();
+      const over = await addressOf(store, "u1", -1);
+      const other = (await addressOf(store, "u2")).replace("/u2", "/u1");
+      const madeUp = (await addressOf(store, "u1")).replace(/(pass|Signature)=[^&]+/, "$1=x");
+      for (const address of [over, other, madeUp]) assert.equal(await put(address, "hello"), false, address);
+      assert.equal(await store.has("u1"), false);
+    });
+
+    it("deletes an object, also one that is not there", async () => {
+      const { store, put } = open();
+      await put(await addressOf(store, "u1"), "hello");
+      await store.delete("u1");
+      await store.delete("u1");
+      assert.equal(await store.has("u1"), false);
+    });
+  });
+}

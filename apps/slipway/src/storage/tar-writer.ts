@@ -1,0 +1,166 @@
+/**
+ * Directory trees as tar files (ustar, with pax headers for long names). The same files make the same bytes: entries are
+ * sorted, and times and owners are left out.
+ */
+
+import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { lstat, open, readdir, readlink, realpath } from "node:fs/promises";
+import { isAbsolute, join, posix, relative, resolve } from "node:path";
+
+import { TerminalError } from "@holdfast/sdk";
+
+import type { LeaveOut, PutOptions } from "../model/interfaces/tree-store.ts";
+import { BLOCK_BYTES, header, padding } from "./tar-header.ts";
+
+export const TREE_BYTES_MAX = 2 * 1024 * 1024 * 1024;
+/** Larger files are read and written in pieces of this size. */
+export const PIECE_BYTES = 1024 * 1024;
+const MODE_LINK = 0o755;
+/** Files lose setuid and setgid: unpacked on Slipway's machine, they would run with the rights of Slipway's user. */
+export const PERMISSIONS = 0o777;
+/** Includes the sticky bit. Setgid is omitted: folders inherit it from their parent, and buildah's COPY drops it. */
+export const FOLDER_PERMISSIONS = 0o1777;
+/** Whoever owns a folder has to be able to unpack into it and to delete it. */
+export const OWNER_USES_FOLDER = 0o700;
+export const OWNER_READS = 0o400;
+/** What a name that is not UTF-8 has after decoding. */
+const UNDECODED = "\uFFFD";
+
+export interface PackOptions extends PutOptions {
+  readonly leaveOut: LeaveOut;
+  /** Called for each file. */
+  readonly onFile?: () => void;
+}
+
+interface TarEntry {
+  /** With forward slashes, relative to the root. */
+  readonly path: string;
+  readonly kind: "file" | "directory" | "link";
+}
+
+/** The tree of `root` in pieces. */
+export async function* packTree(root: string, options: PackOptions): AsyncGenerator<Uint8Array> {
+  for await (const entry of walk(root, "", options.leaveOut)) {
+    const { path } = entry;
+    if (entry.kind === "directory") {
+      const mode = ((await lstat(join(root, path))).mode & FOLDER_PERMISSIONS) | OWNER_USES_FOLDER;
+      yield* header({ path: `${path}/`, type: "5", mode, size: 0, target: "" });
+    } else if (entry.kind === "link") {
+      const target = await linkTarget(root, path, options.linksOut ?? "refuse");
+      yield* header({ path, type: "2", mode: MODE_LINK, size: 0, target });
+    } else {
+      yield* packFile(root, path);
+      options.onFile?.();
+    }
+  }
+  yield new Uint8Array(2 * BLOCK_BYTES);
+}
+
+/**
+ * Small files are read synchronously: for the tens of thousands in a node_modules that is several times faster, and the caller
+ * writes a piece, and so lets others run, every few milliseconds.
+ */
+async function* packFile(root: string, path: string): AsyncGenerator<Uint8Array> {
+  const file = openSync(join(root, path), "r");
+  let size: number;
+  try {
+    const { mode, size: bytes } = fstatSync(file);
+    size = bytes;
+    if (size > TREE_BYTES_MAX) throw tooLarge(`${path} alone has ${inMegabytes(size)}`);
+    yield* header({ path, type: "0", mode: (mode & PERMISSIONS) | OWNER_READS, size, target: "" });
+    if (size <= PIECE_BYTES) {
+      const content = new Uint8Array(size);
+      if (readSync(file, content, 0, size, 0) !== size) throw changed(path);
+      yield content;
+    }
+  } finally {
+    closeSync(file);
+  }
+  if (size > PIECE_BYTES) yield* largeContent(root, path, size);
+  yield padding(size);
+}
+
+/** Exactly `size` bytes: a file that grows meanwhile must not come out longer than its header says. */
+async function* largeContent(root: string, path: string, size: number): AsyncGenerator<Uint8Array> {
+  await using file = await open(join(root, path), "r");
+  for (let position = 0; position < size;) {
+    const piece = new Uint8Array(Math.min(PIECE_BYTES, size - position));
+    const { bytesRead } = await file.read(piece, 0, piece.length, position);
+    if (bytesRead === 0) throw changed(path);
+    yield piece.subarray(0, bytesRead);
+    position += bytesRead;
+  }
+}
+
+async function* walk(root: string, folder: string, leaveOut: LeaveOut): AsyncGenerator<TarEntry> {
+  const entries = await readdir(join(root, folder), { withFileTypes: true });
+  const byName = entries.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  for (const entry of byName) {
+    const path = folder === "" ? entry.name : `${folder}/${entry.name}`;
+    if (leaveOut(path, entry.isDirectory())) continue;
+    if (entry.name.includes(UNDECODED)) await refuseUndecoded(root, folder, path);
+    if (entry.isSymbolicLink()) yield { path, kind: "link" };
+    else if (entry.isFile()) yield { path, kind: "file" };
+    else if (entry.isDirectory()) {
+      yield { path, kind: "directory" };
+      yield* walk(root, path, leaveOut);
+    }
+    // Sockets, pipes and devices have no content to keep.
+  }
+}
+
+/** A name can contain the replacement character itself. Then there is a file of this name. */
+async function refuseUndecoded(root: string, folder: string, path: string): Promise<void> {
+  const isThere = await lstat(join(root, path)).then(
+    () => true,
+    () => false,
+  );
+  if (isThere) return;
+  const where = folder === "" ? "" : ` in ${folder}`;
+  throw invalid(`The file name "${posix.basename(path)}"${where} is not valid UTF-8. Rename the file.`);
+}
+
+/** Where a link leads, relative to its folder if that is inside of the tree: so it also holds where the tree is unpacked. */
+async function linkTarget(root: string, path: string, linksOut: "refuse" | "keep"): Promise<string> {
+  const target = await readlink(join(root, path));
+  const folder = resolve(root, posix.dirname(path));
+  const goal = resolve(folder, target);
+  const isInside = isWithin(root, goal) && (linksOut === "keep" || !(await leavesByLinks(root, path)));
+  if (isInside) return withSlashes(isAbsolute(target) ? relative(folder, goal) || "." : target);
+  if (linksOut === "keep") return withSlashes(target);
+  throw invalid(
+    `The link ${path} leads out of the application, to ${target}. Replace it by a copy, or deploy a workspace that contains both.`,
+  );
+}
+
+function isWithin(root: string, path: string): boolean {
+  const fromRoot = relative(resolve(root), path);
+  return fromRoot !== ".." && !/^\.\.[\\/]/.test(fromRoot) && !isAbsolute(fromRoot);
+}
+
+/** Detects a target that only appears to be inside: with `a/up -> ..`, the target `a/up/..` is the parent of the root. */
+async function leavesByLinks(root: string, path: string): Promise<boolean> {
+  const goal = await realpath(join(root, path)).catch(() => undefined);
+  return goal !== undefined && !isWithin(await realpath(root), goal);
+}
+
+function withSlashes(path: string): string {
+  return process.platform === "win32" ? path.replaceAll("\\", "/") : path;
+}
+
+export function tooLarge(what: string): TerminalError {
+  const message = `${what}; all files together may have ${inMegabytes(TREE_BYTES_MAX)}.`;
+  return new TerminalError(message, { code: "upload_too_large", status: 413 });
+}
+
+function inMegabytes(bytes: number): string {
+  return `${Math.ceil(bytes / PIECE_BYTES).toLocaleString("en-US")} MB`;
+}
+
+function invalid(message: string): TerminalError {
+  return new TerminalError(message, { code: "source_invalid", status: 400 });
+}
+
+function changed(path: string): Error {
+  return new Error(`${path} was changed while it was read.`);
+}

@@ -1,0 +1,230 @@
+/**
+ * A node whose pods really run: a kubelet and containerd. They have mounts, processes and a cgroup of their own, so a node that is killed
+ * takes all of its pods with it, as a machine does. The pods' bridge is in the network of this process, which has to be its own
+ * (own-network.ts). It pulls from registries on loopback without TLS, and from those with the API server's certificate. There is no DNS.
+ */
+
+import { execFileSync } from "node:child_process";
+import { createHash, randomBytes } from "node:crypto";
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmdirSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+
+import { takeFreePort } from "../src/network/free-port.ts";
+import {
+  isInstalled,
+  KUBERNETES_PATH,
+  kubernetesMissing,
+  type KubernetesCluster,
+} from "./kubernetes-cluster.ts";
+import { isInOwnNetwork, OWN_ADDRESS, ownNetworkMissing } from "./own-network.ts";
+import { ServerProcess } from "./server-process.ts";
+
+const CNI_PROGRAMS = "/usr/lib/cni";
+const CGROUPS = "/sys/fs/cgroup";
+const PAUSE = "localhost/pause:1";
+const REMOVE_TRIES = 200;
+const REMOVE_MS = 50;
+
+/** Runs in the node's folder. A kubelet changes settings of the whole kernel unless it finds them as it wants them, so files cover them. */
+const START = `set -e
+for folder in /run /var/lib /var/log; do mount -t tmpfs tmpfs $folder; done
+for setting in vm/overcommit_memory=1 vm/panic_on_oom=0 kernel/panic=10 kernel/panic_on_oops=1 \\
+  kernel/keys/root_maxkeys=1000000 kernel/keys/root_maxbytes=25000000; do
+  file=$(mktemp -p /run); echo \${setting#*=} > $file; mount --bind $file /proc/sys/\${setting%=*}
+done
+containerd --config containerd.toml --log-level warn &
+until [ -S /run/containerd/containerd.sock ]; do kill -0 $!; sleep 0.1; done
+ctr --namespace k8s.io images import pause.tar
+exec kubelet --config kubelet.json "$@"`;
+
+/** Why no node can be started here. Undefined if one can. */
+export function nodeMissing(): string | undefined {
+  const isThere =
+    ["containerd", "runc", "catatonit", "iptables"].every(isInstalled) &&
+    existsSync(join(CNI_PROGRAMS, "bridge"));
+  const how =
+    "needs containerd: apt-get install containerd runc catatonit containernetworking-plugins iptables";
+  return kubernetesMissing() ?? ownNetworkMissing() ?? (isThere ? undefined : how);
+}
+
+let nodesStarted = 0;
+
+export class KubernetesNode implements AsyncDisposable {
+  readonly name: string;
+  readonly #cluster: KubernetesCluster;
+  readonly #folder: string;
+  readonly #cgroup = `slipway-node-${randomBytes(4).toString("hex")}`;
+  readonly #server = new ServerProcess();
+
+  private constructor(cluster: KubernetesCluster, name: string) {
+    this.name = name;
+    this.#cluster = cluster;
+    this.#folder = join(cluster.folder, name);
+  }
+
+  /** Resolves when the cluster gives it pods. */
+  static async start(cluster: KubernetesCluster, name: string): Promise<KubernetesNode> {
+    if (!isInOwnNetwork()) throw new Error("A node needs a network namespace of its own: enterOwnNetwork().");
+    const node = new KubernetesNode(cluster, name);
+    try {
+      await node.#start(++nodesStarted);
+    } catch (error) {
+      await node.kill();
+      throw error;
+    }
+    return node;
+  }
+
+  async #start(number: number): Promise<void> {
+    const folder = this.#folder;
+    mkdirSync(join(folder, "cni"), { recursive: true });
+    writeFileSync(join(folder, "cni", "pods.conflist"), JSON.stringify(networkOf(number)));
+    writeFileSync(join(folder, "containerd.toml"), containerdSettings(folder));
+    writeFileSync(
+      join(folder, "kubelet.json"),
+      JSON.stringify(kubeletSettings(this.#cgroup, await takeFreePort())),
+    );
+    writePauseImage(folder);
+    for (const hierarchy of hierarchies()) mkdirSync(join(hierarchy, this.#cgroup));
+    const apart = ["--mount", "--pid", "--uts", "--fork", "--kill-child", "--mount-proc", `--wd=${folder}`];
+    const flags = [
+      `--kubeconfig=${this.#cluster.kubeconfig}`,
+      `--hostname-override=${this.name}`,
+      `--node-ip=${OWN_ADDRESS}`,
+      `--root-dir=${join(folder, "kubelet")}`,
+    ];
+    await this.#server.start({
+      command: "unshare",
+      args: [...apart, "catatonit", "--", "sh", "-c", START, "sh", ...flags],
+      environment: { PATH: KUBERNETES_PATH, SSL_CERT_FILE: this.#cluster.certificateFile },
+      health: async () => {
+        const node = (await this.#cluster.read(`/api/v1/nodes/${this.name}`)) ?? "";
+        return node.includes('"KubeletReady"') && !node.includes('"NoSchedule"');
+      },
+    });
+  }
+
+  /** As a machine that loses its power: the cluster is not told. */
+  async kill(): Promise<void> {
+    await this.#server.kill();
+    for (const hierarchy of hierarchies()) await removeCgroup(join(hierarchy, this.#cgroup));
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.kill();
+  }
+}
+
+/** Makes the cluster's services work: their addresses for pods, and their node ports on loopback. One cluster of a network can have that. */
+export async function startKubeProxy(cluster: KubernetesCluster, node: KubernetesNode): Promise<void> {
+  // With zeros, it leaves the settings of the whole kernel alone.
+  const untouched = { "conntrack-max-per-core": 0, "oom-score-adj": 0 };
+  await cluster.run("kube-proxy", {
+    kubeconfig: cluster.kubeconfig,
+    "hostname-override": node.name,
+    "nodeport-addresses": "127.0.0.0/8",
+    ...untouched,
+  });
+}
+
+function networkOf(number: number) {
+  const ipam = { type: "host-local", subnet: `10.201.${number}.0/24`, routes: [{ dst: "0.0.0.0/0" }] };
+  const bridge = { type: "bridge", bridge: `pods${number}`, isGateway: true, hairpinMode: true, ipam };
+  return { cniVersion: "0.4.0", name: "pods", plugins: [bridge] };
+}
+
+function containerdSettings(folder: string): string {
+  return `version = 2
+root = "${folder}/containerd"
+disabled_plugins = ["io.containerd.internal.v1.opt"]
+[plugins."io.containerd.grpc.v1.cri"]
+sandbox_image = "${PAUSE}"
+# A machine that is a container itself may allow neither.
+restrict_oom_score_adj = true
+disable_apparmor = true
+[plugins."io.containerd.grpc.v1.cri".cni]
+bin_dir = "${CNI_PROGRAMS}"
+conf_dir = "${folder}/cni"
+`;
+}
+
+function kubeletSettings(cgroup: string, port: number) {
+  return {
+    apiVersion: "kubelet.config.k8s.io/v1beta1",
+    kind: "KubeletConfiguration",
+    address: OWN_ADDRESS,
+    port,
+    healthzPort: 0,
+    authentication: { anonymous: { enabled: true }, webhook: { enabled: false } },
+    authorization: { mode: "AlwaysAllow" },
+    cgroupRoot: `/${cgroup}`,
+    failSwapOn: false,
+    oomScoreAdj: 0,
+    makeIPTablesUtilChains: false,
+    resolvConf: "",
+    volumePluginDir: "/var/lib/volume-plugins",
+    nodeLeaseDurationSeconds: 8,
+    // However full the machine's disk is, no pod is evicted and no image deleted.
+    evictionHard: { "memory.available": "0%" },
+    imageGCHighThresholdPercent: 100,
+    localStorageCapacityIsolation: false,
+  };
+}
+
+/** The first container of each pod only holds its namespaces. `catatonit -P` does that, and needs no library. */
+function writePauseImage(folder: string): void {
+  const tar = (...words: readonly string[]) => execFileSync("tar", ["-cf", ...words], { cwd: folder });
+  const program = execFileSync("sh", ["-c", "command -v catatonit"], {
+    env: { PATH: KUBERNETES_PATH },
+    encoding: "utf8",
+  });
+  copyFileSync(program.trim(), join(folder, "pause"));
+  tar("layer.tar", "pause");
+  const digest = createHash("sha256")
+    .update(readFileSync(join(folder, "layer.tar")))
+    .digest("hex");
+  const config = {
+    os: "linux",
+    architecture: process.arch === "x64" ? "amd64" : process.arch,
+    config: { Entrypoint: ["/pause", "-P"] },
+    rootfs: { type: "layers", diff_ids: [`sha256:${digest}`] },
+  };
+  writeFileSync(join(folder, "config.json"), JSON.stringify(config));
+  writeFileSync(
+    join(folder, "manifest.json"),
+    JSON.stringify([{ Config: "config.json", RepoTags: [PAUSE], Layers: ["layer.tar"] }]),
+  );
+  tar("pause.tar", "manifest.json", "config.json", "layer.tar");
+}
+
+/** Version 2 of cgroups has one tree, version 1 one for each controller. */
+function hierarchies(): readonly string[] {
+  return existsSync(join(CGROUPS, "cgroup.controllers")) ? [CGROUPS] : foldersIn(CGROUPS);
+}
+
+/** Waits for the processes that the kernel is still ending. */
+async function removeCgroup(path: string): Promise<void> {
+  for (let tries = 1; existsSync(path); tries++) {
+    for (const inner of foldersIn(path)) await removeCgroup(inner);
+    try {
+      rmdirSync(path);
+    } catch (error) {
+      if (tries === REMOVE_TRIES) throw error;
+      await delay(REMOVE_MS);
+    }
+  }
+}
+
+function foldersIn(path: string): readonly string[] {
+  const entries = readdirSync(path, { withFileTypes: true });
+  return entries.filter((entry) => entry.isDirectory()).map(({ name }) => join(path, name));
+}

@@ -1,0 +1,68 @@
+/** The registry of the Distribution project on a free port of loopback, for tests and demonstrations. */
+
+import { spawnSync } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+import { takeFreePort } from "../src/network/free-port.ts";
+import { ServerProcess } from "./server-process.ts";
+
+export const REGISTRY_LOGIN = { username: "ada", password: "hunter2" } as const;
+/** Of that password, by bcrypt. */
+const HASH = "$2b$04$1Qct/WWfd6Hw15llFgBhGulpNwIACnmUZszRIg4eJ3txXf3l8sV4q";
+
+/** Why it cannot be started here. Undefined if it can. */
+export function registryMissing(): string | undefined {
+  const isThere = spawnSync("docker-registry", ["--version"]).status === 0;
+  return isThere ? undefined : "needs docker-registry: apt-get install docker-registry";
+}
+
+export class RegistryServer implements AsyncDisposable {
+  /** With its port. */
+  readonly host: string;
+  /** For `--registry-auth`: a config.json with `REGISTRY_LOGIN`. */
+  readonly authFile: string;
+  readonly #settingsFile: string;
+  readonly #server = new ServerProcess();
+
+  private constructor(folder: string, port: number) {
+    this.host = `127.0.0.1:${port}`;
+    this.authFile = join(folder, "config.json");
+    this.#settingsFile = join(folder, "settings.yml");
+  }
+
+  /** Makes its files in `folder`, and starts it. `auth` is that part of its settings; without it, it asks for `REGISTRY_LOGIN`. */
+  static async start(folder: string, auth?: object): Promise<RegistryServer> {
+    const registry = new RegistryServer(folder, await takeFreePort());
+    const { username, password } = REGISTRY_LOGIN;
+    const htpasswd = { realm: "test", path: join(folder, "htpasswd") };
+    const settings = {
+      version: 0.1,
+      log: { level: "error", accesslog: { disabled: true } },
+      storage: { filesystem: { rootdirectory: folder } },
+      http: { addr: registry.host },
+      auth: auth ?? { htpasswd },
+    };
+    const auths = { [registry.host]: { auth: btoa(`${username}:${password}`) } };
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(htpasswd.path, `${username}:${HASH}\n`);
+    writeFileSync(registry.authFile, JSON.stringify({ auths }));
+    writeFileSync(registry.#settingsFile, JSON.stringify(settings));
+    await registry.restart();
+    return registry;
+  }
+
+  /** Starts it on the same files and port. */
+  restart(): Promise<void> {
+    const args = ["serve", this.#settingsFile];
+    return this.#server.start({ command: "docker-registry", args, health: `http://${this.host}/v2/` });
+  }
+
+  kill(): Promise<void> {
+    return this.#server.kill();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.kill();
+  }
+}
