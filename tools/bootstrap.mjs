@@ -2,7 +2,7 @@
 // the lock file says, then hand over to the Node this repository pins. Plain JavaScript without dependencies, because it
 // runs before there are any.
 //
-//   node tools/bootstrap.mjs start|test|package|bench|sim|crucible|fuzz|interop [arguments]
+//   node tools/bootstrap.mjs start|test|package|bench|sim|fault-tests|fuzz|interop [arguments]
 
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -24,7 +24,7 @@ const ENTRIES = {
   package: "tools/package/main.ts",
   bench: "bench/src/main.ts",
   sim: "packages/simulator/src/main.ts",
-  crucible: "crucible/src/main.ts",
+  "fault-tests": "fault-tests/src/main.ts",
   fuzz: "fuzz/src/main.ts",
   interop: "interop/src/main.ts",
 };

@@ -32,7 +32,7 @@ export function isTestFile(path: string): boolean {
 
 /** Whether a file is of a program that tries or measures the product. None of them is in a package that users get. */
 export function isHarness(path: string): boolean {
-  return /^(bench|crucible|fuzz|interop|packages\/(simulator|testkit))\//.test(path);
+  return /^(bench|fault-tests|fuzz|interop|packages\/(simulator|testkit))\//.test(path);
 }
 
 function walk(folder: string): string[] {

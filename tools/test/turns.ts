@@ -17,7 +17,7 @@ export const TURNS: readonly (readonly string[])[] = [
   ],
   ["tools/package/", "packages/server/", "interop/src/go/", "examples/src/go.", "interop/src/python/"],
   [
-    "crucible/",
+    "fault-tests/",
     "packages/log-nats/",
     "packages/log-postgres/",
     "packages/storage/",

@@ -1,4 +1,4 @@
-/** The command lines of the harnesses: bench, crucible, fuzz and simulator. */
+/** The command lines of the harnesses: bench, fault-tests, fuzz and simulator. */
 import { parseArgs, type ParseArgsOptionsConfig } from "node:util";
 
 const EXIT_USAGE = 2;

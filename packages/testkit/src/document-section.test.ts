@@ -16,7 +16,7 @@ describe("a section that a program writes", () => {
   });
 
   it("leaves the sections of others alone", () => {
-    const both = withSection(page, "crucible", "kills");
+    const both = withSection(page, "fault-tests", "kills");
     assert.equal(withSection(both, "fuzz", "two"), both.replace("one", "two"));
   });
 });

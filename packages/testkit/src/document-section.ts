@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 
 const RELIABILITY = fileURLToPath(new URL("../../../docs/reliability.md", import.meta.url));
 
-/** `name` is that of the marks: "simulator", "crucible", "fuzz", "compatibility". */
+/** `name` is that of the marks: "simulator", "fault-tests", "fuzz", "compatibility". */
 export function writeSection(name: string, text: string, document: string = RELIABILITY): void {
   writeFileSync(document, withSection(readFileSync(document, "utf8"), name, text));
 }

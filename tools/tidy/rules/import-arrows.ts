@@ -24,7 +24,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   apps: ["sdk", "client", "server", "console", "protocol"],
   examples: ["sdk", "client", "server"],
   bench: ["server", "sdk", "testkit"],
-  crucible: ["server", "sdk", "client", "protocol", "testkit"],
+  "fault-tests": ["server", "sdk", "client", "protocol", "testkit"],
   fuzz: ["server", "sdk", "engine", "protocol", "testkit"],
   interop: ["server", "sdk", "engine", "protocol", "testkit"],
   tools: [],

@@ -14,7 +14,14 @@ export class SmallFileSystem implements Disposable {
 
   /** `path` is an empty directory. */
   constructor(path: string, bytes: number) {
-    const { status, stderr } = spawnSync("mount", ["-t", "tmpfs", "-o", `size=${bytes}`, "crucible", path]);
+    const { status, stderr } = spawnSync("mount", [
+      "-t",
+      "tmpfs",
+      "-o",
+      `size=${bytes}`,
+      "fault-tests",
+      path,
+    ]);
     if (status !== 0) throw new Error(`cannot mount a file system at ${path}: ${String(stderr)}`);
     this.path = path;
     this.#forget = atExit(() => this.#unmount());

@@ -10,13 +10,13 @@ const TIMEOUT_MS = 900_000;
 /** On a busy machine a run of seconds may be over before its fault had anything to hit. That is no finding: it is tried again. */
 const TRIES_MAX = 3;
 
-/** `CRUCIBLE_SEED` repeats the choices of an earlier run. An experiment that cannot be carried out here is no test here. */
+/** `FAULT_SEED` repeats the choices of an earlier run. An experiment that cannot be carried out here is no test here. */
 export function testShortly(experiment: Experiment): void {
   const { name, tries, needs } = experiment;
   const lacking = missing(needs);
   if (lacking !== undefined) {
     // The test run shows lines that begin so.
-    console.log(`NOT TRIED: crucible, ${name}: ${lacking}`);
+    console.log(`NOT TRIED: fault-tests, ${name}: ${lacking}`);
     return;
   }
   test(
@@ -25,14 +25,16 @@ export function testShortly(experiment: Experiment): void {
     async (t) => {
       const run = (chosen: number): Promise<Result> =>
         runExperiment(experiment, { length: "short", seed: chosen, say: (text) => t.diagnostic(text) });
-      const seed = Number(process.env["CRUCIBLE_SEED"] ?? Date.now() % 1_000_000);
-      t.diagnostic(`CRUCIBLE_SEED=${seed}`);
+      const seed = Number(
+        process.env["FAULT_SEED"] ?? process.env["CRUCIBLE_SEED"] ?? Date.now() % 1_000_000,
+      );
+      t.diagnostic(`FAULT_SEED=${seed}`);
       let result = await run(seed);
       for (let tries = 1; tries < TRIES_MAX && provesNothing(result); tries++) {
         t.diagnostic(complaintsOf(result).join("; "));
         result = await run(seed + tries);
       }
-      assert.deepEqual(complaintsOf(result), [], `repeat it with CRUCIBLE_SEED=${seed}`);
+      assert.deepEqual(complaintsOf(result), [], `repeat it with FAULT_SEED=${seed}`);
     },
   );
 }

@@ -97,7 +97,7 @@ function addressOn(wire: Wire, number: number): string {
 
 /** Files below this path are in memory, until this process ends. */
 export function mountMemory(path: string): void {
-  execFileSync("mount", ["-t", "tmpfs", "crucible", path]);
+  execFileSync("mount", ["-t", "tmpfs", "fault-tests", path]);
 }
 
 function ip(words: string): void {

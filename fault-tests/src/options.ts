@@ -16,7 +16,7 @@ export type Options = {
 
 export const HELP = `Runs real processes under real faults and verifies every acknowledgement.
 
-  npm run crucible -- [options]
+  npm run test:faults -- [options]
 
   --short         seconds instead of minutes for each experiment; what npm run test:long runs
   --only NAME     only this experiment (repeatable); --help lists them

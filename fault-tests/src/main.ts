@@ -1,4 +1,4 @@
-/** `npm run crucible`. */
+/** `npm run test:faults`. */
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -30,8 +30,8 @@ async function main(): Promise<number> {
   if (json !== undefined) writeFileSync(json, `${JSON.stringify({ seed, length, results }, null, 2)}\n`);
   // Rows of several runs have no command in common.
   if (options.write && options.only.length > 0)
-    writeSection("crucible", markdownTable(results, readSection("crucible")));
-  else if (options.write) writeSection("crucible", `${provenance(options)}\n\n${markdownTable(results)}`);
+    writeSection("fault-tests", markdownTable(results, readSection("fault-tests")));
+  else if (options.write) writeSection("fault-tests", `${provenance(options)}\n\n${markdownTable(results)}`);
   return results.some((result) => complaintsOf(result).length > 0) ? 1 : 0;
 }
 
@@ -65,5 +65,5 @@ function verdictOf(result: Result): string {
 
 function provenance({ seed, length }: Options): string {
   const again = `${length === "short" ? "--short " : ""}--seed ${seed}`;
-  return `Made by \`npm run crucible -- ${again}\` on Node ${process.versions.node}, ${process.platform}-${process.arch}.`;
+  return `Made by \`npm run test:faults -- ${again}\` on Node ${process.versions.node}, ${process.platform}-${process.arch}.`;
 }
