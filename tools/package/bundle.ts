@@ -8,6 +8,7 @@ import { build, type BuildOptions, type Message, type Plugin } from "esbuild";
 import { ROOT } from "../source-files.ts";
 import { bundlePage, CONSOLE, embedConsole } from "./console.mjs";
 import { embedThreads } from "./embed-threads.mjs";
+import { LICENSES_FILE, licensesOf } from "./licenses.mjs";
 import { wrapTopLevelAwait } from "./top-level-await.ts";
 
 const MAIN = "packages/cli/src/main.ts";
@@ -23,18 +24,20 @@ const KNOW_THEIR_PLACE: ReadonlySet<string> = new Set([
 const OPTIONS: BuildOptions = { absWorkingDir: ROOT, target: "node24" };
 
 export async function bundleProgram(): Promise<string> {
-  const { outputFiles, warnings } = await build({
+  const inputs = new Set<string>();
+  const { metafile, outputFiles, warnings } = await build({
     ...OPTIONS,
     entryPoints: [MAIN],
     bundle: true,
     // Node 24 runs embedded programs as CommonJS only.
     format: "cjs",
     platform: "node",
+    metafile: true,
     write: false,
     logLevel: "silent",
     plugins: [
       bodyInFunction(join(ROOT, MAIN)),
-      embedThreads(build, OPTIONS),
+      embedThreads(build, OPTIONS, inputs),
       embedConsole(await bundlePage(build, ROOT, CONSOLE)),
     ],
   });
@@ -43,7 +46,8 @@ export async function bundleProgram(): Promise<string> {
   if (problems.length > 0 || output === undefined) {
     throw new Error(`Cannot bundle ${MAIN}:\n${problems.join("\n")}`);
   }
-  return output.text;
+  const licenses = licensesOf(ROOT, [...inputs, ...Object.keys(metafile.inputs)]);
+  return `${output.text}/* ${LICENSES_FILE}\n\n${licenses.replaceAll("*/", "* /")}*/\n`;
 }
 
 /** CommonJS knows no `await` outside of functions. */

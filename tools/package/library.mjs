@@ -15,6 +15,7 @@ import { bundlePage, CONSOLE, DASHBOARD, embedConsole } from "./console.mjs";
 import { declarationsOf } from "./declarations.mjs";
 import { embedThreads } from "./embed-threads.mjs";
 import { LIBRARY, PORTABLE, PROGRAMS } from "./entry-points.mjs";
+import { LICENSES_FILE, licensesOf } from "./licenses.mjs";
 
 /** What is in dist/ beside them (the executable) is left alone. */
 const FOLDERS = ["console", "node", "portable", "slipway", "types"];
@@ -120,7 +121,7 @@ async function compile(build) {
     define: { "Promise.withResolvers": "withResolvers" },
     inject: [`${HERE}/older-node.mjs`],
     alias: { "node:sqlite": join(root, HERE, "sqlite.mjs") },
-    // The drivers of shared logs and outboxes are installed by those who need one.
+    // Packages that only a workspace depends on are bundled. The drivers of shared logs and outboxes are installed by those who need one.
     external: Object.keys({ ...dependencies, ...peerDependencies }),
   };
   /** @type {Set<string>} */
@@ -162,6 +163,7 @@ async function compile(build) {
         files.set(name, Buffer.from(text.replace(/^\/\/# sourceMappingURL=.*\n$/m, "")));
     }
   }
+  files.set(`node/${LICENSES_FILE}`, Buffer.from(licensesOf(root, inputs)));
   return { files, inputs };
 }
 
