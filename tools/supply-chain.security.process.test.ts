@@ -10,6 +10,8 @@ import { ROOT } from "./source-files.ts";
 
 const TIMEOUT = { timeout: 300_000 };
 const RUNTIME_DEPENDENCIES_MAX = 3;
+/** Dependencies of workspaces that are bundled into the package and not installed with it. */
+const BUNDLED = ["jose"];
 const LICENCES = new Set([
   "MIT",
   "Apache-2.0",
@@ -84,7 +86,7 @@ test("a dependency is asked for by its exact version, the one that the workspace
     .filter(([name]) => !name.startsWith("@holdfast/"));
   // The drivers of shared logs are installed by those who need one, in a version that they choose.
   const drivers = published.peerDependencies ?? {};
-  const own = outside.filter(([name]) => !(name in drivers));
+  const own = outside.filter(([name]) => !(name in drivers) && !BUNDLED.includes(name));
   assert.deepEqual(published.dependencies, Object.fromEntries(own));
   for (const name of Object.keys(drivers))
     assert.ok(

@@ -263,6 +263,11 @@ function suite(source: () => Promise<string>) {
     assert.deepEqual(readdirSync(binary(".bin")), ["holdfast"]);
   });
 
+  it("contains the license of a bundled package", () => {
+    const licenses = readFileSync(binary("holdfast/dist/node/THIRD-PARTY-LICENSES.txt"), "utf8");
+    assert.ok(licenses.includes(readFileSync(join(ROOT, "node_modules/jose/LICENSE.md"), "utf8").trim()));
+  });
+
   it("contains every file that its package.json names, and the sources that its maps lead to", () => {
     const root = binary("holdfast");
     const {

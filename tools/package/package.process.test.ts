@@ -1,6 +1,6 @@
 /** The executable, alone in a folder and with an empty environment: it needs nothing but itself. */
 import assert from "node:assert/strict";
-import { copyFileSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { before, describe, it } from "node:test";
@@ -139,6 +139,15 @@ describe("the executable", { timeout: 900_000 }, () => {
     );
     await dev.next("reloaded");
     assert.equal(await (await post(url, "Ada")).json(), "Welcome Ada");
+  });
+
+  it("contains the licenses of the bundled packages", () => {
+    const bytes = readFileSync(executable);
+    // `pg` is in a thread's program.
+    for (const path of ["jose/LICENSE.md", "pg/LICENSE"]) {
+      const text = readFileSync(join(ROOT, "node_modules", path), "utf8").trim();
+      assert.ok(bytes.includes(text), path);
+    }
   });
 
   it("puts nothing beside itself", () => {

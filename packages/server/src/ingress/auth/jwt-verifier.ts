@@ -5,7 +5,7 @@
 
 import { hash } from "node:crypto";
 
-import { isSignedWith, parseJwt, subjectOf, TokenRefused, type JwtRules } from "./jwt.ts";
+import { isValidWith, screenJwt, TokenRefused, type JwtRules, type UnverifiedJwt } from "./jwt.ts";
 import type { KeySet } from "./key-set.ts";
 import type { TokenVerifier } from "./principal.ts";
 
@@ -28,6 +28,8 @@ export class JwtVerifier implements TokenVerifier {
   readonly #onRefused: (reason: string) => void;
   /** Valid tokens by digest, the least recently verified first. */
   readonly #remembered = new Map<string, Remembered>();
+  /** Signature checks in flight, by digest of the token. */
+  readonly #checks = new Map<string, Promise<boolean>>();
 
   constructor(rules: JwtRules, keys: KeySet, now: () => number, onRefused: (reason: string) => void) {
     this.#rules = rules;
@@ -48,7 +50,7 @@ export class JwtVerifier implements TokenVerifier {
 
   async verify(token: string): Promise<string | undefined> {
     const digest = digestOf(token);
-    const seen = await this.#verify(token).catch((error: unknown) => {
+    const seen = await this.#verify(token, digest).catch((error: unknown) => {
       if (!(error instanceof TokenRefused)) throw error;
       this.#onRefused(error.message);
       return undefined;
@@ -59,15 +61,29 @@ export class JwtVerifier implements TokenVerifier {
     return seen?.principal;
   }
 
-  async #verify(token: string): Promise<Remembered> {
-    // Reject what cannot be valid before fetching the issuer's keys.
-    const jwt = parseJwt(token, this.#rules);
-    const subject = subjectOf(jwt.claims, this.#rules, this.#now());
-    if (!(await this.#keys.hasOne(jwt, (key) => isSignedWith(jwt, key))))
+  async #verify(token: string, digest: string): Promise<Remembered> {
+    const now = this.#now();
+    const jwt = screenJwt(token, this.#rules, now);
+    if (!(await this.#checkSignature(token, digest, jwt, now)))
       throw new TokenRefused("its signature is by no key of ingress.jwt.jwksUrl that fits its alg and kid");
-    const expiresAt = subject.expiresAt + this.#rules.clockSkewMs;
+    const expiresAt = jwt.expiresAt + this.#rules.clockSkewMs;
     const believedUntil = Math.min(expiresAt, this.#now() + BELIEVED_MS);
-    return { principal: subject.principal, believedUntil, expiresAt };
+    return { principal: jwt.principal, believedUntil, expiresAt };
+  }
+
+  /**
+   * Concurrent requests with the same token share one check, so they continue in the order in which they arrived. Separate checks
+   * could leave the thread pool in any order.
+   */
+  #checkSignature(token: string, digest: string, jwt: UnverifiedJwt, now: number): Promise<boolean> {
+    let check = this.#checks.get(digest);
+    if (check === undefined) {
+      check = this.#keys
+        .hasOne(jwt, (key) => isValidWith(token, key, this.#rules, now))
+        .finally(() => this.#checks.delete(digest));
+      this.#checks.set(digest, check);
+    }
+    return check;
   }
 
   #remember(digest: string, seen: Remembered): void {

@@ -263,6 +263,42 @@ describe("a token with good signature", () => {
   });
 });
 
+describe("verification", () => {
+  freshForEachTest();
+  it("completes in order of arrival for concurrent requests with one token", async (t) => {
+    const own = verifier();
+    assert.equal(await own.verify(tokenOf("EdDSA", now)), "ada");
+    const checks = t.mock.method(crypto.subtle, "verify");
+    const token = tokenOf("ES512", now);
+    const arrived = Array.from({ length: 50 }, (_, n) => n);
+    const completed: number[] = [];
+    await Promise.all(arrived.map((n) => own.verify(token).then(() => completed.push(n))));
+    assert.deepEqual(completed, arrived);
+    assert.equal(checks.mock.callCount(), 1);
+  });
+
+  it("rejects invalid claims without keys, so that they get 401 while the issuer is down", async () => {
+    fetchKeys = () => Promise.reject(new Error("down"));
+    for (const claims of [{ exp: 1 }, { iss: "other" }, { aud: "other" }])
+      assert.equal(await verifier().verify(tokenOf("ES256", now, { claims })), undefined);
+    assert.equal(fetches, 0);
+  });
+
+  it("compares times in milliseconds", async () => {
+    now += 700;
+    const own = verifier({ clockSkewMs: 0 });
+    const at = (ms: number): number => (now + ms) / 1_000;
+    assert.equal(await own.verify(tokenOf("EdDSA", now, { claims: { nbf: at(-100) } })), "ada");
+    assert.equal(await own.verify(tokenOf("EdDSA", now, { claims: { nbf: at(100) } })), undefined);
+    assert.equal(await own.verify(tokenOf("EdDSA", now, { claims: { exp: at(-100) } })), undefined);
+  });
+
+  it("uses a public key that is published for both signing and verifying", async () => {
+    fetchKeys = () => Promise.resolve({ keys: [publicJwk("RS256", { key_ops: ["sign", "verify"] })] });
+    assert.equal(await verifier().verify(tokenOf("RS256", now)), "ada");
+  });
+});
+
 describe("the reason of a refusal", () => {
   freshForEachTest();
   const second = START / 1_000;

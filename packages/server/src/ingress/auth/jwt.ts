@@ -1,47 +1,34 @@
 /**
- * Parses and checks signed tokens (RFC 7519, 7515). The configuration decides which algorithms, keys and claims are accepted, not
- * the token. Of its header only algorithm and key id are used.
+ * The rules for signed tokens (RFC 7519). A token is accepted only if `jwtVerify` of jose accepts its signature and claims.
+ * `screenJwt` runs first and can only reject: it applies the stricter rules of this server, and needs no keys.
  */
 
-import { constants, verify, type KeyObject } from "node:crypto";
+import type { CryptoKey } from "jose";
+import { decodeProtectedHeader } from "jose/decode/protected_header";
+import { JOSEError } from "jose/errors";
+import { decodeJwt } from "jose/jwt/decode";
+import { jwtVerify } from "jose/jwt/verify";
 
 import { isPrincipal } from "./principal.ts";
 
-/** Kind of a key. Decides which algorithms it can be used with. */
-export type KeyKind = "RSA" | "P-256" | "P-384" | "P-521" | "Ed25519";
+export const jwtAlgorithms = [
+  "RS256",
+  "RS384",
+  "RS512",
+  "PS256",
+  "PS384",
+  "PS512",
+  "ES256",
+  "ES384",
+  "ES512",
+  "EdDSA",
+] as const;
 
-type Algorithm = {
-  readonly keyKind: KeyKind;
-  readonly digest: "sha256" | "sha384" | "sha512" | null;
-  readonly isPss?: boolean;
-  /** Length of the signature if it is fixed. */
-  readonly signatureBytes?: number;
-};
+export type JwtAlgorithm = (typeof jwtAlgorithms)[number];
 
-const ALGORITHMS = {
-  RS256: { keyKind: "RSA", digest: "sha256" },
-  RS384: { keyKind: "RSA", digest: "sha384" },
-  RS512: { keyKind: "RSA", digest: "sha512" },
-  PS256: { keyKind: "RSA", digest: "sha256", isPss: true },
-  PS384: { keyKind: "RSA", digest: "sha384", isPss: true },
-  PS512: { keyKind: "RSA", digest: "sha512", isPss: true },
-  ES256: { keyKind: "P-256", digest: "sha256", signatureBytes: 64 },
-  ES384: { keyKind: "P-384", digest: "sha384", signatureBytes: 96 },
-  ES512: { keyKind: "P-521", digest: "sha512", signatureBytes: 132 },
-  EdDSA: { keyKind: "Ed25519", digest: null, signatureBytes: 64 },
-} as const satisfies Record<string, Algorithm>;
-
-export type JwtAlgorithm = keyof typeof ALGORITHMS;
-
-export const jwtAlgorithms: readonly JwtAlgorithm[] = Object.keys(ALGORITHMS) as JwtAlgorithm[];
-
-/** The algorithm of this name. RFC 9864 calls EdDSA by its curve. */
+/** Returns the supported algorithm with this name. RFC 9864 names EdDSA after its curve. */
 export function jwtAlgorithm(name: unknown): JwtAlgorithm | undefined {
   return name === "Ed25519" ? "EdDSA" : jwtAlgorithms.find((known) => known === name);
-}
-
-export function keyKindOf(algorithm: JwtAlgorithm): KeyKind {
-  return ALGORITHMS[algorithm].keyKind;
 }
 
 export type JwtRules = {
@@ -52,15 +39,10 @@ export type JwtRules = {
   readonly clockSkewMs: number;
 };
 
-export type Jwt = {
+/** The contents of a token whose signature is not verified yet. */
+export type UnverifiedJwt = {
   readonly algorithm: JwtAlgorithm;
   readonly keyId: string | undefined;
-  readonly claims: Readonly<Record<string, unknown>>;
-  readonly signed: Uint8Array;
-  readonly signature: Uint8Array;
-};
-
-export type JwtSubject = {
   readonly principal: string;
   /** Wall clock, ms. */
   readonly expiresAt: number;
@@ -69,21 +51,64 @@ export type JwtSubject = {
 /** The reason why a token is invalid, for operators. Never quotes the token. */
 export class TokenRefused extends Error {}
 
+type Fields = Readonly<Record<string, unknown>>;
+
 /** Longest token: the default limit for all headers of a request together. */
 const TOKEN_LENGTH_MAX = 32 * 1024;
 const KEY_ID_LENGTH_MAX = 200;
 /** Accepted `typ` headers. Most issuers write "JWT"; "at+jwt" is for access tokens (RFC 9068). */
 const TYPES = new Set(["jwt", "at+jwt"]);
 
-/** Throws `TokenRefused` if the token is invalid whatever its signature. */
-export function parseJwt(token: string, rules: JwtRules): Jwt {
-  const parts = token.length > TOKEN_LENGTH_MAX ? [] : token.split(".");
-  const [head = "", body = "", tail = ""] = parts;
-  const header = objectOf(head);
-  const claims = objectOf(body);
-  const signature = bytesOf(tail);
-  if (parts.length !== 3 || header === undefined || claims === undefined || signature === undefined)
-    throw new TokenRefused("it is no signed JWT");
+/** Returns true if jose accepts the token with this key at `now`. The signature is verified in Node's thread pool. */
+export async function isValidWith(
+  token: string,
+  key: CryptoKey,
+  rules: JwtRules,
+  now: number,
+): Promise<boolean> {
+  try {
+    await jwtVerify(token, key, {
+      algorithms: rules.algorithms.flatMap((name) => (name === "EdDSA" ? [name, "Ed25519"] : name)),
+      issuer: rules.issuer,
+      audience: [...rules.audiences],
+      requiredClaims: ["sub", "exp"],
+      currentDate: new Date(now),
+      // jose rounds the time down to seconds. The extra second leaves the exact limit to `screenJwt`.
+      clockTolerance: rules.clockSkewMs / 1_000 + 1,
+    });
+    return true;
+  } catch (error) {
+    if (error instanceof JOSEError) return false;
+    throw error;
+  }
+}
+
+/**
+ * Throws `TokenRefused` if the token is invalid at `now` regardless of its signature. jose checks claims only after the signature.
+ * Without this function, an expired token would cause a request for keys, and get 503 instead of 401 while the issuer is down.
+ */
+export function screenJwt(token: string, rules: JwtRules, now: number): UnverifiedJwt {
+  const { header, claims } = decode(token);
+  return { ...screenHeader(header, rules), ...screenClaims(claims, rules, now) };
+}
+
+function decode(token: string): { readonly header: Fields; readonly claims: Fields } {
+  const malformed = "it is no signed JWT";
+  if (token.length > TOKEN_LENGTH_MAX || !token.split(".").every(isCanonical))
+    throw new TokenRefused(malformed);
+  try {
+    return { header: decodeProtectedHeader(token), claims: decodeJwt(token) };
+  } catch {
+    throw new TokenRefused(malformed);
+  }
+}
+
+/** jose ignores the unused bits of base64url, which would give one signature several valid spellings. */
+function isCanonical(part: string): boolean {
+  return part !== "" && Buffer.from(part, "base64url").toString("base64url") === part;
+}
+
+function screenHeader(header: Fields, rules: JwtRules): Pick<UnverifiedJwt, "algorithm" | "keyId"> {
   const { alg, kid, typ } = header;
   const algorithm = jwtAlgorithm(alg);
   if (algorithm === undefined) throw new TokenRefused("its alg is not supported");
@@ -98,13 +123,15 @@ export function parseJwt(token: string, rules: JwtRules): Jwt {
   )
     throw new TokenRefused("its typ is neither JWT nor at+jwt");
   if (kid !== undefined && !(typeof kid === "string" && kid.length <= KEY_ID_LENGTH_MAX))
-    throw new TokenRefused(`its kid is no text of at most ${KEY_ID_LENGTH_MAX} characters`);
-  const signed = Buffer.from(`${head}.${body}`, "latin1");
-  return { algorithm, keyId: kid, claims, signed, signature };
+    throw new TokenRefused(`its kid is not a string of at most ${KEY_ID_LENGTH_MAX} characters`);
+  return { algorithm, keyId: kid };
 }
 
-/** Returns the subject of the claims. Throws `TokenRefused` if they are not valid at `now`. */
-export function subjectOf(claims: Jwt["claims"], rules: JwtRules, now: number): JwtSubject {
+function screenClaims(
+  claims: Fields,
+  rules: JwtRules,
+  now: number,
+): Pick<UnverifiedJwt, "principal" | "expiresAt"> {
   const { iss, aud, sub, exp, nbf, iat } = claims;
   const audiences: readonly unknown[] = Array.isArray(aud) ? aud : [aud];
   if (iss !== rules.issuer) throw new TokenRefused("its iss is not ingress.jwt.issuer");
@@ -125,38 +152,9 @@ export function subjectOf(claims: Jwt["claims"], rules: JwtRules, now: number): 
   return { principal: sub, expiresAt };
 }
 
-/** `key` must be of the kind that the token's algorithm needs. */
-export function isSignedWith({ algorithm, signed, signature }: Jwt, key: KeyObject): boolean {
-  const { digest, isPss = false, signatureBytes = signature.length }: Algorithm = ALGORITHMS[algorithm];
-  if (signature.length !== signatureBytes) return false;
-  const padding = isPss
-    ? { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_DIGEST }
-    : {};
-  return verify(digest, signed, { key, dsaEncoding: "ieee-p1363", ...padding }, signature);
-}
-
 /** Converts a claim in seconds to milliseconds. */
 function timeOf(seconds: unknown): number | undefined {
   return typeof seconds === "number" && Number.isFinite(seconds) && seconds >= 0
     ? seconds * 1_000
     : undefined;
-}
-
-function objectOf(part: string): Readonly<Record<string, unknown>> | undefined {
-  const bytes = bytesOf(part);
-  if (bytes === undefined) return undefined;
-  let value: unknown;
-  try {
-    value = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
-  } catch {
-    return undefined;
-  }
-  if (typeof value !== "object" || value === null || Array.isArray(value)) return undefined;
-  return { __proto__: null, ...value };
-}
-
-/** Accepts only canonical base64url. Otherwise a bit that the decoder ignores would make two valid tokens of one. */
-function bytesOf(part: string): Buffer | undefined {
-  const bytes = Buffer.from(part, "base64url");
-  return part !== "" && bytes.toString("base64url") === part ? bytes : undefined;
 }

@@ -1,13 +1,16 @@
 /**
  * The public keys of an issuer, from the configured URL. A token may name its key by id. If no key fits a signature, the set is
  * fetched again, but not more often than the interval allows, whatever callers send.
+ *
+ * jose imports the keys. Its remote key set is not used, because it discards its keys while the issuer is down, and does not
+ * fetch again when a key is replaced under the same id.
  */
 
-import { createPublicKey, type JsonWebKey, type KeyObject } from "node:crypto";
-
 import { HoldfastError, reasonOf } from "@holdfast/protocol";
+import type { CryptoKey } from "jose";
+import { createLocalJWKSet } from "jose/jwks/local";
 
-import { jwtAlgorithm, keyKindOf, type Jwt, type JwtAlgorithm, type KeyKind } from "./jwt.ts";
+import { jwtAlgorithm, jwtAlgorithms, type JwtAlgorithm, type UnverifiedJwt } from "./jwt.ts";
 
 /** Fetches and parses the document at the configured URL. Rejects if that fails. */
 export type FetchKeys = () => Promise<unknown>;
@@ -19,13 +22,14 @@ export type KeySetOptions = {
   readonly onWarning: (message: string) => void;
 };
 
+/** A published key, imported for one algorithm. */
 type Key = {
   readonly id: string | undefined;
-  readonly kind: KeyKind;
-  /** The only algorithm that the key is for. Undefined: all that fit its kind. */
-  readonly algorithm: JwtAlgorithm | undefined;
-  readonly key: KeyObject;
+  readonly algorithm: JwtAlgorithm;
+  readonly key: CryptoKey;
 };
+
+type KeyCheck = (key: CryptoKey) => Promise<boolean>;
 
 /** Age from which keys are fetched again, ms. Older ones are used only if that fails. */
 const FRESH_MS = 10 * 60_000;
@@ -36,6 +40,7 @@ const KEYS_MAX = 100;
 /** Most keys that are tried for one token. */
 const TRIED_MAX = 10;
 const RSA_BITS_MIN = 2_048;
+const KEY_MEMBERS = new Set(["kty", "crv", "n", "e", "x", "y"]);
 
 export class KeySet {
   readonly #options: KeySetOptions;
@@ -48,29 +53,28 @@ export class KeySet {
     this.#options = options;
   }
 
-  /** True if `isRight` accepts one of the keys that fit the token. Rejects if there are no keys at all. */
-  async hasOne(jwt: Jwt, isRight: (key: KeyObject) => boolean): Promise<boolean> {
+  /** True if `accepts` returns true for one of the keys that match the token. Rejects if there are no keys at all. */
+  async hasOne(jwt: UnverifiedJwt, accepts: KeyCheck): Promise<boolean> {
     const tried = this.#age() <= FRESH_MS ? this.#keys : undefined;
-    if (tried !== undefined && this.#lookUp(jwt).some(isRight)) return true;
+    if (tried !== undefined && (await this.#tryKeys(jwt, accepts))) return true;
     // Wait for fresh keys even if there are old ones: they may have been withdrawn long ago.
     await this.#refresh();
     if (this.#age() > USABLE_MS) this.#keys = [];
     if (this.#keys.length === 0) throw new HoldfastError("authentication-unavailable");
-    return this.#keys !== tried && this.#lookUp(jwt).some(isRight);
+    return this.#keys !== tried && (await this.#tryKeys(jwt, accepts));
   }
 
   #age(): number {
     return this.#options.elapsed() - this.#fetchedAt;
   }
 
-  /** Returns the keys with the token's key id first, then keys without an id, which fit any token. */
-  #lookUp({ algorithm, keyId }: Jwt): readonly KeyObject[] {
-    const fitting = this.#keys.filter(
-      (key) => key.kind === keyKindOf(algorithm) && (key.algorithm ?? algorithm) === algorithm,
-    );
-    const named = keyId === undefined ? fitting : fitting.filter(({ id }) => id === keyId);
-    const unnamed = keyId === undefined ? [] : fitting.filter(({ id }) => id === undefined);
-    return [...named, ...unnamed].slice(0, TRIED_MAX).map(({ key }) => key);
+  /** Tries the keys with the token's key id first, then keys without an id, which match any token. */
+  async #tryKeys({ algorithm, keyId }: UnverifiedJwt, accepts: KeyCheck): Promise<boolean> {
+    const matching = this.#keys.filter((key) => key.algorithm === algorithm);
+    const named = keyId === undefined ? matching : matching.filter(({ id }) => id === keyId);
+    const unnamed = keyId === undefined ? [] : matching.filter(({ id }) => id === undefined);
+    for (const { key } of [...named, ...unnamed].slice(0, TRIED_MAX)) if (await accepts(key)) return true;
+    return false;
   }
 
   /** Fetches the keys. Never rejects. Concurrent callers share one request. */
@@ -87,7 +91,7 @@ export class KeySet {
   async #fetch(): Promise<void> {
     const { fetchKeys, elapsed, onWarning } = this.#options;
     try {
-      this.#keys = keysIn(await fetchKeys());
+      this.#keys = await keysIn(await fetchKeys());
       this.#fetchedAt = elapsed();
     } catch (error) {
       const reason = reasonOf(error);
@@ -97,40 +101,36 @@ export class KeySet {
 }
 
 /** Keys of a set (RFC 7517) that can verify a signature. Throws if there is none. */
-function keysIn(document: unknown): readonly Key[] {
+async function keysIn(document: unknown): Promise<readonly Key[]> {
   const given = (document as { readonly keys?: unknown } | null)?.keys;
   if (!Array.isArray(given)) throw new Error("it is no set of keys");
-  const keys = given.slice(0, KEYS_MAX).flatMap((jwk: unknown) => readKey(jwk) ?? []);
+  const keys = (await Promise.all(given.slice(0, KEYS_MAX).map(importKey))).flat();
   if (keys.length === 0) throw new Error("it has no key for an algorithm that is supported");
   return keys;
 }
 
-function readKey(value: unknown): Key | undefined {
-  if (typeof value !== "object" || value === null) return undefined;
-  const jwk = value as JsonWebKey;
-  const kind = kindOf(jwk);
-  const isForSigning = jwk["use"] === undefined || jwk["use"] === "sig";
-  const operations = jwk["key_ops"];
+/** Imports a key for each algorithm that jose allows for it. Each key is a set of its own, so an invalid key affects no other. */
+async function importKey(value: unknown): Promise<readonly Key[]> {
+  if (typeof value !== "object" || value === null) return [];
+  const { kid, alg, d, use, key_ops: operations } = value as Readonly<Record<string, unknown>>;
   const mayVerify = operations === undefined || (Array.isArray(operations) && operations.includes("verify"));
-  // Skip a key with its private part: it is published, so anyone can sign with it.
-  if (kind === undefined || !isForSigning || !mayVerify || jwk.d !== undefined) return undefined;
-  const algorithm = jwtAlgorithm(jwk["alg"]);
-  if (jwk["alg"] !== undefined && (algorithm === undefined || keyKindOf(algorithm) !== kind))
-    return undefined;
-  try {
-    const key = createPublicKey({ key: jwk, format: "jwk" });
-    const bits = key.asymmetricKeyDetails?.modulusLength ?? RSA_BITS_MIN;
-    const id = typeof jwk["kid"] === "string" ? jwk["kid"] : undefined;
-    return bits < RSA_BITS_MIN ? undefined : { id, kind, algorithm, key };
-  } catch {
-    // Skip an unreadable key and use the others.
-    return undefined;
+  // Anyone can sign with a key whose private part is published.
+  if (!mayVerify || (use !== undefined && use !== "sig") || d !== undefined) return [];
+  // jose gets only the public key. For example, Web Crypto would reject it if `key_ops` also listed "sign".
+  const members = Object.entries(value).filter(
+    ([name, member]) => KEY_MEMBERS.has(name) && typeof member === "string",
+  );
+  const keyFor = createLocalJWKSet({ keys: [Object.fromEntries(members)] });
+  const id = typeof kid === "string" ? kid : undefined;
+  const keys: Key[] = [];
+  for (const algorithm of jwtAlgorithms) {
+    if (alg !== undefined && jwtAlgorithm(alg) !== algorithm) continue;
+    const key = await keyFor({ alg: algorithm }).catch(() => undefined);
+    if (key !== undefined && !isWeak(key)) keys.push({ id, algorithm, key });
   }
+  return keys;
 }
 
-/** Determines the kind of a key, so that a token cannot use it with an algorithm of another kind. */
-function kindOf({ kty, crv }: JsonWebKey): KeyKind | undefined {
-  if (kty === "RSA") return "RSA";
-  if (kty === "EC" && (crv === "P-256" || crv === "P-384" || crv === "P-521")) return crv;
-  return kty === "OKP" && crv === "Ed25519" ? crv : undefined;
+function isWeak({ algorithm }: CryptoKey): boolean {
+  return "modulusLength" in algorithm && Number(algorithm.modulusLength) < RSA_BITS_MIN;
 }
