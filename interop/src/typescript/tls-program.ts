@@ -1,5 +1,5 @@
 /**
- * The program of `tls.process.test.ts`. It runs in a process whose environment says whose certificates count. Arguments: files
+ * The program of `tls.long.test.ts`. It runs in a process whose environment says whose certificates count. Arguments: files
  * of a key and of its certificate for "localhost". Prints how each kind of endpoint was reached, and what came of a call.
  */
 import { readFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** As ways-out.test.ts, for a state that only crashes of a server lead to. */
+/** As ways-out.long.test.ts, for a state that only crashes of a server lead to. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 

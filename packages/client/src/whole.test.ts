@@ -1,6 +1,6 @@
 /**
  * The client against a real server, whose handlers are served by another endpoint over the native wire. Most of `admin` is tested through
- * the command line, in `packages/cli/src/operate.process.test.ts`.
+ * the command line, in `packages/cli/src/operate.long.test.ts`.
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";

@@ -5,7 +5,7 @@
  * Grammar: a message begins with a capital, has no final period, says what failed and quotes values ("{service}" is replaced by
  * the error's detail of that name). A hint is a sentence that says what to do. A status of 5xx means that the server is at fault
  * or unavailable; errors that the caller can correct are 4xx. In a command of a hint, <id> and <deployment> are replaced by the
- * error's own. `packages/cli/src/ways-out.test.ts` tries such commands.
+ * error's own. `packages/cli/src/ways-out.long.test.ts` tries such commands.
  */
 
 import { actionErrors } from "./action-errors.ts";

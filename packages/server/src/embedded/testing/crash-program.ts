@@ -1,5 +1,5 @@
 /**
- * The program that `holdfast.process.test.ts` kills. It opens a data directory in its own process, keeps it busy, and records in a
+ * The program that `holdfast.long.test.ts` kills. It opens a data directory in its own process, keeps it busy, and records in a
  * ledger what it did and which answers it got. The ledger survives the kill, because each line is one write to the system.
  *
  * Arguments: directory, ledger, and "load", "finish" or "nap".

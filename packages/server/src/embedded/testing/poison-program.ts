@@ -1,5 +1,5 @@
 /**
- * The program that `poison.security.process.test.ts` starts repeatedly. One of its invocations kills the process shortly after it
+ * The program that `poison.security.long.test.ts` starts repeatedly. One of its invocations kills the process shortly after it
  * begins. The others need more time than that for their step. Exits with 0 when all invocations have ended.
  *
  * Arguments: directory, and the number of other invocations.
