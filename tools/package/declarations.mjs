@@ -98,7 +98,7 @@ function compile(root, files, workspaces, folder) {
       noEmit: false,
       declaration: true,
       emitDeclarationOnly: true,
-      // `npm test` checks the types.
+      // `npm run check` verifies the types.
       noCheck: true,
       // Found through node_modules, they would count as packages from outside, which are not compiled.
       paths: Object.fromEntries([...workspaces].map(([name, file]) => [name, [join(root, file)]])),

@@ -5,27 +5,35 @@ import { relative } from "node:path";
 import { parseArgs } from "node:util";
 
 import { ROOT } from "../source-files.ts";
+import { type Area, AREAS, isInAreas } from "./areas.ts";
+import { readHistory } from "./changes.ts";
 import type { PhaseReport } from "./phase.ts";
 import { stopChildrenOnSignal } from "./run-command.ts";
+import { describeSelection, selectAreas } from "./selection.ts";
 import { checkFormat, checkLint, checkTidy, checkTypes } from "./static-checks.ts";
 import { runTestFiles } from "./test-files.ts";
-import { isInTurn, readTurn, TURNS } from "./turns.ts";
 
 const HELP = `Runs the checks and tests. The last line counts them.
 
-  npm test                          types, lint, format, tidy, unit, process
-  npm run test:long                 what takes too long for that: build, long
-  npm run test:long -- --turn 3     a fifth of that: 1 to 5, or "commit" for the turn of this commit
-  npm test -- --phase unit          one phase (repeatable)
-  npm test -- --only journal        test files whose path contains the text (repeatable), without the static checks
-  npm test -- --results FILE        also prints where the time went, and writes one JSON line per test
+  npm test                              the quick tests: unit, process
+  npm run check                         the static checks: types, lint, format, tidy
+  npm run test:long                     the long tests: build, long
+  npm run test:all                      all of these
+  npm run test:long -- --changed        the areas that CI selects for this commit
+  npm run test:long -- --area console   one area (repeatable)
+  npm run test:long -- --list           prints the areas instead of running them
+  npm run test:long -- --shard 2/5      only this share of the simulator's seeds
+  npm test -- --phase unit              one phase (repeatable)
+  npm test -- --only journal            test files whose path contains the text (repeatable)
+  npm test -- --results FILE            also prints where the time went, and writes one JSON line per test
 
---only and --results go with "npm run test:long", too.`;
+--only and --results also work with the long tests.`;
 
 interface Choice {
   /** A path has to contain one of them, if there are any. */
   readonly only: readonly string[];
-  readonly turn: number | undefined;
+  /** Undefined selects all long tests. */
+  readonly areas: readonly Area[] | undefined;
 }
 
 const PHASES: Readonly<Record<string, (choice: Choice) => Promise<PhaseReport>>> = {
@@ -38,7 +46,6 @@ const PHASES: Readonly<Record<string, (choice: Choice) => Promise<PhaseReport>>>
   build: (choice) => runTestFiles("build", (path) => isDue(path, choice)),
   long: (choice) => runTestFiles("long", (path) => isDue(path, choice)),
 };
-const STATIC_CHECKS = ["types", "lint", "format", "tidy"];
 const SHOWN_FROM_SECONDS = 10;
 const SLOW_TESTS_SHOWN = 10;
 
@@ -54,35 +61,52 @@ try {
 async function main(): Promise<number> {
   const { values } = parseArgs({
     options: {
+      area: { type: "string", multiple: true },
+      changed: { type: "boolean", default: false },
       help: { type: "boolean", default: false },
+      list: { type: "boolean", default: false },
       only: { type: "string", multiple: true, default: [] },
       phase: { type: "string", multiple: true },
       results: { type: "string" },
-      turn: { type: "string" },
+      shard: { type: "string" },
     },
   });
   if (values.help) {
     console.log(HELP);
     return 0;
   }
-  const names = values.phase ?? [...(values.only.length === 0 ? STATIC_CHECKS : []), "unit", "process"];
+  const names = values.phase ?? ["unit", "process"];
   const unknown = names.find((name) => !Object.hasOwn(PHASES, name));
   if (unknown !== undefined) {
     console.error(`There is no phase "${unknown}". There are: ${Object.keys(PHASES).join(", ")}.`);
     return 1;
   }
-  const turn = values.turn === undefined ? undefined : readTurn(values.turn);
-  if (values.turn !== undefined && turn === undefined) {
-    console.error(`There is no turn "${values.turn}". There are 1 to ${TURNS.length}, and "commit".`);
+  const unknownArea = values.area?.find((name) => !AREAS.some((area) => area.name === name));
+  if (unknownArea !== undefined) {
+    console.error(
+      `There is no area "${unknownArea}". There are: ${AREAS.map(({ name }) => name).join(", ")}.`,
+    );
     return 1;
   }
-  if (turn !== undefined) {
-    console.log(`Turn ${turn} of ${TURNS.length}. This repeats it: npm run test:long -- --turn ${turn}`);
-    // A file that runs in every turn may do a fifth of its work in each.
-    process.env["HOLDFAST_TURN"] = `${turn}/${TURNS.length}`;
+  if (values.shard !== undefined && !/^[1-5]\/5$/.test(values.shard)) {
+    console.error(`There is no shard "${values.shard}". There are 1/5 to 5/5.`);
+    return 1;
   }
+  let areas = values.area && AREAS.filter(({ name }) => values.area?.includes(name));
+  let { shard } = values;
+  if (values.changed) {
+    const selection = selectAreas(readHistory(ROOT));
+    if (!values.list) console.log(describeSelection(selection));
+    areas = [...(areas ?? []), ...selection.selected.keys()];
+    shard ??= selection.shard;
+  }
+  if (values.list) {
+    console.log((areas ?? AREAS).map(({ name }) => name).join("\n"));
+    return 0;
+  }
+  if (shard !== undefined) process.env["HOLDFAST_SHARD"] = shard;
   stopChildrenOnSignal();
-  return runPhases(names, { only: values.only, turn }, values.results);
+  return runPhases(names, { only: values.only, areas }, values.results);
 }
 
 function isNamed(path: string, { only }: Choice): boolean {
@@ -90,7 +114,7 @@ function isNamed(path: string, { only }: Choice): boolean {
 }
 
 function isDue(path: string, choice: Choice): boolean {
-  return isNamed(path, choice) && (choice.turn === undefined || isInTurn(path, choice.turn));
+  return isNamed(path, choice) && (choice.areas === undefined || isInAreas(path, choice.areas));
 }
 
 /** Resolves with the exit code. `results`: the file that gets a line per test. */
@@ -116,6 +140,10 @@ async function runPhases(
   const total = (count: "passed" | "failed" | "skipped"): number =>
     reports.reduce((sum, report) => sum + report[count], 0);
   const skipped = total("skipped") > 0 ? `, ${total("skipped")} skipped` : "";
+  if (total("passed") + total("failed") + total("skipped") === 0)
+    console.log(
+      `No test matches in the phases ${names.join(", ")}. The long tests run with: npm run test:long`,
+    );
   console.log(`${total("passed")} passed, ${total("failed")} failed${skipped}`);
   return total("failed") > 0 || total("passed") === 0 ? 1 : 0;
 }

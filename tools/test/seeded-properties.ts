@@ -1,4 +1,4 @@
-// Loaded before the unit tests. Their properties see the same values in every run; HOLDFAST_SEED=N draws others.
+// Loaded before unit tests and long tests. Their properties see the same values in every run; HOLDFAST_SEED=N draws others.
 
 import fc from "fast-check";
 

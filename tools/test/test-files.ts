@@ -3,7 +3,7 @@
 // itself, and the end of its name says when it runs:
 //
 //   *.process.test.ts   with `npm test`
-//   *.long.test.ts      with `npm run test:long`: what takes minutes, or needs a program in another language
+//   *.long.test.ts      with `npm run test:long`: what takes more than about five seconds, or needs a program in another language
 //   *.build.test.ts     before those: builds such a program
 
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
@@ -128,7 +128,8 @@ async function runTogether(files: readonly string[]): Promise<RunResult> {
 export function testArguments(files: readonly string[], events: string, testTimeoutMs: number): string[] {
   const preloaded = ["tools/test/running-tests.ts", "packages/testkit/src/loopback-only.ts"];
   // Loading fast-check takes longer than most of the other tests' processes need to start.
-  if (files.every((path) => kindOf(path) === "unit")) preloaded.push("tools/test/seeded-properties.ts");
+  if (files.every((path) => kindOf(path) === "unit" || kindOf(path) === "long"))
+    preloaded.push("tools/test/seeded-properties.ts");
   return [
     "--test",
     "--test-isolation=none",

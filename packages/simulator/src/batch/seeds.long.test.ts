@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { TURN, TURNS } from "../testing/turn.ts";
+import { SHARD, SHARDS } from "../testing/shard.ts";
 import { THEMES } from "../themes.ts";
 import { simulate } from "./simulate.ts";
 
-/** Enough for the batch to judge as well whether everything was reached that there is. In a turn it judges only the verbs. */
+/** Enough for the batch to judge as well whether everything was reached that there is. In a shard it judges only the verbs. */
 const SEEDS = 500;
 
 /** The same in every run, so that nothing but a change of the code decides how it ends. `npm run sim` draws fresh ones. */
 const BASE = "long-day-2026-12-21";
 
 it("fixed seeds break no invariant", async () => {
-  const seeds = Math.ceil(SEEDS / TURNS);
-  const skipped = seeds * (TURN - 1);
+  const seeds = Math.ceil(SEEDS / SHARDS);
+  const skipped = seeds * (SHARD - 1);
   assert.equal(await simulate({ seeds: String(seeds), skipped, base: BASE, write: false }), 0);
 });
 
@@ -23,10 +23,10 @@ const THEME_SEEDS = 50;
 // A change of the leader must not repeat a time of a schedule.
 for (const theme of [...Object.keys(THEMES), "cluster-schedules"]) {
   it(`fixed seeds with the verbs of ${theme} break no invariant`, async () => {
-    const seeds = Math.ceil(THEME_SEEDS / TURNS);
+    const seeds = Math.ceil(THEME_SEEDS / SHARDS);
     const options = {
       seeds: String(seeds),
-      skipped: seeds * (TURN - 1),
+      skipped: seeds * (SHARD - 1),
       base: `${theme}-${BASE}`,
       write: false,
     };

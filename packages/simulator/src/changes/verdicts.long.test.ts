@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
+import { SHARD, SHARDS } from "../testing/shard.ts";
 import { compareVerdicts, problemsOf } from "./verdicts.ts";
 
-it("the check says of thousands of changed programs what then happens, others in each turn", async () => {
-  const turn = process.env["HOLDFAST_TURN"];
-  const tally = await compareVerdicts(`long${turn?.[0] ?? ""}`, turn === undefined ? 25_000 : 5_000);
+it("the check predicts what happens to thousands of changed programs", async () => {
+  const tally = await compareVerdicts(SHARDS === 1 ? "long" : `long${SHARD}`, 25_000 / SHARDS);
   assert.deepEqual(problemsOf(tally), []);
 });

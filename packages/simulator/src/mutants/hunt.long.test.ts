@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { TURN, TURNS } from "../testing/turn.ts";
+import { SHARD, SHARDS } from "../testing/shard.ts";
 import { hunt, isRare } from "./hunt.ts";
 import { mutants } from "./mutants.ts";
 
 // `npm run sim:mutants` also hunts the rare ones.
 for (const [index, mutant] of mutants.filter((each) => !isRare(each)).entries()) {
-  if (index % TURNS !== TURN - 1) continue;
+  if (index % SHARDS !== SHARD - 1) continue;
   it(`the simulator finds the seeded bug ${mutant.name}`, async () => {
     assert.ok(await hunt(mutant), `no seed fails. ${mutant.breaks}`);
   });

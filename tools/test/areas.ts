@@ -1,0 +1,149 @@
+// Groups the long tests into areas, which CI selects by the changed paths. A build and the tests of what it builds share an area.
+
+export interface Area {
+  readonly name: string;
+  /** On two idle cores. To measure it: npm run test:long -- --area NAME --shard 1/5 */
+  readonly minutes: number;
+  /** Prefixes of the area's sources and tests. A file belongs to the area with the longest matching prefix. */
+  readonly paths: readonly string[];
+  /** Prefixes of sources in other areas that these tests exercise closely. */
+  readonly dependsOn: readonly string[];
+}
+
+const SERVER = "packages/server/src/";
+const SLIPWAY = "apps/slipway/src/";
+const RESTATE_WIRE = [`${SERVER}invoker/restate/`, "interop/src/conformance/", "interop/src/harness/"];
+
+/** Long tests that run with every selection. */
+export const ALWAYS: readonly string[] = ["packages/cli/src/init/supported-nodes."];
+
+export const AREAS: readonly Area[] = [
+  {
+    name: "simulator",
+    minutes: 10,
+    paths: ["packages/simulator/", "packages/engine/", "packages/sdk/", "packages/protocol/"],
+    dependsOn: [`${SERVER}engine/`, `${SERVER}invoker/`, `${SERVER}partition/`, `${SERVER}cluster/`],
+  },
+  {
+    name: "fault-tests",
+    minutes: 4,
+    paths: ["fault-tests/"],
+    dependsOn: ["packages/storage/", "packages/engine/", `${SERVER}engine/`, `${SERVER}partition/`],
+  },
+  { name: "storage", minutes: 2, paths: ["packages/storage/"], dependsOn: [] },
+  {
+    name: "shared-log",
+    minutes: 3,
+    paths: [
+      "packages/log-postgres/",
+      "packages/log-nats/",
+      "packages/storage/src/shared/",
+      `${SERVER}cluster/`,
+      "packages/cli/src/cluster.",
+      "fault-tests/src/cluster.",
+    ],
+    dependsOn: ["packages/storage/src/log/"],
+  },
+  {
+    name: "server",
+    minutes: 7,
+    paths: ["packages/server/"],
+    dependsOn: ["packages/sdk/", "packages/engine/", "packages/protocol/"],
+  },
+  {
+    name: "cli",
+    minutes: 5,
+    paths: ["packages/cli/", "packages/client/"],
+    dependsOn: [
+      `${SERVER}admin/`,
+      `${SERVER}backup/`,
+      `${SERVER}incidents/`,
+      `${SERVER}server/`,
+      "packages/sdk/src/endpoint/",
+    ],
+  },
+  {
+    name: "console",
+    minutes: 8,
+    paths: ["packages/console/"],
+    dependsOn: [`${SERVER}admin/`, `${SERVER}incidents/`, `${SERVER}history/`],
+  },
+  {
+    name: "package",
+    minutes: 5,
+    paths: ["tools/package/", "deploy/", "package.json", "package-lock.json"],
+    dependsOn: ["packages/cli/bin/", "packages/cli/src/init/"],
+  },
+  {
+    name: "examples",
+    minutes: 4,
+    paths: ["examples/"],
+    dependsOn: ["packages/sdk/src/transactions/", `${SERVER}outbox/`],
+  },
+  { name: "harnesses", minutes: 1, paths: ["bench/", "fuzz/", "packages/testkit/"], dependsOn: [] },
+  {
+    name: "interop-typescript",
+    minutes: 4,
+    paths: ["interop/", `${SERVER}invoker/restate/`, `${SERVER}admin/restate/`],
+    dependsOn: [],
+  },
+  {
+    name: "interop-go-python",
+    minutes: 2,
+    paths: ["interop/src/go/", "interop/src/python/"],
+    dependsOn: RESTATE_WIRE,
+  },
+  {
+    name: "interop-jvm-rust",
+    minutes: 5,
+    paths: ["interop/src/java/", "interop/src/kotlin/", "interop/src/rust/"],
+    dependsOn: RESTATE_WIRE,
+  },
+  { name: "slipway", minutes: 8, paths: ["apps/slipway/"], dependsOn: [`${SERVER}embedded/`] },
+  {
+    name: "slipway-demos",
+    minutes: 8,
+    paths: ["apps/slipway/demos/"],
+    dependsOn: [
+      `${SLIPWAY}workflows/`,
+      `${SLIPWAY}proxy/`,
+      `${SLIPWAY}runtimes/local/`,
+      `${SLIPWAY}platform/`,
+    ],
+  },
+  {
+    name: "slipway-builders",
+    minutes: 7,
+    paths: [`${SLIPWAY}builders/`],
+    dependsOn: [`${SLIPWAY}images/`, `${SLIPWAY}storage/`],
+  },
+  {
+    name: "slipway-containers",
+    minutes: 5,
+    paths: [`${SLIPWAY}runtimes/containers/`, `${SLIPWAY}images/`, `${SLIPWAY}platform/images.`],
+    dependsOn: [`${SLIPWAY}runtimes/local/`, `${SLIPWAY}runtimes/supervisor/`],
+  },
+  {
+    name: "slipway-kubernetes",
+    minutes: 11,
+    paths: [
+      `${SLIPWAY}runtimes/kubernetes/`,
+      "apps/slipway/demos/kubernetes/",
+      "apps/slipway/test-servers/kubernetes",
+    ],
+    dependsOn: [`${SLIPWAY}workflows/`, `${SLIPWAY}images/`],
+  },
+];
+
+/** Undefined for a file that no long test depends on, such as a page of the docs. */
+export function areaOf(path: string, areas: readonly Area[] = AREAS): Area | undefined {
+  const matches = areas.flatMap((area) =>
+    area.paths.filter((prefix) => path.startsWith(prefix)).map(({ length }) => ({ area, length })),
+  );
+  return matches.toSorted((a, b) => b.length - a.length)[0]?.area;
+}
+
+export function isInAreas(path: string, areas: readonly Area[]): boolean {
+  const own = areaOf(path);
+  return ALWAYS.some((prefix) => path.startsWith(prefix)) || areas.some((area) => area === own);
+}

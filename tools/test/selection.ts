@@ -1,0 +1,75 @@
+// Selects the areas of long tests that CI runs for a commit. docs/hacking.md has the rules.
+
+import { type Area, areaOf, AREAS } from "./areas.ts";
+import type { History } from "./changes.ts";
+
+/** With the static checks and `npm test`, a run then takes 30 minutes. */
+export const BUDGET_MINUTES = 22;
+/** Only the areas that the last commit has changed may exceed the budget, up to this limit. */
+export const LIMIT_MINUTES = 45;
+/** The simulator's long tests take 40 minutes, so CI runs one of this many shards. */
+const SHARDS = 5;
+
+export interface Selection {
+  /** Each with the reason why it runs. */
+  readonly selected: ReadonlyMap<Area, string>;
+  /** Areas that recent commits affect, and for which there is no time. */
+  readonly omitted: readonly Area[];
+  /** Such as "2/5". */
+  readonly shard: string;
+}
+
+export function selectAreas({ changes, rotation }: History, areas: readonly Area[] = AREAS): Selection {
+  const selected = new Map<Area, string>();
+  let minutes = 0;
+  const add = (area: Area, reason: string, minutesMax: number): void => {
+    if (selected.has(area) || minutes + area.minutes > minutesMax) return;
+    selected.set(area, reason);
+    minutes += area.minutes;
+  };
+
+  for (const [area, reason] of changedAreas(changes[0] ?? [], areas)) add(area, reason, LIMIT_MINUTES);
+  const start = rotation % areas.length;
+  const rotated = [...areas.slice(start), ...areas.slice(0, start)];
+  // One area runs whatever has changed. Otherwise a busy repository would never test its quiet parts.
+  const next = rotated.find((area) => !selected.has(area));
+  if (next !== undefined) add(next, "rotation", Infinity);
+  const affected = changes.flatMap((paths) => [
+    ...changedAreas(paths, areas),
+    ...dependentAreas(paths, areas),
+  ]);
+  for (const [area, reason] of affected) add(area, reason, BUDGET_MINUTES);
+  for (const area of rotated) add(area, "rotation", BUDGET_MINUTES);
+
+  const omitted = [...new Set(affected.map(([area]) => area))].filter((area) => !selected.has(area));
+  // Independent of `start`, so that the rotation reaches every shard.
+  return { selected, omitted, shard: `${(Math.floor(rotation / areas.length) % SHARDS) + 1}/${SHARDS}` };
+}
+
+type Affected = readonly [area: Area, reason: string];
+
+/** The area with the most changed files comes first. */
+function changedAreas(paths: readonly string[], areas: readonly Area[]): Affected[] {
+  return [...Map.groupBy(paths, (path) => areaOf(path, areas))]
+    .toSorted(([, a], [, b]) => b.length - a.length)
+    .flatMap(([area, [path]]) => (area === undefined ? [] : [[area, `changed: ${path}`] as const]));
+}
+
+function dependentAreas(paths: readonly string[], areas: readonly Area[]): Affected[] {
+  return areas.flatMap((area) => {
+    const path = paths.find((each) => area.dependsOn.some((prefix) => each.startsWith(prefix)));
+    return path === undefined ? [] : [[area, `depends on: ${path}`] as const];
+  });
+}
+
+export function describeSelection({ selected, omitted, shard }: Selection): string {
+  const flags = (areas: Iterable<Area>): string =>
+    Array.from(areas, ({ name }) => `--area ${name}`).join(" ");
+  const lines = Array.from(selected, ([{ name }, reason]) => `  ${name.padEnd(22)} ${reason}`);
+  lines.push(`To repeat this selection: npm run test:long -- ${flags(selected.keys())} --shard ${shard}`);
+  if (omitted.length > 0)
+    lines.push(
+      `Affected by recent commits, but over the time budget: npm run test:long -- ${flags(omitted)}`,
+    );
+  return ["Selected areas:", ...lines].join("\n");
+}
