@@ -9,7 +9,7 @@ import { after, before, describe, it, type TestContext } from "node:test";
 import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { childEnvironment } from "../processes/child-environment.ts";
-import { LeashedProcess } from "../processes/leashed-process.ts";
+import { GuardedProcess } from "../processes/guarded-process.ts";
 import { DirectoryStore } from "../storage/directory-store.ts";
 import { FolderCaches } from "./folder-caches.ts";
 import { LocalBuilder } from "./local-builder.ts";
@@ -59,7 +59,7 @@ describe("applications of many kinds are built and answer", () => {
     const port = await freePort();
     const place = { owner: data.path, root: home, directory: join(home, built.folder ?? "") };
     const variables = { PORT: String(port), HOST: "127.0.0.1", NODE_ENV: "production" };
-    const program = LeashedProcess.start({
+    const program = GuardedProcess.start({
       commandLine: built.start,
       directory: place.directory,
       environment: childEnvironment(process.env, place, variables),

@@ -3,7 +3,7 @@ import { StringDecoder } from "node:string_decoder";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { LeashedProcess } from "../processes/leashed-process.ts";
+import { GuardedProcess } from "../processes/guarded-process.ts";
 import { killMarked } from "../processes/leftovers.ts";
 import { BUILD_VARIABLE } from "./build-environment.ts";
 import type { LimitWatch } from "./build-limits.ts";
@@ -41,7 +41,7 @@ export async function runStep(options: RunOptions): Promise<void> {
   const signal = AbortSignal.any([options.signal, watch.signal]);
   signal.throwIfAborted();
   log.write([`$ ${command}`]);
-  const child = LeashedProcess.start({
+  const child = GuardedProcess.start({
     commandLine: process.platform === "win32" ? options.commandLine : GIVE_WAY + options.commandLine,
     directory,
     environment,

@@ -16,7 +16,7 @@ const SIGNALLED = 128;
 
 /**
  * Begins a command line, and leaves a second shell in its process group that waits on descriptor 3. When that closes, because Slipway
- * lets go or is killed, the shell ends the group. Unlike with a leash, the standard input stays free for the command.
+ * lets go or is killed, the shell ends the group. Unlike with a watchdog, the standard input stays free for the command.
  */
 function guard(graceMs: number): string {
   const end = `kill -TERM 0; sleep ${Math.ceil(graceMs / 1_000)}; kill -KILL 0`;

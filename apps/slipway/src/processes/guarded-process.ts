@@ -2,12 +2,12 @@ import { spawn, type ChildProcess } from "node:child_process";
 import type { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
 
-const LEASH = fileURLToPath(new URL("leash.ts", import.meta.url));
+const WATCHDOG = fileURLToPath(new URL("watchdog.ts", import.meta.url));
 
 /** Time for a program to end by itself before it is killed, ms. */
 const GRACE_MS = 3_000;
 
-export interface LeashedOptions {
+export interface GuardedOptions {
   /** Run by the shell. */
   readonly commandLine: string;
   readonly directory: string;
@@ -16,9 +16,9 @@ export interface LeashedOptions {
   readonly output: number | "pipe";
 }
 
-/** A program that ends when this process stops it or dies. */
-export class LeashedProcess {
-  /** Process id of the leash, which leads the process group. */
+/** A program that runs under a watchdog, which terminates it when this process stops it or exits. */
+export class GuardedProcess {
+  /** Process id of the watchdog, which leads the process group. */
   readonly pid: number | undefined;
   /** Its outputs, when they are piped. */
   readonly outputs: readonly Readable[];
@@ -37,18 +37,18 @@ export class LeashedProcess {
         resolve(code ?? -1);
       });
     });
-    // The leash may already have ended.
+    // The watchdog may already have ended.
     child.stdin?.on("error", () => undefined);
   }
 
-  static start({ commandLine, directory, environment, output }: LeashedOptions): LeashedProcess {
-    const child = spawn(process.execPath, [LEASH, String(GRACE_MS), commandLine], {
+  static start({ commandLine, directory, environment, output }: GuardedOptions): GuardedProcess {
+    const child = spawn(process.execPath, [WATCHDOG, String(GRACE_MS), commandLine], {
       cwd: directory,
       env: environment,
       stdio: ["pipe", output, output],
       detached: true,
     });
-    return new LeashedProcess(child);
+    return new GuardedProcess(child);
   }
 
   /** Asks it to end. Resolves when it has. */
@@ -59,7 +59,7 @@ export class LeashedProcess {
     clearTimeout(overdue);
   }
 
-  /** Kills processes that the program has left behind, even if its leash was killed. */
+  /** Kills processes that the program has left behind, even if its watchdog was killed. */
   #killGroup(): void {
     if (this.pid === undefined || process.platform === "win32") return;
     try {

@@ -1,17 +1,17 @@
-// The process between Slipway and a program it runs. It holds one end of a pipe, and Slipway the other: when that closes,
-// because Slipway let go or because it was killed, the program and all it has started are ended. So nothing of a killed
-// Slipway keeps running, and there is no other way to stop a program than the one that a crash takes.
+// Runs a program and terminates it when Slipway exits. The watchdog's standard input is a pipe from Slipway. When the pipe closes,
+// the watchdog terminates the program and all of its descendants. Slipway also stops a program by closing the pipe, so a normal
+// stop and a crash use the same code path.
 //
-//   node leash.ts GRACE_MS COMMAND_LINE < pipe
+//   node watchdog.ts GRACE_MS COMMAND_LINE < pipe
 //
-// It is the leader of a process group of its own, in which the program runs. Exits as the program did.
+// The watchdog leads the process group in which the program runs, and exits with the program's exit code.
 
 import { spawn } from "node:child_process";
 
 const EXIT_SIGNALLED = 128;
 const [graceMs, commandLine] = process.argv.slice(2);
 if (graceMs === undefined || commandLine === undefined)
-  throw new Error("usage: leash.ts GRACE_MS COMMAND_LINE");
+  throw new Error("usage: watchdog.ts GRACE_MS COMMAND_LINE");
 
 const isWindows = process.platform === "win32";
 let isEnding = false;
