@@ -12,19 +12,19 @@ const HOST = "sample-app.localhost";
 const OPTIONS = { skip: process.platform !== "linux" && "processes are found in /proc" };
 
 it(
-  "the next Slipway takes over what --keep-apps has left, and ends programs whose keepers were killed",
+  "the next Slipway takes over what --keep-apps has left, and ends programs whose supervisors were killed",
   OPTIONS,
   async () => {
     await using data = new TestData();
     const { slipway, port } = await startLive(data, "--keep-apps");
-    const { keepers, programs } = findInstances(data.directory);
+    const { supervisors, programs } = findInstances(data.directory);
     assert.equal(await slipway.terminate(), 0);
     assert.equal((await fetchPage(port, HOST)).status, 200);
     const { slipway: updated } = await startLive(data);
-    assert.deepEqual(findInstances(data.directory), { keepers, programs });
+    assert.deepEqual(findInstances(data.directory), { supervisors, programs });
 
     process.kill(updated.pid, "SIGSTOP"); // It would start again what we kill.
-    for (const pid of keepers) process.kill(pid, "SIGKILL");
+    for (const pid of supervisors) process.kill(pid, "SIGKILL");
     await updated.kill();
     const { slipway: last } = await startLive(data);
     assert.equal((await fetchPage(port, HOST)).status, 200);
@@ -46,7 +46,7 @@ it(
     const { slipway, port } = await startLive(data, "--linger", "");
     assert.match((await endApps()).join(), /^1,Slipway is already running/);
     await slipway.kill();
-    for (const pid of findInstances(data.directory).keepers)
+    for (const pid of findInstances(data.directory).supervisors)
       assert.match(readFileSync(`/proc/${pid}/cmdline`, "utf8"), /\0Infinity\0/);
     assert.equal((await fetchPage(port, HOST)).status, 200);
     await data.start("status").says(/Applications go on without Slipway.*end-apps/);
@@ -76,8 +76,8 @@ it(
   async () => {
     await using data = new TestData();
     const { slipway, port } = await startLive(data);
-    const { keepers, programs } = findInstances(data.directory);
-    const pause = () => [...keepers, ...programs].forEach((pid) => process.kill(pid, "SIGSTOP"));
+    const { supervisors, programs } = findInstances(data.directory);
+    const pause = () => [...supervisors, ...programs].forEach((pid) => process.kill(pid, "SIGSTOP"));
     await slipway.kill();
     pause();
     const { slipway: next } = await startLive(data);

@@ -10,7 +10,7 @@ import { sendMessage } from "../proxy/messages.ts";
 import { ENGINE_FILE, removeStrays } from "../runtimes/containers/strays.ts";
 import { GRACE_MS } from "../runtimes/local/open-regions.ts";
 import { readIfThere } from "../runtimes/local/version-folder.ts";
-import { KeptProcess, LINE_FILE } from "../runtimes/supervisor/kept-process.ts";
+import { SupervisedProcess, LINE_FILE } from "../runtimes/supervisor/supervised-process.ts";
 import { resume } from "./backup/paused.ts";
 
 /** Whether the edge of the data directory runs. */
@@ -25,7 +25,7 @@ export async function endLeftRunning(
   resumePaused(dataDirectory);
   const edge = await holdAgain(edgeLineIn(dataDirectory));
   const held = await Promise.all(
-    instanceLines(dataDirectory).map((file) => KeptProcess.takeOver(dirname(file))),
+    instanceLines(dataDirectory).map((file) => SupervisedProcess.takeOver(dirname(file))),
   );
   const instances = held.filter((instance) => instance !== undefined);
   disown(dataDirectory);
@@ -42,7 +42,7 @@ export async function endLeftRunning(
   return { edge: edge !== undefined, instances: instances.length };
 }
 
-/** Those whose keepers were killed. */
+/** Those whose supervisors were killed. */
 async function removeContainers(dataDirectory: string): Promise<void> {
   const socket = readIfThere(join(dataDirectory, ENGINE_FILE));
   if (socket === undefined) return;

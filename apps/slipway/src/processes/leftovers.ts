@@ -1,6 +1,6 @@
 /**
  * Finds processes that an earlier run of Slipway left behind. Normally there are none, because something outside of each program
- * ends it in time: its watchdog or its keeper. This handles the case that these were killed, but not the program.
+ * ends it in time: its watchdog or its supervisor. This handles the case that these were killed, but not the program.
  *
  * Every program that Slipway starts has the folder that it belongs to in its environment, and its children inherit it. The holder
  * of the data directory's lock may therefore end every process with that variable. Linux only.

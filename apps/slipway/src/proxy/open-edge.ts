@@ -2,7 +2,7 @@ import { join } from "node:path";
 
 import type { Clock } from "../model/interfaces/clock.ts";
 import { CertificateAuthority, type AuthoritySettings } from "./certificates/certificate-authority.ts";
-import { CertificateKeeper } from "./certificates/certificate-keeper.ts";
+import { CertificateRenewer } from "./certificates/certificate-renewer.ts";
 import { EdgeProcess } from "./edge-process.ts";
 import { EdgeServer } from "./edge-server.ts";
 import type { FrontSettings } from "./front.ts";
@@ -28,7 +28,7 @@ export interface EdgeParts {
 export interface OpenEdge {
   readonly edge: EdgeServer;
   /** Undefined if it does not listen for TLS. */
-  readonly certificates: CertificateKeeper | undefined;
+  readonly certificates: CertificateRenewer | undefined;
 }
 
 /** The edge in a process of its own, with its certificates. */
@@ -47,7 +47,7 @@ export function openEdge({
   const answerChallenge: EdgeServer["answerChallenge"] = (token, answer) =>
     edge.answerChallenge(token, answer);
   const orders = authority && new CertificateAuthority({ ...authority, folder, answerChallenge });
-  const keeper = new CertificateKeeper({
+  const renewer = new CertificateRenewer({
     clock,
     userFolder: certificateFolder,
     ownFolder: folder,
@@ -57,7 +57,7 @@ export function openEdge({
     onCertificates: (all) => edge.certificates(all),
     onWarning,
   });
-  edge.closeWith(keeper);
-  void keeper.run(); // It reports what goes wrong itself.
-  return { edge, certificates: keeper };
+  edge.closeWith(renewer);
+  void renewer.run(); // It reports what goes wrong itself.
+  return { edge, certificates: renewer };
 }

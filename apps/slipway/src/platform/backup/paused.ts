@@ -25,7 +25,7 @@ export async function whilePaused<Result>(
   }
 }
 
-/** For when that shell has been killed. A paused keeper answers nobody, so that its program could not even be ended. */
+/** For when that shell has been killed. A paused supervisor answers nobody, so that its program could not even be ended. */
 export function resume(pids: readonly number[]): void {
   for (const pid of pids) {
     try {

@@ -1,4 +1,4 @@
-/** What Slipway tells the process that holds a container. That may be the keeper of an earlier Slipway. */
+/** What Slipway tells the process that holds a container. That may be the supervisor of an earlier Slipway. */
 export interface ContainerRun {
   /** Of the engine. */
   readonly socket: string;
@@ -22,5 +22,5 @@ export interface ContainerRun {
   };
 }
 
-/** Finds an `EngineGone` in a reason, which may have come from a keeper as text. */
+/** Finds an `EngineGone` in a reason, which may have come from a supervisor as text. */
 export const ENGINE_GONE = /the container engine at .+ does not /;

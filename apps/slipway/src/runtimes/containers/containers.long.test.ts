@@ -94,7 +94,7 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
     });
   });
 
-  it("leaves no container whose keeper was killed, and shows no variable in a list of processes", async (t) => {
+  it("leaves no container whose supervisor was killed, and shows no variable in a list of processes", async (t) => {
     const { root, region, openRegion, appOf, untilNothingRuns } = await openContainerRig(t, {
       podman,
       image,
@@ -107,7 +107,7 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
     await region.close({ keep: true });
     const lines = findAllWithin(root).map((pid) => [pid, readFileSync(`/proc/${pid}/cmdline`, "utf8")]);
     assert.ok(lines.every(([, line]) => !line.includes("sesame")));
-    process.kill(lines.find(([, line]) => line.includes("keeper"))[0], "SIGKILL");
+    process.kill(lines.find(([, line]) => line.includes("supervisor"))[0], "SIGKILL");
     const next = openRegion();
     next.apply({ generation: 1, instances: [] });
     await next.whenStopped("shop-1");
@@ -176,7 +176,7 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
     assert.match((await released).message, /exit code 4/, "a release command has its own exit code");
     await region.whenHealthy("blog-1", signal);
     assert.equal(await get(stays, "/"), life);
-    await until(() => readFileSync(logOf("shop-1"), "utf8").includes("is back"), "the keeper");
+    await until(() => readFileSync(logOf("shop-1"), "utf8").includes("is back"), "the supervisor");
     await get(stays, "/?say=ahoy");
     await until(() => readFileSync(logOf("shop-1"), "utf8").includes("ahoy"), "the log to go on");
     region.apply({ generation: 3, instances: [] });

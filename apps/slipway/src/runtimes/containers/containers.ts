@@ -72,7 +72,7 @@ interface EngineInfo {
   readonly CpuCfsQuota: boolean;
 }
 
-/** The container engine of this machine, as regions use it: it makes of an instance what its keeper has the engine run. */
+/** The container engine of this machine, as regions use it: it makes of an instance what its supervisor has the engine run. */
 export class Containers {
   /** The module that runs a one-off command. */
   readonly commandHolder = COMMAND_HOLDER;
@@ -199,7 +199,7 @@ export class Containers {
         CapDrop: ["ALL"],
         SecurityOpt: ["no-new-privileges"],
         PidsLimit: PIDS_MAX,
-        // Its keeper writes its log.
+        // Its supervisor writes its log.
         LogConfig: { Type: "none" },
         ...(await this.#limitsOf(spec)),
       },

@@ -3,7 +3,7 @@
  *
  * An engine signals only the main process, and the kernel kills all others when the container's init exits after it. A shell or npm
  * exits without waiting for its program. This module therefore suspends init, signals the main process, and then signals each
- * process that loses its parent. A supervisor that waits for its children remains their parent, so it alone signals them.
+ * process that loses its parent. A master process that waits for its children remains their parent, so it alone signals them.
  *
  * A suspended init reaps nothing, so the ids of its children cannot be reused. SIGKILL still ends it, and with it the container.
  */

@@ -1,4 +1,4 @@
-/** Finds the containers of a data directory by their labels. A keeper removes its own, unless it was killed or the engine was gone. */
+/** Finds the containers of a data directory by their labels. A supervisor removes its own, unless it was killed or the engine was gone. */
 
 import type { ContainerEngine } from "./container-engine.ts";
 

@@ -2,13 +2,13 @@
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { KeptProcess } from "../supervisor/kept-process.ts";
+import { SupervisedProcess } from "../supervisor/supervised-process.ts";
 import type { ContainerEngine } from "./container-engine.ts";
 import { COMMAND_LABEL, findContainers } from "./strays.ts";
 
 /**
- * Each instance is stopped by its keeper, which completes the graceful stop even if Slipway is killed. Its region then restarts it.
- * `graceMs` applies to a keeper that does not report the grace period of its instance.
+ * Each instance is stopped by its supervisor, which completes the graceful stop even if Slipway is killed. Its region then restarts it.
+ * `graceMs` applies to a supervisor that does not report the grace period of its instance.
  *
  * @throws TerminalError "volume_in_use", before anything is stopped, if a command uses the volume. A command cannot be restarted.
  */
@@ -28,10 +28,10 @@ export async function vacateVolume(
     );
   await Promise.all(
     users.map(async ({ Id, home, Labels }) => {
-      const program = COMMAND_LABEL in Labels ? undefined : await KeptProcess.takeOver(home);
+      const program = COMMAND_LABEL in Labels ? undefined : await SupervisedProcess.takeOver(home);
       program?.stop(program.graceMs ?? graceMs);
       await program?.exited;
-      // A keeper that was killed leaves its container behind.
+      // A supervisor that was killed leaves its container behind.
       await engine.remove(Id);
     }),
   );

@@ -71,7 +71,7 @@ it("a worker starts again during a backup, without interrupting it", async (t) =
   const { folders, start } = open(t);
   for (const name of ["fra.0", "fra.mail.0"]) {
     await start("v1", name);
-    write(folders.homeOf("v1", name), { "keeper.log": "" });
+    write(folders.homeOf("v1", name), { "supervisor.log": "" });
   }
   await folders.whileInPlace("shop", async (isAwaited) => {
     await start("v1", "fra.mail.0");

@@ -18,7 +18,7 @@ export function portsOfContainer(home: string): readonly number[] {
   return portsOf(findAllWithin(home).map(String).filter(isInContainer));
 }
 
-/** Its keeper names the same folder, and is not. */
+/** Its supervisor names the same folder, and is not. */
 function isInContainer(pid: string): boolean {
   return linkOf(`/proc/${pid}/ns/pid`) !== linkOf("/proc/self/ns/pid");
 }

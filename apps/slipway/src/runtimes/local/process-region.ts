@@ -19,7 +19,7 @@ import { workerLabel, workerLog } from "../../model/workers.ts";
 import { isOfStore } from "../../storage/directory-store.ts";
 import { diskFull, isDiskFull } from "../../storage/free-space.ts";
 import { ENGINE_GONE } from "../containers/container-run.ts";
-import { KeptProcess } from "../supervisor/kept-process.ts";
+import { SupervisedProcess } from "../supervisor/supervised-process.ts";
 import type { Departure, Departures } from "./departures.ts";
 import { lastWords } from "./last-words.ts";
 import { startCommand } from "./one-off-command.ts";
@@ -285,7 +285,7 @@ export class ProcessRegion implements Region {
   async #sortOut(wanted: ReadonlySet<string>): Promise<void> {
     const { folders, graceMs } = this.#options;
     const stop = async (home: string): Promise<void> => {
-      const program = await KeptProcess.takeOver(home);
+      const program = await SupervisedProcess.takeOver(home);
       program?.stop(program.graceMs ?? graceMs);
       await program?.exited;
     };

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { ownCommand } from "../../model/plan.ts";
 import { returnPort, takeFreePort } from "../../network/free-port.ts";
-import { KeptProcess, type ProgramExit } from "../supervisor/kept-process.ts";
+import { SupervisedProcess, type ProgramExit } from "../supervisor/supervised-process.ts";
 import { startProgram, type StartOptions } from "./start-program.ts";
 
 export interface OnceOptions extends StartOptions {
@@ -25,7 +25,7 @@ export async function runOnce(
   const { folders, name, log } = options;
   const graceMs = spec.graceMs ?? options.graceMs;
   const home = folders.homeOf(spec.deployment, name);
-  const earlier = existsSync(home) ? await KeptProcess.takeOver(home) : undefined;
+  const earlier = existsSync(home) ? await SupervisedProcess.takeOver(home) : undefined;
   earlier?.stop(graceMs);
   await earlier?.exited;
   const port = await takeFreePort();

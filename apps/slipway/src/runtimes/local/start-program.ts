@@ -5,7 +5,7 @@ import { TerminalError } from "@holdfast/sdk";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { childEnvironment } from "../../processes/child-environment.ts";
 import type { Containers } from "../containers/containers.ts";
-import { KeptProcess } from "../supervisor/kept-process.ts";
+import { SupervisedProcess } from "../supervisor/supervised-process.ts";
 import type { AppFolders } from "./app-folders.ts";
 
 export interface StartOptions {
@@ -39,7 +39,7 @@ export async function startProgram(
   spec: InstanceSpec,
   { name, commandLine, port, log, note, needsCode = false }: StartedProgram,
   options: StartOptions,
-): Promise<KeptProcess> {
+): Promise<SupervisedProcess> {
   const { folders, lingerMs } = options;
   const { ownPort, ...place } = await enterFolder(
     spec,
@@ -48,7 +48,7 @@ export async function startProgram(
   );
   const home = folders.homeOf(spec.deployment, name);
   const graceMs = spec.graceMs ?? options.graceMs;
-  return KeptProcess.start(home, {
+  return SupervisedProcess.start(home, {
     ...place,
     commandLine,
     log,
@@ -72,7 +72,7 @@ export async function enterFolder(
   const directory = join(root, spec.folder ?? "");
   const home = folders.homeOf(deployment, program.name);
   const place = { owner: home, directory, root };
-  const keeperEnvironment = childEnvironment(environment, place, {});
+  const supervisorEnvironment = childEnvironment(environment, place, {});
   const own = { ...variables, REGION: region, DEPLOYMENT: deployment };
   if (spec.image !== undefined) {
     const graceMs = spec.graceMs ?? options.graceMs;
@@ -83,8 +83,8 @@ export async function enterFolder(
     });
     return {
       directory: root,
-      environment: keeperEnvironment,
-      keeperEnvironment,
+      environment: supervisorEnvironment,
+      supervisorEnvironment,
       container: run,
       ownPort: port,
     };
@@ -98,7 +98,7 @@ export async function enterFolder(
     PORT: String(program.port),
   };
   const programEnvironment = childEnvironment(environment, place, additions);
-  return { directory, environment: programEnvironment, keeperEnvironment, ownPort: program.port };
+  return { directory, environment: programEnvironment, supervisorEnvironment, ownPort: program.port };
 }
 
 /** @throws TerminalError "containers_unavailable" if there are none. */

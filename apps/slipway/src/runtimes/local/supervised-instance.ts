@@ -13,7 +13,7 @@ import type {
   InstanceTrouble,
 } from "../../model/interfaces/region.ts";
 import { returnPort, takeFreePort, takePort } from "../../network/free-port.ts";
-import { KeptProcess, type ProgramExit, readExit } from "../supervisor/kept-process.ts";
+import { SupervisedProcess, type ProgramExit, readExit } from "../supervisor/supervised-process.ts";
 import { fileCapabilitiesAdvice } from "./file-capabilities.ts";
 import { watchHealth, type WatchedProgram, type WatchTimes } from "./health-watch.ts";
 import { lastWords } from "./last-words.ts";
@@ -227,7 +227,7 @@ export class SupervisedInstance {
     return healthySince === undefined ? 0 : clock.now() - healthySince;
   }
 
-  #watched({ note, pid }: KeptProcess): WatchedProgram {
+  #watched({ note, pid }: SupervisedProcess): WatchedProgram {
     const { folders, containers } = this.#options;
     const { port, ownPort = port } = note as Note;
     const home = folders.homeOf(this.spec.deployment, this.name);
@@ -248,11 +248,11 @@ export class SupervisedInstance {
   }
 
   /** What an earlier Slipway has left running, if it is still what is wanted. */
-  async #takeOver(): Promise<KeptProcess | undefined> {
+  async #takeOver(): Promise<SupervisedProcess | undefined> {
     const { folders, graceMs } = this.#options;
     const home = folders.homeOf(this.spec.deployment, this.name);
     if (this.#hasLookedBack || !existsSync(home)) return undefined;
-    const program = await KeptProcess.takeOver(home);
+    const program = await SupervisedProcess.takeOver(home);
     this.#hasLookedBack = true;
     if (program === undefined) {
       const exit = readExit(home);
@@ -276,7 +276,7 @@ export class SupervisedInstance {
   }
 
   /** Undefined if it is no longer wanted. */
-  async #start(): Promise<KeptProcess | undefined> {
+  async #start(): Promise<SupervisedProcess | undefined> {
     const { signal } = this.#stopping;
     // Only the first start waits.
     if (this.#startedAt === undefined) await Promise.race([this.#place.mayStart, whenAborted(signal)]);
@@ -305,7 +305,7 @@ export class SupervisedInstance {
 
   #noteEnd({ at, code, reason, wasAsked }: ProgramExit, hanging: string | undefined): void {
     if (hanging !== undefined) this.#noteExit(at, hanging);
-    // Somebody else has asked it to end, such as a service manager or its keeper. That says nothing about the program.
+    // Somebody else has asked it to end, such as a service manager or its supervisor. That says nothing about the program.
     else if (!wasAsked) this.#noteExit(at, code === 0 ? `${reason}. ${END_ADVICE}` : reason);
   }
 

@@ -14,7 +14,7 @@ import { endAll } from "../../../testing/end-all.ts";
 import { openRegions, type RegionsOptions } from "../open-regions.ts";
 import type { ProcessRegion } from "../process-region.ts";
 
-enableCompileCache(); // Keepers inherit it, as they do from Slipway.
+enableCompileCache(); // Supervisors inherit it, as they do from Slipway.
 
 export const HOST = "shop.localhost";
 /** Long enough for a busy machine; only what waits for a failure waits this long. */
@@ -51,7 +51,7 @@ export async function openRig(
     return regions[0] as ProcessRegion;
   }
 
-  /** Keepers end some milliseconds after they have told how their instance ended. */
+  /** Supervisors end some milliseconds after they have told how their instance ended. */
   async function untilNothingRuns(): Promise<void> {
     await until(
       () => findAllWithin(root).length === 0,

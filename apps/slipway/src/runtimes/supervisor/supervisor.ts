@@ -1,10 +1,10 @@
-// The process between Slipway and an instance of an application. It outlives Slipway (`processes/lifeline.ts`), and with it the instance, whose
-// log it writes, whose end it notes, and which it starts again while no Slipway is there to do that.
+// The parent process of an application instance. The supervisor and its instance outlive Slipway (`processes/lifeline.ts`). The
+// supervisor writes the instance's log, records its exit, and restarts it while Slipway is not running.
 //
-//   node keeper.ts SOCKET LINGER_MS FILE [container]
+//   node supervisor.ts SOCKET LINGER_MS FILE [container]
 //
-// What to run comes over the socket, because it holds secrets, and every user of the machine may read command lines. Nothing runs
-// before, so a keeper that its Slipway never reached does no harm.
+// The command arrives over the socket, because it contains secrets and every local user can read command lines. Nothing runs
+// before the command arrives, so a supervisor that Slipway never reached has no effect.
 
 import { rmSync, writeFileSync } from "node:fs";
 import type { Socket } from "node:net";
@@ -14,13 +14,19 @@ import { onJson, sendJson } from "../../processes/json-lines.ts";
 import { Lifeline } from "../../processes/lifeline.ts";
 import { LimitedLog } from "../../processes/limited-log.ts";
 import { Program } from "../../processes/program.ts";
-import type { FromKeeper, ProgramExit, ProgramRun, Revivals, ToKeeper } from "./keeper-messages.ts";
+import type {
+  FromSupervisor,
+  ProgramExit,
+  ProgramRun,
+  Revivals,
+  ToSupervisor,
+} from "./supervisor-messages.ts";
 
 /**
- * Slipway imports this, and so has the module in Node's cache of compiled code before the first keeper starts. A keeper that has to
+ * Slipway imports this, and so has the module in Node's cache of compiled code before the first supervisor starts. A supervisor that has to
  * remove the types itself needs more than twice the memory for all its life.
  */
-export const KEEPER = import.meta.filename;
+export const SUPERVISOR = import.meta.filename;
 
 /** How long holders may take to read the last message, ms. */
 const FAREWELL_MS = 5_000;
@@ -31,17 +37,17 @@ const PRIVATE_MODE = 0o600;
 
 const holders = new Set<Socket>();
 let lifeline: Lifeline | undefined = undefined;
-let state: FromKeeper = { kind: "idle" };
+let state: FromSupervisor = { kind: "idle" };
 let program: Pick<Program, "pid" | "exited" | "end"> | undefined = undefined;
 /** Ends the pause between two lives of the program. */
 let pause: AbortController | undefined = undefined;
 let graceMs = 0;
 let isEnding = false;
 
-/** Keepers of processes do without its memory. */
+/** Supervisors of processes do without its memory. */
 let containers: typeof import("../containers/container-program.ts") | undefined = undefined;
 
-if (process.argv[1] === KEEPER) {
+if (process.argv[1] === SUPERVISOR) {
   if (process.argv.at(-1) === "container") containers = await import("../containers/container-program.ts");
   lifeline = await Lifeline.open({
     words: process.argv.slice(2),
@@ -55,14 +61,14 @@ if (process.argv[1] === KEEPER) {
 function hold(holder: Socket): void {
   holders.add(holder);
   holder.once("close", () => holders.delete(holder));
-  onJson(holder, (message) => obey(message as ToKeeper));
+  onJson(holder, (message) => obey(message as ToSupervisor));
   sendJson(holder, state);
   pause?.abort(); // The holder has heard of the end, and starts the program itself.
 }
 
-function obey(message: ToKeeper): void {
+function obey(message: ToSupervisor): void {
   if (message.kind === "end") end(message.graceMs);
-  else if (state.kind === "idle" && !isEnding) void keep(message.run); // It handles its errors.
+  else if (state.kind === "idle" && !isEnding) void supervise(message.run); // It handles its errors.
 }
 
 function end(withinMs: number): void {
@@ -72,7 +78,7 @@ function end(withinMs: number): void {
   else program?.end(withinMs);
 }
 
-async function keep(run: ProgramRun): Promise<void> {
+async function supervise(run: ProgramRun): Promise<void> {
   ({ graceMs } = run);
   let revivals: Revivals | undefined;
   for (let count = 1, pauseMs = 0; ; count++) {
@@ -125,7 +131,7 @@ function quietly(write: () => void): void {
   }
 }
 
-function tell(message: FromKeeper): void {
+function tell(message: FromSupervisor): void {
   state = message;
   for (const holder of holders) sendJson(holder, message);
 }

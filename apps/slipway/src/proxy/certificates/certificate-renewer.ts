@@ -28,7 +28,7 @@ const LIFE_MS_MIN = 1.5 * LOOK_MS;
 const ORDERS_MAX = 8;
 const PRIVATE_FOLDER = 0o700;
 
-export interface KeeperOptions {
+export interface RenewerOptions {
   readonly clock: Clock;
   /** The users' certificates. They are never renewed here. */
   readonly userFolder: string | undefined;
@@ -51,8 +51,8 @@ type Failures = Readonly<Record<string, OrderFailure>>;
  * Keeps a certificate for every host name: those in the users' folder, which is read again when it changes, and those that it orders.
  * Its files are all that it knows. It waits for no order, so that one host name holds up nothing else.
  */
-export class CertificateKeeper implements Certificates {
-  readonly #options: KeeperOptions;
+export class CertificateRenewer implements Certificates {
+  readonly #options: RenewerOptions;
   readonly #closing = new AbortController();
   /** Host names whose order is under way. */
   readonly #ordering = new Set<string>();
@@ -71,7 +71,7 @@ export class CertificateKeeper implements Certificates {
   #told: ReadonlyMap<string, string> = new Map();
   #listener: (hosts: readonly string[]) => void = () => undefined;
 
-  constructor(options: KeeperOptions) {
+  constructor(options: RenewerOptions) {
     this.#options = options;
     mkdirSync(options.ownFolder, { recursive: true, mode: PRIVATE_FOLDER });
   }
@@ -185,7 +185,7 @@ export class CertificateKeeper implements Certificates {
   }
 
   /** Never rejects. */
-  async #order(host: string, failures: number, order: NonNullable<KeeperOptions["order"]>): Promise<void> {
+  async #order(host: string, failures: number, order: NonNullable<RenewerOptions["order"]>): Promise<void> {
     const { clock, onWarning } = this.#options;
     const { signal } = this.#closing;
     try {

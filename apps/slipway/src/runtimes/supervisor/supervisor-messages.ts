@@ -1,4 +1,4 @@
-/** What Slipway and a keeper tell each other. The keeper may be that of an earlier Slipway. */
+/** What Slipway and a supervisor tell each other. The supervisor may be that of an earlier Slipway. */
 
 import type { ProgramEnd, ProgramOptions } from "../../processes/program.ts";
 import type { ContainerRun } from "../containers/container-run.ts";
@@ -23,24 +23,24 @@ export interface ProgramExit extends ProgramEnd {
   readonly note: unknown;
 }
 
-/** How often a keeper has started its program again while no Slipway ran, and when and why it had ended last. */
+/** How often a supervisor has started its program again while no Slipway ran, and when and why it had ended last. */
 export interface Revivals {
   readonly count: number;
   readonly at: number;
   readonly reason: string;
 }
 
-export type ToKeeper =
+export type ToSupervisor =
   | { readonly kind: "run"; readonly run: ProgramRun }
   | { readonly kind: "end"; readonly graceMs: number };
 
-export type FromKeeper =
+export type FromSupervisor =
   | { readonly kind: "idle" }
   | {
       readonly kind: "running";
       /** A container has none. */
       readonly pid: number | undefined;
-      /** That of its `ProgramRun`. The keeper of an earlier Slipway does not tell it. */
+      /** That of its `ProgramRun`. The supervisor of an earlier Slipway does not tell it. */
       readonly graceMs?: number;
       readonly startedAt: number;
       readonly note: unknown;

@@ -6,42 +6,48 @@ import { onJson, sendJson } from "../../processes/json-lines.ts";
 import { killLeftovers, OWNER_VARIABLE } from "../../processes/leftovers.ts";
 import { holdAgain, startHeld } from "../../processes/lifeline.ts";
 import { signalGroup } from "../../processes/program.ts";
-import type { FromKeeper, ProgramExit, ProgramRun, Revivals, ToKeeper } from "./keeper-messages.ts";
-import { KEEPER } from "./keeper.ts";
+import type {
+  FromSupervisor,
+  ProgramExit,
+  ProgramRun,
+  Revivals,
+  ToSupervisor,
+} from "./supervisor-messages.ts";
+import { SUPERVISOR } from "./supervisor.ts";
 
 export type { ProgramExit };
 
-/** The file in a program's folder by which its keeper is found. */
+/** The file in a program's folder by which its supervisor is found. */
 export const LINE_FILE = "lifeline";
 
-export interface KeptProgram extends Omit<ProgramRun, "exitFile"> {
-  /** How long it goes on without a Slipway, ms. Unless that is 0, its keeper starts it again when it ends in that time. */
+export interface SupervisedProgram extends Omit<ProgramRun, "exitFile"> {
+  /** How long it goes on without a Slipway, ms. Unless that is 0, its supervisor starts it again when it ends in that time. */
   readonly lingerMs: number;
-  /** Environment of its keeper. The program's own may have settings for Node that would change the keeper too. */
-  readonly keeperEnvironment: Readonly<Record<string, string>>;
+  /** Environment of its supervisor. The program's own may have settings for Node that would change the supervisor too. */
+  readonly supervisorEnvironment: Readonly<Record<string, string>>;
 }
 
 /**
  * A program that outlives this process. It has a folder, by which the next process finds it and how it ended, and which
- * its environment names, so that it is found even if its keeper was killed.
+ * its environment names, so that it is found even if its supervisor was killed.
  */
-export class KeptProcess {
+export class SupervisedProcess {
   /** Resolves when it has ended, or with undefined when this process has let go of it. */
   readonly exited: Promise<ProgramExit | undefined>;
   readonly #holder: Socket;
   /** Resolves when the program has been started, or never will be. */
   readonly #begun: Promise<void>;
-  #running: (FromKeeper & { readonly kind: "running" }) | undefined = undefined;
+  #running: (FromSupervisor & { readonly kind: "running" }) | undefined = undefined;
   #hasLetGo = false;
 
-  private constructor(folder: string, holder: Socket, onIdle: (kept: KeptProcess) => void) {
+  private constructor(folder: string, holder: Socket, onIdle: (supervised: SupervisedProcess) => void) {
     this.#holder = holder;
     const { promise: begun, resolve: begin } = Promise.withResolvers<void>();
     this.#begun = begun;
     let hasExited = false;
     this.exited = new Promise((resolve) => {
       onJson(holder, (value) => {
-        const message = value as FromKeeper;
+        const message = value as FromSupervisor;
         if (message.kind === "running") this.#running = message;
         if (message.kind === "exited") {
           hasExited = true;
@@ -60,44 +66,44 @@ export class KeptProcess {
 
   static async start(
     folder: string,
-    { lingerMs, keeperEnvironment, ...program }: KeptProgram,
-  ): Promise<KeptProcess> {
+    { lingerMs, supervisorEnvironment, ...program }: SupervisedProgram,
+  ): Promise<SupervisedProcess> {
     const exitFile = exitFileIn(folder);
     rmSync(exitFile, { force: true });
-    const errors = openSync(join(folder, "keeper.log"), "w");
+    const errors = openSync(join(folder, "supervisor.log"), "w");
     try {
       const holder = await startHeld({
-        module: KEEPER,
+        module: SUPERVISOR,
         args: program.container === undefined ? [] : ["container"],
         file: lineIn(folder),
         directory: folder,
-        environment: { ...keeperEnvironment, [OWNER_VARIABLE]: folder },
+        environment: { ...supervisorEnvironment, [OWNER_VARIABLE]: folder },
         stdio: ["ignore", errors, errors],
         lingerMs,
       });
       const environment = { ...program.environment, [OWNER_VARIABLE]: folder };
       const run = { ...program, environment, exitFile };
-      const kept = new KeptProcess(folder, holder, (idle) => idle.#say({ kind: "run", run }));
-      await kept.#begun;
-      if (kept.#running === undefined) throw new Error("the process that was to keep it has ended");
-      return kept;
+      const supervised = new SupervisedProcess(folder, holder, (idle) => idle.#say({ kind: "run", run }));
+      await supervised.#begun;
+      if (supervised.#running === undefined) throw new Error("its supervisor process has exited");
+      return supervised;
     } finally {
       closeSync(errors);
     }
   }
 
   /** What an earlier process started with this folder. Undefined when that has ended; `readExit` may know how. */
-  static async takeOver(folder: string): Promise<KeptProcess | undefined> {
+  static async takeOver(folder: string): Promise<SupervisedProcess | undefined> {
     const holder = await holdAgain(lineIn(folder));
     if (holder === undefined) {
-      // If its keeper was killed, the program may still run.
+      // If its supervisor was killed, the program may still run.
       if (readExit(folder) === undefined) killLeftovers(folder);
       return undefined;
     }
     // The process that started it ended before it could say what to run.
-    const kept = new KeptProcess(folder, holder, (idle) => idle.stop(0));
-    await kept.#begun;
-    return kept.#running === undefined ? undefined : kept;
+    const supervised = new SupervisedProcess(folder, holder, (idle) => idle.stop(0));
+    await supervised.#begun;
+    return supervised.#running === undefined ? undefined : supervised;
   }
 
   get startedAt(): number | undefined {
@@ -133,15 +139,15 @@ export class KeptProcess {
     this.#holder.destroy();
   }
 
-  #say(message: ToKeeper): void {
+  #say(message: ToSupervisor): void {
     sendJson(this.#holder, message);
   }
 
-  /** Its keeper was killed, and can neither end it nor write its log. */
+  /** Its supervisor was killed, and can neither end it nor write its log. */
   #endOrphan(folder: string): ProgramExit {
     signalGroup(this.#running?.pid, "SIGKILL");
     killLeftovers(folder);
-    const reason = "the process that keeps it was killed";
+    const reason = "its supervisor process was killed";
     return { code: undefined, reason, at: Date.now(), wasAsked: false, note: this.note };
   }
 }
@@ -151,7 +157,7 @@ export function readExit(folder: string): ProgramExit | undefined {
   try {
     return JSON.parse(readFileSync(exitFileIn(folder), "utf8")) as ProgramExit;
   } catch {
-    return undefined; // It still runs, was killed with its keeper, or the disk was full.
+    return undefined; // It still runs, was killed with its supervisor, or the disk was full.
   }
 }
 

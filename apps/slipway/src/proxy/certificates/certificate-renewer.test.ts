@@ -7,14 +7,14 @@ import { setImmediate as turn } from "node:timers/promises";
 import { makeCertificate, TemporaryDirectory } from "@holdfast/testkit";
 
 import type { Certificate } from "../certificate.ts";
-import { CertificateKeeper } from "./certificate-keeper.ts";
+import { CertificateRenewer } from "./certificate-renewer.ts";
 import { OrderError } from "./order-failures.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
 
-/** A keeper that looks as often as the test says, at the time that the test says. */
+/** A renewer that looks as often as the test says, at the time that the test says. */
 class Rig {
   readonly folder = new TemporaryDirectory();
   readonly orders: string[] = [];
@@ -30,7 +30,7 @@ class Rig {
   served: readonly Certificate[] = [];
   #wake: () => void = () => undefined;
   #asleep = Promise.withResolvers<void>();
-  #keeper: CertificateKeeper | undefined;
+  #renewer: CertificateRenewer | undefined;
 
   get users(): string {
     return join(this.folder.path, "users");
@@ -38,10 +38,10 @@ class Rig {
 
   /** Starts it, as after a restart of Slipway. Resolves when it has looked. */
   async open(hosts: readonly string[]): Promise<void> {
-    this.#keeper?.close();
+    this.#renewer?.close();
     mkdirSync(this.users, { recursive: true });
     this.#asleep = Promise.withResolvers();
-    this.#keeper = new CertificateKeeper({
+    this.#renewer = new CertificateRenewer({
       clock: {
         now: () => this.now,
         sleep: (_, signal) =>
@@ -68,15 +68,15 @@ class Rig {
       onCertificates: (all) => (this.served = all),
       onWarning: (message) => this.warnings.push(message),
     });
-    this.#keeper.onChange((changed) => this.changes.push(...changed));
-    void this.#keeper.run();
+    this.#renewer.onChange((changed) => this.changes.push(...changed));
+    void this.#renewer.run();
     await this.#asleep.promise;
     await turn();
   }
 
-  get keeper(): CertificateKeeper {
-    assert.ok(this.#keeper !== undefined);
-    return this.#keeper;
+  get renewer(): CertificateRenewer {
+    assert.ok(this.#renewer !== undefined);
+    return this.#renewer;
   }
 
   async after(ms: number): Promise<void> {
@@ -88,7 +88,7 @@ class Rig {
   }
 
   close(): void {
-    this.#keeper?.close();
+    this.#renewer?.close();
     this.folder[Symbol.dispose]();
   }
 }
@@ -136,23 +136,23 @@ describe("certificates", () => {
   it("say who has signed them and until when, or why there is none; what has failed can be tried again at once", async () => {
     rig.failure = "The host name does not lead here";
     await rig.open(["shop.example", "shop.internal"]);
-    const { problem, retryAt, hint } = rig.keeper.stateOf("shop.example");
+    const { problem, retryAt, hint } = rig.renewer.stateOf("shop.example");
     assert.equal(problem, "The host name does not lead here.");
     assert.equal(retryAt, rig.now + HOUR_MS);
     assert.match(hint ?? "", /DNS/);
-    assert.match(rig.keeper.stateOf("shop.internal").problem ?? "", /not public/);
-    assert.match(rig.keeper.stateOf("blog.example").problem ?? "", /Nothing is live/);
+    assert.match(rig.renewer.stateOf("shop.internal").problem ?? "", /not public/);
+    assert.match(rig.renewer.stateOf("blog.example").problem ?? "", /Nothing is live/);
 
-    rig.keeper.retry("shop.example");
-    assert.deepEqual(rig.keeper.stateOf("shop.example"), {});
+    rig.renewer.retry("shop.example");
+    assert.deepEqual(rig.renewer.stateOf("shop.example"), {});
     await rig.after(0);
-    assert.equal(rig.keeper.stateOf("shop.example").retryAt, rig.now + 2 * HOUR_MS);
+    assert.equal(rig.renewer.stateOf("shop.example").retryAt, rig.now + 2 * HOUR_MS);
     rig.failure = undefined;
     rig.changes.length = 0;
-    rig.keeper.retry("shop.example");
+    rig.renewer.retry("shop.example");
     await rig.after(0);
     assert.deepEqual(rig.changes, ["shop.example", "shop.example"], "it is being ordered, and then there");
-    const { issuer, validUntil = 0, ...rest } = rig.keeper.stateOf("shop.example");
+    const { issuer, validUntil = 0, ...rest } = rig.renewer.stateOf("shop.example");
     assert.equal(issuer, "shop.example");
     assert.ok(Math.abs(validUntil - rig.now - 90 * DAY_MS) < DAY_MS);
     assert.deepEqual(rest, {});
@@ -185,11 +185,11 @@ describe("certificates", () => {
     await rig.open(["shop.example"]);
     rig.failure = "Not now";
     await rig.after(41 * MINUTE_MS);
-    const { problem, issuer } = rig.keeper.stateOf("shop.example");
+    const { problem, issuer } = rig.renewer.stateOf("shop.example");
     assert.deepEqual([problem, issuer], ["It is not renewed yet. Not now.", "shop.example"]);
     rig.failure = undefined;
     await rig.after(10 * MINUTE_MS);
-    assert.equal(rig.keeper.stateOf("shop.example").problem, undefined);
+    assert.equal(rig.renewer.stateOf("shop.example").problem, undefined);
     assert.equal(rig.orders.length, 3);
   });
 
@@ -211,10 +211,10 @@ describe("certificates", () => {
     ] as const) {
       rig.instead = () => Promise.resolve(pem);
       rig.orders.length = 0;
-      rig.keeper.retry("shop.example");
+      rig.renewer.retry("shop.example");
       await rig.after(0);
       await rig.after(0);
-      assert.match(rig.keeper.stateOf("shop.example").problem ?? "", reason);
+      assert.match(rig.renewer.stateOf("shop.example").problem ?? "", reason);
       assert.equal(rig.orders.length, 1);
       assert.deepEqual(rig.served, good);
     }
@@ -229,7 +229,7 @@ describe("certificates", () => {
     await rig.after(HOUR_MS);
     assert.deepEqual(hosts(), ["bought.example", ...names.slice(1)].toSorted());
     assert.deepEqual(rig.orders, names);
-    assert.deepEqual(rig.keeper.stateOf("shop0.example"), {});
+    assert.deepEqual(rig.renewer.stateOf("shop0.example"), {});
 
     rig.instead = () => new Promise(() => undefined);
     await rig.open(names.map((name) => `www.${name}`));
@@ -241,7 +241,7 @@ describe("certificates", () => {
     rig.instead = () => new Promise(() => undefined);
     for (let starts = 0; starts < 5; starts++) await rig.open(["shop.example"]);
     assert.equal(rig.orders.length, 2);
-    assert.match(rig.keeper.stateOf("shop.example").problem ?? "", /Slipway ended/);
+    assert.match(rig.renewer.stateOf("shop.example").problem ?? "", /Slipway ended/);
     await rig.after(MINUTE_MS);
     assert.equal(rig.orders.length, 3);
   });
@@ -257,7 +257,7 @@ describe("certificates", () => {
       rig.instead = () => Promise.reject(new OrderError("No", { kind, hint: "Wait.", askedMs }));
       await rig.open(["shop.example"]);
       await rig.open(["shop.example"]);
-      assert.deepEqual(rig.keeper.stateOf("shop.example"), {
+      assert.deepEqual(rig.renewer.stateOf("shop.example"), {
         problem: "No.",
         hint: "Wait.",
         retryAt: rig.now + waitMs,
@@ -307,7 +307,7 @@ describe("certificates", () => {
     writeFileSync(join(rig.users, "shop.pem"), cert + key);
     await rig.open(["www.shop.example"]);
     assert.deepEqual(hosts(), ["*.shop.example"]);
-    assert.match(rig.keeper.stateOf("www.shop.example").problem ?? "", /expires soon/);
+    assert.match(rig.renewer.stateOf("www.shop.example").problem ?? "", /expires soon/);
     assert.deepEqual(rig.orders, []);
     await rig.after(11 * DAY_MS);
     assert.deepEqual(hosts(), ["www.shop.example"]);
