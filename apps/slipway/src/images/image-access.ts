@@ -4,11 +4,11 @@ import { TerminalError } from "@holdfast/sdk";
 
 import { DIGEST, readImageName, type ImageName } from "../model/image-name.ts";
 import { isInScope, type Scope } from "../model/scope.ts";
-import { GRACE_MS, type ImageShelf } from "./image-shelf.ts";
+import { GRACE_MS, type ImageStore } from "./image-store.ts";
 import { imageNotFound, type Manifest } from "./manifests.ts";
 
 export interface ImageAccessOptions {
-  readonly shelf: ImageShelf;
+  readonly imageStore: ImageStore;
   /** Digests of the manifests that the deployments of a project use. */
   readonly usedBy: (project: string) => Promise<ReadonlySet<string>>;
   /** See `LocalImagesOptions`. */
@@ -60,7 +60,7 @@ export class ImageAccess {
       for (const digest of config === undefined ? digests : []) {
         if (seen.has(digest)) continue;
         seen.add(digest);
-        const inner = await this.#options.shelf.manifest(digest);
+        const inner = await this.#options.imageStore.manifest(digest);
         if (inner === undefined) return digest;
         manifests.push(inner);
       }
@@ -95,7 +95,7 @@ export class ImageAccess {
       );
     if (registry !== undefined || !DIGEST.test(reference)) return;
     const manifest = (await this.canRead(scope, reference))
-      ? await this.#options.shelf.manifest(reference)
+      ? await this.#options.imageStore.manifest(reference)
       : undefined;
     if (manifest === undefined || (await this.hiddenPart(scope, manifest)) !== undefined)
       throw imageNotFound(`There is no image ${repository}@${reference}.`);
@@ -114,11 +114,11 @@ export class ImageAccess {
   }
 
   async #imagesOf(project: string): Promise<Iterable<ReadonlySet<string>>> {
-    const { shelf, usedBy } = this.#options;
+    const { imageStore, usedBy } = this.#options;
     const known = this.#contents.get(project);
     const current = new Map<string, ReadonlySet<string>>();
     for (const digest of await usedBy(project)) {
-      const parts = known?.get(digest) ?? (await shelf.digestsOf([digest]));
+      const parts = known?.get(digest) ?? (await imageStore.digestsOf([digest]));
       // Otherwise the manifest is missing, and may be pushed later.
       if (parts.size > 1) current.set(digest, parts);
     }

@@ -12,7 +12,7 @@ import type { Tree, TreeStore } from "../model/interfaces/tree-store.ts";
 import { pullSecretWarnings } from "../model/registry-credentials.ts";
 import type { Scope } from "../model/scope.ts";
 import { canonicalHost, ImageAccess } from "./image-access.ts";
-import { ImageShelf, type ImageWriter } from "./image-shelf.ts";
+import { ImageStore, type ImageWriter } from "./image-store.ts";
 import { inspectImage, type HowToRun } from "./inspect-image.ts";
 import { imageNotFound, type ImageReader, type Manifest } from "./manifests.ts";
 import { RegistryLogins } from "./registry-logins.ts";
@@ -41,7 +41,7 @@ export interface LocalImagesOptions {
 /** Finds and keeps images, in Slipway's own registry and in those of others. */
 export class LocalImages implements Images, ImageSources {
   readonly canRun: boolean;
-  readonly shelf: ImageShelf;
+  readonly imageStore: ImageStore;
   readonly access: ImageAccess;
   readonly logins: RegistryLogins;
   readonly workDirectory: string;
@@ -56,9 +56,9 @@ export class LocalImages implements Images, ImageSources {
     this.#options = options;
     this.canRun = options.canRun;
     this.workDirectory = options.workDirectory;
-    this.shelf = new ImageShelf(options.blobs, options.now);
+    this.imageStore = new ImageStore(options.blobs, options.now);
     this.access = new ImageAccess({
-      shelf: this.shelf,
+      imageStore: this.imageStore,
       usedBy: (project) => imagesInUse(options.database.read, project),
       registry: options.registry,
       now: options.now ?? Date.now,
@@ -98,7 +98,9 @@ export class LocalImages implements Images, ImageSources {
   /** In Slipway's own registry. */
   async manifestOf(project: string, reference: string): Promise<Manifest | undefined> {
     const digest = DIGEST.test(reference) ? reference : (await this.tagsOf(project)).get(reference);
-    return digest !== undefined && (await this.shelf.has(digest)) ? this.shelf.manifest(digest) : undefined;
+    return digest !== undefined && (await this.imageStore.has(digest))
+      ? this.imageStore.manifest(digest)
+      : undefined;
   }
 
   async requireAccess(scope: Scope, image: ImageName): Promise<void> {
@@ -138,8 +140,8 @@ export class LocalImages implements Images, ImageSources {
     const used = (): Promise<ReadonlySet<string>> => imagesInUse(this.#options.database.read);
     // A manifest that is out of reach may need layers that are here.
     if (this.#options.isPartial === true)
-      for (const digest of await used()) if ((await this.shelf.manifest(digest)) === undefined) return;
-    await this.shelf.collect(used);
+      for (const digest of await used()) if ((await this.imageStore.manifest(digest)) === undefined) return;
+    await this.imageStore.collect(used);
   }
 
   /** Where the image that is built for a deployment is kept. */
@@ -149,7 +151,7 @@ export class LocalImages implements Images, ImageSources {
     signal: AbortSignal,
   ): Promise<{ readonly name: Omit<ImageName, "reference">; readonly writer: ImageWriter }> {
     if (this.#options.registry === undefined)
-      return { name: { registry: undefined, repository: project }, writer: this.shelf };
+      return { name: { registry: undefined, repository: project }, writer: this.imageStore };
     const name = readImageName(`${this.#options.registry}/${project}`);
     return { name, writer: await this.#remote({ ...name, actions: "pull,push", signal }, deployment) };
   }
@@ -174,8 +176,8 @@ export class LocalImages implements Images, ImageSources {
       return { reader, manifest: await reader.manifest(reference) };
     }
     const manifest = await this.manifestOf(repository, reference);
-    const isWhole = manifest !== undefined && (await this.shelf.lacking(manifest)) === undefined;
-    return { reader: this.shelf, manifest: isWhole ? manifest : undefined };
+    const isWhole = manifest !== undefined && (await this.imageStore.lacking(manifest)) === undefined;
+    return { reader: this.imageStore, manifest: isWhole ? manifest : undefined };
   }
 
   async #remote(options: Omit<SessionOptions, "logins">, tag?: string): Promise<ImageReader & ImageWriter> {

@@ -1,6 +1,6 @@
 import { DIGEST } from "../model/image-name.ts";
 import { RegistryUnavailableError } from "../model/interfaces/images.ts";
-import type { ImageWriter } from "./image-shelf.ts";
+import type { ImageWriter } from "./image-store.ts";
 import {
   digestOf,
   imageInvalid,

@@ -18,7 +18,7 @@ export interface Owner {
 }
 
 /** Where the rows of an owner are. */
-interface Shelf extends Place {
+interface VariableLocation extends Place {
   readonly table: "variable" | "previewVariable";
 }
 
@@ -65,16 +65,16 @@ export class Variables {
 
   async list(owner: Owner): Promise<readonly VariableView[]> {
     const { database, secrets } = this.#core;
-    const shelf = await findShelf(database.read, owner);
-    const rows = await (shelf.table === "variable"
-      ? variablesOf(database.read, shelf.environmentId)
-      : rowsOf(database.read, shelf));
+    const location = await findLocation(database.read, owner);
+    const rows = await (location.table === "variable"
+      ? variablesOf(database.read, location.environmentId)
+      : rowsOf(database.read, location));
     return rows.map(({ environmentId, name, value, isSecret, changedAt }) => ({
       name,
       isSecret: isSecret === 1,
       changedAt,
       ...(isSecret === 1 ? {} : { value: secrets.open(value, environmentId) }),
-      ...(environmentId === shelf.environmentId ? {} : { isInherited: true }),
+      ...(environmentId === location.environmentId ? {} : { isInherited: true }),
     }));
   }
 
@@ -86,12 +86,12 @@ export class Variables {
       const { project } = owner;
       const { table, environment } = tableOf(owner);
       const place = await ensurePlace(change, { name: project, project, environment }, clock.now());
-      const shelf = { ...place, table };
+      const location = { ...place, table };
       const changed: string[] = [];
       for (const variable of wanted)
-        if (await this.#setOne(change, shelf, variable)) changed.push(variable.name);
-      const done = await this.#record(change, shelf, changed, { actor, action: "variable set" });
-      return withNotes(done, await noteIfUnused(change, shelf));
+        if (await this.#setOne(change, location, variable)) changed.push(variable.name);
+      const done = await this.#record(change, location, changed, { actor, action: "variable set" });
+      return withNotes(done, await noteIfUnused(change, location));
     });
   }
 
@@ -114,15 +114,16 @@ export class Variables {
 
   async remove(owner: Owner, name: string, actor: string): Promise<VariableChange> {
     return this.#core.database.change(async (change) => {
-      const shelf = await findShelf(change, owner);
+      const location = await findLocation(change, owner);
       const { numDeletedRows } = await change
-        .deleteFrom(shelf.table)
-        .where("environmentId", "=", shelf.environmentId)
+        .deleteFrom(location.table)
+        .where("environmentId", "=", location.environmentId)
         .where("name", "=", name)
         .executeTakeFirst();
       const changed = numDeletedRows === 0n ? [] : [name];
-      const done = await this.#record(change, shelf, changed, { actor, action: "variable remove" });
-      const left = shelf.environment === PRODUCTION ? [] : await variablesOf(change, shelf.environmentId);
+      const done = await this.#record(change, location, changed, { actor, action: "variable remove" });
+      const left =
+        location.environment === PRODUCTION ? [] : await variablesOf(change, location.environmentId);
       const inherited = left.filter((row) => row.name === name);
       return withNotes(done, noteAbout(inherited, "It still gets what is set for all previews"));
     });
@@ -131,7 +132,7 @@ export class Variables {
   /** The names of what has changed are told and recorded, and never a value. */
   async #record(
     change: Change,
-    { table, project, projectId, environment, environmentId }: Shelf,
+    { table, project, projectId, environment, environmentId }: VariableLocation,
     changed: readonly string[],
     deed: { readonly actor: string; readonly action: string },
   ): Promise<VariableChange> {
@@ -145,7 +146,11 @@ export class Variables {
   }
 
   /** Returns false if it is so already. */
-  async #setOne(change: Change, { table, environmentId }: Shelf, { name, value, isSecret }: NewVariable) {
+  async #setOne(
+    change: Change,
+    { table, environmentId }: VariableLocation,
+    { name, value, isSecret }: NewVariable,
+  ) {
     const { secrets, clock } = this.#core;
     const row = await change
       .selectFrom(table)
@@ -177,7 +182,7 @@ export class Variables {
   }
 }
 
-function rowsOf(reader: Reader, { table, environmentId }: Pick<Shelf, "table" | "environmentId">) {
+function rowsOf(reader: Reader, { table, environmentId }: Pick<VariableLocation, "table" | "environmentId">) {
   return reader
     .selectFrom(table)
     .selectAll()
@@ -186,13 +191,13 @@ function rowsOf(reader: Reader, { table, environmentId }: Pick<Shelf, "table" | 
     .execute();
 }
 
-function tableOf({ environment }: Owner): Pick<Shelf, "table" | "environment"> {
+function tableOf({ environment }: Owner): Pick<VariableLocation, "table" | "environment"> {
   return environment === ALL_PREVIEWS
     ? { table: "previewVariable", environment: PRODUCTION }
     : { table: "variable", environment };
 }
 
-async function findShelf(reader: Reader, owner: Owner): Promise<Shelf> {
+async function findLocation(reader: Reader, owner: Owner): Promise<VariableLocation> {
   const { table, environment } = tableOf(owner);
   const project = hostLabel(owner.project);
   const name = await environmentNamed(reader, project, environment);
@@ -200,8 +205,8 @@ async function findShelf(reader: Reader, owner: Owner): Promise<Shelf> {
 }
 
 /** So whoever has mistyped a name sees it. */
-async function noteIfUnused(reader: Reader, shelf: Shelf): Promise<readonly string[]> {
-  const { table, project, projectId, environment, environmentId } = shelf;
+async function noteIfUnused(reader: Reader, location: VariableLocation): Promise<readonly string[]> {
+  const { table, project, projectId, environment, environmentId } = location;
   const used = await reader
     .selectFrom("environment")
     .select("id")

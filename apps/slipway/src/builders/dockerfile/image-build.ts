@@ -11,7 +11,7 @@ import { TerminalError } from "@holdfast/sdk";
 import { detectFailed } from "../../app-files/manifest.ts";
 import { readProcfile } from "../../app-files/procfile.ts";
 import { readText } from "../../app-files/text-files.ts";
-import type { ImageWriter } from "../../images/image-shelf.ts";
+import type { ImageWriter } from "../../images/image-store.ts";
 import { inspectImage } from "../../images/inspect-image.ts";
 import type { LocalImages } from "../../images/local-images.ts";
 import { hexOf, parseManifest, type ImageReader, type Manifest } from "../../images/manifests.ts";

@@ -60,8 +60,8 @@ export async function openBuilder(
   }
   /** The image's configuration, and its layers as tar files. */
   async function partsOf({ image = "" }: Built): Promise<Buffer[]> {
-    const { parts = [] } = (await images.shelf.manifest(storedImageName(image).reference)) ?? {};
-    const blobs = await Promise.all(parts.map(({ digest }) => images.shelf.document(digest)));
+    const { parts = [] } = (await images.imageStore.manifest(storedImageName(image).reference)) ?? {};
+    const blobs = await Promise.all(parts.map(({ digest }) => images.imageStore.document(digest)));
     return blobs.map((blob = new Uint8Array(), index) =>
       index === 0 ? Buffer.from(blob) : gunzipSync(blob),
     );

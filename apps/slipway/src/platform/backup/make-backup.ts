@@ -12,7 +12,7 @@ import type { PackedBackup } from "@holdfast/server/backup";
 import { Database, sqliteDialect, type Reader } from "../../database/database.ts";
 import { migrations } from "../../database/migrations.ts";
 import { imagesInUse } from "../../database/pushed-images.ts";
-import { ImageShelf } from "../../images/image-shelf.ts";
+import { ImageStore } from "../../images/image-store.ts";
 import { isFinal } from "../../model/deployment-status.ts";
 import type { Blobs } from "../../model/interfaces/blobs.ts";
 import { parsePlan } from "../../model/plan.ts";
@@ -135,7 +135,7 @@ async function snapshotOwn(
   // A tree gets its holder before it is stored, and its place in a row afterwards.
   const stored = new Set(deployments.flatMap((row) => [row.sourceDigest, parsePlan(row.plan)?.artifact]));
   const holders = join(dataDirectory, "store", "holders");
-  const keys = [...(await new ImageShelf(blobs).keysOf(images))];
+  const keys = [...(await new ImageStore(blobs).keysOf(images))];
   const arriving: string[] = [];
   for (const hex of await namesIn(holders)) {
     // A deployment that has failed never runs again, but its source can be deployed once more.

@@ -2,7 +2,7 @@ import { createHash, randomUUID, type Hash } from "node:crypto";
 import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import type { ImageShelf } from "../../images/image-shelf.ts";
+import type { ImageStore } from "../../images/image-store.ts";
 import { requireFreeSpace } from "../../storage/free-space.ts";
 import { RegistryError } from "./registry-error.ts";
 
@@ -34,13 +34,13 @@ interface Upload {
 
 /** Blobs on their way into the registry. They are files of the work directory, so a crash forgets them, and the client sends them again. */
 export class BlobUploads {
-  readonly #shelf: ImageShelf;
+  readonly #imageStore: ImageStore;
   readonly #directory: string;
   readonly #limits: UploadLimits;
   readonly #uploads = new Map<string, Upload>();
 
-  constructor(shelf: ImageShelf, directory: string, limits: UploadLimits) {
-    this.#shelf = shelf;
+  constructor(imageStore: ImageStore, directory: string, limits: UploadLimits) {
+    this.#imageStore = imageStore;
     this.#directory = directory;
     this.#limits = limits;
   }
@@ -91,7 +91,7 @@ export class BlobUploads {
         const actual = `sha256:${upload.hash.digest("hex")}`;
         if (actual !== digest)
           throw new RegistryError(400, "DIGEST_INVALID", `What has arrived is ${actual}, not ${digest}.`);
-        await this.#shelf.moveIn(digest, upload.file);
+        await this.#imageStore.moveIn(digest, upload.file);
       } finally {
         await this.#drop(id);
       }

@@ -58,8 +58,8 @@ export class RegistryServer {
 
   constructor(options: RegistryOptions) {
     this.#options = options;
-    const { shelf, workDirectory } = options.images;
-    this.#uploads = new BlobUploads(shelf, workDirectory, { ...UPLOAD_LIMITS, ...options.limits });
+    const { imageStore, workDirectory } = options.images;
+    this.#uploads = new BlobUploads(imageStore, workDirectory, { ...UPLOAD_LIMITS, ...options.limits });
   }
 
   /** Answers requests below /v2/. Never rejects. */
@@ -104,9 +104,9 @@ export class RegistryServer {
 
   async #begin(asked: Asked): Promise<Response> {
     const { query, project, scope } = asked;
-    const { shelf, access } = this.#options.images;
+    const { imageStore, access } = this.#options.images;
     const mount = query.get("mount") ?? "";
-    if (DIGEST.test(mount) && (await access.canRead(scope, mount)) && (await shelf.has(mount)))
+    if (DIGEST.test(mount) && (await access.canRead(scope, mount)) && (await imageStore.has(mount)))
       return created(project, "blobs", mount);
     if (!query.has("digest")) return this.#progress(202, project, this.#uploads.begin(project));
     const digest = checkedDigest(query.get("digest"));
@@ -149,7 +149,7 @@ export class RegistryServer {
 
   async #putManifest(asked: Asked): Promise<Response> {
     const { request, project, item, scope } = asked;
-    const { shelf, access } = this.#options.images;
+    const { imageStore, access } = this.#options.images;
     const bytes = await readDocument(request.body ?? []);
     if (bytes === undefined) throw new RegistryError(413, "SIZE_INVALID", "A manifest may have up to 4 MB.");
     const manifest = parseManifest(bytes);
@@ -163,14 +163,14 @@ export class RegistryServer {
     const isTag = TAG.test(item);
     if (!isTag && checkedDigest(item) !== manifest.digest)
       throw new RegistryError(400, "DIGEST_INVALID", `What has arrived is ${manifest.digest}, not ${item}.`);
-    const lacking = (await access.hiddenPart(scope, manifest)) ?? (await shelf.lacking(manifest));
+    const lacking = (await access.hiddenPart(scope, manifest)) ?? (await imageStore.lacking(manifest));
     if (lacking !== undefined)
       throw new RegistryError(
         400,
         "MANIFEST_BLOB_UNKNOWN",
         `${lacking} is missing, or not what the manifest says: push again.`,
       );
-    await shelf.putManifest(manifest);
+    await imageStore.putManifest(manifest);
     access.noteUpload(project, manifest.digest);
     if (isTag) await this.#deploy(asked, manifest);
     return created(project, "manifests", manifest.digest);
@@ -181,7 +181,7 @@ export class RegistryServer {
     if (tag !== LATEST && !matchesTag(previewTags, tag))
       return deployments.storeTag(project, tag, manifest.digest, scope);
     // Whoever pushes hears nothing later, so what certainly cannot run is refused here.
-    await inspectImage(images.shelf, manifest, { image: `${project}:${tag}` });
+    await inspectImage(images.imageStore, manifest, { image: `${project}:${tag}` });
     await deployments.create({
       name: project,
       project,
@@ -205,13 +205,15 @@ export class RegistryServer {
   }
 
   async #blob({ request, item, scope }: Asked): Promise<Response> {
-    const { shelf, access } = this.#options.images;
+    const { imageStore, access } = this.#options.images;
     const unknown = new RegistryError(404, "BLOB_UNKNOWN", `There is no ${item}.`);
-    const size = (await access.canRead(scope, checkedDigest(item))) ? await shelf.sizeOf(item) : undefined;
+    const size = (await access.canRead(scope, checkedDigest(item)))
+      ? await imageStore.sizeOf(item)
+      : undefined;
     if (size === undefined) throw unknown;
     if (request.method === "HEAD") return send(200, null, contentHeaders(item, size));
     const range = rangeOf(request.headers.get("range") ?? "", size);
-    const content = await shelf.get(item, range);
+    const content = await imageStore.get(item, range);
     if (content === undefined) throw unknown;
     const body = NodeStream.from(content) as ReadableStream<Uint8Array>;
     if (range === undefined) return send(200, body, contentHeaders(item, size));

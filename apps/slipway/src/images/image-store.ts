@@ -28,7 +28,7 @@ export interface ImageWriter {
  * Whoever was told that a blob is there may build on it. So `collect` leaves what was asked for within the hour, and deletes nothing in
  * the first hour after a start, when nobody knows what was.
  */
-export class ImageShelf implements ImageReader, ImageWriter {
+export class ImageStore implements ImageReader, ImageWriter {
   readonly #blobs: Blobs;
   readonly #now: () => number;
   readonly #openedAt: number;

@@ -6,22 +6,22 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { FolderBlobs } from "../storage/folder-blobs.ts";
 import { makeImage, makeIndex } from "../testing/made-images.ts";
-import { ImageShelf } from "./image-shelf.ts";
+import { ImageStore } from "./image-store.ts";
 import { digestOf, parseManifest } from "./manifests.ts";
 
 it("looks up each part of an index once, however often it is listed", async (t) => {
   const blobs = await FolderBlobs.open(new TemporaryDirectory().path);
-  const shelf = new ImageShelf(blobs);
+  const imageStore = new ImageStore(blobs);
   const image = makeImage();
   for (const blob of [...image.blobs, image.manifest])
-    await shelf.put({ digest: digestOf(blob), size: blob.length }, Readable.from([blob]));
+    await imageStore.put({ digest: digestOf(blob), size: blob.length }, Readable.from([blob]));
   const index = parseManifest(makeIndex(...Array.from({ length: 50 }, () => image)).manifest);
   assert.ok(index);
   const lookups = t.mock.method(blobs, "sizeOf");
-  await shelf.lacking({ ...index, parts: index.parts.slice(0, 1) });
+  await imageStore.lacking({ ...index, parts: index.parts.slice(0, 1) });
   const forOne = lookups.mock.callCount();
-  assert.equal(await shelf.lacking(index), undefined);
+  assert.equal(await imageStore.lacking(index), undefined);
   assert.equal(lookups.mock.callCount() - forOne, forOne);
   const parts = [...index.parts, { digest: image.digest, size: 1 }];
-  assert.equal(await shelf.lacking({ ...index, parts }), image.digest);
+  assert.equal(await imageStore.lacking({ ...index, parts }), image.digest);
 });
