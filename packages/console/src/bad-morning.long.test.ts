@@ -18,7 +18,7 @@ import { Visitor } from "./testing/visitor.ts";
 
 const CLICKS_MAX = 3;
 const PHONE = { width: 390, height: 844 };
-const DESK = { width: 1360, height: 900 };
+const DESKTOP = { width: 1360, height: 900 };
 
 const opened = new AsyncDisposableStack();
 const complaints: string[] = [];
@@ -188,7 +188,7 @@ describe("the bad morning", IN_BROWSER, () => {
   afterEach(() => assert.deepEqual(complaints.splice(0), []));
   after(() => opened.disposeAsync());
 
-  for (const viewport of [PHONE, DESK]) {
+  for (const viewport of [PHONE, DESKTOP]) {
     for (const usesKeys of [false, true]) {
       test(`${viewport.width} pixels, ${usesKeys ? "keyboard" : "mouse"}`, async (t) => {
         const you = await visitor(viewport, usesKeys);
@@ -241,7 +241,7 @@ describe("the bad morning", IN_BROWSER, () => {
   });
 
   test("the wrong value is mended, with the keyboard", async () => {
-    const you = await visitor(DESK, true);
+    const you = await visitor(DESKTOP, true);
     await you.begin();
     await QUESTIONS["Where is a wrong value put right?"][0](you);
     await you.type(you.page.getByLabel("onShelf as JSON"), "40");

@@ -11,13 +11,13 @@ import type { AdminSettings } from "./admin-settings.ts";
 import type { AuditLog } from "./audit/audit-log.ts";
 import type { DeploymentChanges } from "./deployments/deployment-changes.ts";
 import type { Operator } from "./operators.ts";
-import type { RollBackDesk } from "./versions/roll-back-order.ts";
+import type { RollBackRunner } from "./versions/roll-back-order.ts";
 
 export type AdminScope = {
   readonly settings: AdminSettings;
   readonly audit: AuditLog;
   readonly bulk: BulkActions;
-  readonly rollBacks: RollBackDesk;
+  readonly rollBacks: RollBackRunner;
   readonly deployments: DeploymentChanges;
   readonly onDefect: (error: unknown) => void;
 };

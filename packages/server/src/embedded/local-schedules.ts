@@ -2,28 +2,28 @@
 
 import { scheduleJson, type ScheduleInfo, type Schedules } from "@holdfast/protocol";
 
-import { ScheduleDesk } from "../admin/schedules/schedule-desk.ts";
+import { ScheduleOperations } from "../admin/schedules/schedule-operations.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { namedWarning } from "../schedules/schedule-review.ts";
 
 /** `create` and `update` also pass the schedule's warnings to `warn`, because programs rarely read their result. */
 export function localSchedules(engine: EngineAccess, warn: (message: string) => void): Schedules {
-  const desk = new ScheduleDesk(engine);
+  const operations = new ScheduleOperations(engine);
   const reported = (info: ScheduleInfo): ScheduleInfo => {
     for (const warning of info.warnings ?? []) warn(namedWarning(info.name, warning));
     return copied(info);
   };
   return {
     create: async (name, { service, handler }, options) =>
-      reported(await desk.create(copied({ ...scheduleJson(options), name, service, handler }))),
-    get: async (name) => copied(await desk.get(name)),
-    list: async (filter) => copied(await desk.list(filter)),
-    update: async (name, changes) => reported(await desk.update(name, copied(scheduleJson(changes)))),
-    pause: async (name, reason) => copied(await desk.pause(name, { reason })),
-    resume: async (name) => copied(await desk.resume(name, {})),
-    run: (name, options) => desk.run(name, options),
-    backfill: async (name, request) => desk.backfill(name, copied(request)),
-    delete: (name) => desk.delete(name),
+      reported(await operations.create(copied({ ...scheduleJson(options), name, service, handler }))),
+    get: async (name) => copied(await operations.get(name)),
+    list: async (filter) => copied(await operations.list(filter)),
+    update: async (name, changes) => reported(await operations.update(name, copied(scheduleJson(changes)))),
+    pause: async (name, reason) => copied(await operations.pause(name, { reason })),
+    resume: async (name) => copied(await operations.resume(name, {})),
+    run: (name, options) => operations.run(name, options),
+    backfill: async (name, request) => operations.backfill(name, copied(request)),
+    delete: (name) => operations.delete(name),
   };
 }
 

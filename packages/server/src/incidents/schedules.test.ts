@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { DAY } from "@holdfast/protocol";
 import { handler, service, TerminalError } from "@holdfast/sdk";
 
-import { ScheduleDesk } from "../admin/schedules/schedule-desk.ts";
+import { ScheduleOperations } from "../admin/schedules/schedule-operations.ts";
 import { WatchRig } from "./testing/watch-rig.ts";
 
 /** The test clock starts at 09:00. */
@@ -12,7 +12,7 @@ const DAILY = { cron: "5 9 * * *" };
 const ok = async () => {};
 const jobs = (schedule, run = ok, name = "payout") =>
   service("jobs", { [name]: handler(schedule === undefined ? {} : { schedule }, run) });
-const desk = (rig: WatchRig) => new ScheduleDesk(rig.past.engine);
+const operations = (rig: WatchRig) => new ScheduleOperations(rig.past.engine);
 const titlesAfter = async (rig: WatchRig, minutes: number) =>
   (await rig.after(minutes)).open.map(({ severity, title }) => `${severity}: ${title}`);
 const failsIf = (isBroken: () => boolean) => async () => {
@@ -51,7 +51,7 @@ test("a frequent schedule may fail once, skip behind a run of normal length, and
   for (let round = 0; round < 10; round++) assert.deepEqual(await rig.kindsAfter(1), []);
   await rig.outage(300_000, "first", services);
   await rig.after(4);
-  const { skipped, missed } = (await desk(rig).get("jobs/payout")).counts;
+  const { skipped, missed } = (await operations(rig).get("jobs/payout")).counts;
   assert.ok(skipped > 0 && missed > 0);
   assert.deepEqual(await rig.kindsAfter(1), []);
 });
@@ -68,10 +68,10 @@ test("a pause after a failure is a ticket, and an operator's pause becomes one o
     "ticket: Schedule jobs/payout was paused because a run failed",
   ]);
   isBroken = false;
-  await desk(rig).resume("jobs/payout", {});
-  await desk(rig).run("jobs/payout", {});
+  await operations(rig).resume("jobs/payout", {});
+  await operations(rig).run("jobs/payout", {});
   assert.deepEqual(await rig.kindsAfter(1), []);
-  await desk(rig).pause("jobs/payout", { reason: "audit" });
+  await operations(rig).pause("jobs/payout", { reason: "audit" });
   assert.deepEqual(await rig.kindsAfter(60), ["schedule note"]);
   assert.deepEqual(await rig.kindsAfter(24 * 60), ["schedule ticket"]);
 });
@@ -90,7 +90,7 @@ for (const [overlap, title] of [
 test("schedules whose handler is gone are one incident before their next occurrence, among many others", async (t) => {
   const rig = await WatchRig.start(t, [service("jobs", { payout: ok, other: ok })]);
   const create = (name: string, target: string) =>
-    desk(rig).create({ name, service: "jobs", handler: target, cron: "0 2 * * *" });
+    operations(rig).create({ name, service: "jobs", handler: target, cron: "0 2 * * *" });
   await Promise.all(Array.from({ length: 1_050 }, (_, n) => create(`a${n}`, "other")));
   await Promise.all([create("y", "payout"), create("z", "payout")]);
   await rig.release("second", [service("jobs", { other: ok })]);
@@ -110,7 +110,7 @@ test("a declared schedule that a release drops is a ticket, and a renamed one is
   assert.deepEqual(await titlesAfter(rig, 1), [
     "ticket: Schedule jobs/renamed has stopped: the code no longer declares it",
   ]);
-  await desk(rig).delete("jobs/renamed");
+  await operations(rig).delete("jobs/renamed");
   assert.deepEqual(await rig.kindsAfter(0), []);
 });
 
@@ -124,7 +124,7 @@ for (const ending of ["backfilled", "acknowledged"]) {
     const [{ id, impact }] = (await rig.after(0)).open;
     assert.equal(impact, "2 occurrences did not run");
     if (ending === "acknowledged") await rig.acknowledge(id);
-    else await desk(rig).backfill("jobs/payout", { from: "2030-02-01", to: "2030-03-01" });
+    else await operations(rig).backfill("jobs/payout", { from: "2030-02-01", to: "2030-03-01" });
     assert.deepEqual(await rig.kindsAfter(1), []);
   });
 }
@@ -163,7 +163,7 @@ test("a schedule may be renamed twice and back, but one new name does not hide t
   await rig.release("last", daily("overview"));
   const stopped = async () => (await rig.after(1)).open.map(({ schedules }) => String(schedules)).toSorted();
   assert.deepEqual(await stopped(), ["jobs/payout", "jobs/report"]);
-  await desk(rig).delete("jobs/report");
+  await operations(rig).delete("jobs/report");
   assert.deepEqual(await stopped(), ["jobs/payout"]);
 });
 
@@ -176,11 +176,11 @@ test("pausing a schedule whose run failed closes its incident, and does not call
   ]);
   await rig.after(6);
   await rig.after(1);
-  await desk(rig).pause("jobs/payout", { reason: "later" });
+  await operations(rig).pause("jobs/payout", { reason: "later" });
   await rig.after(0);
   const { open } = await rig.after(6);
   assert.deepEqual(await rig.sent(2), ["began schedule ticket", "healed schedule ticket"]);
   assert.match(rig.taken[1].text, new RegExp(`^Closed: .* failed in its last run\\n.*${open[0].id}`));
-  await desk(rig).resume("jobs/payout", {});
+  await operations(rig).resume("jobs/payout", {});
   assert.deepEqual(await titlesAfter(rig, 0), ["ticket: Schedule jobs/payout failed in its last run"]);
 });

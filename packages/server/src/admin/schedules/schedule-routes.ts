@@ -12,17 +12,22 @@ import {
   type AdminRoute,
 } from "../exchange.ts";
 import { seesPayloads } from "../payloads.ts";
-import { SCHEDULE_PAGE_DEFAULT, SCHEDULE_PAGE_MAX, ScheduleDesk } from "./schedule-desk.ts";
+import { SCHEDULE_PAGE_DEFAULT, SCHEDULE_PAGE_MAX, ScheduleOperations } from "./schedule-operations.ts";
 
 /** A route of one schedule. */
 function ofOne(
-  act: (desk: ScheduleDesk, name: string, body: unknown, exchange: AdminExchange) => Promise<unknown>,
+  act: (
+    operations: ScheduleOperations,
+    name: string,
+    body: unknown,
+    exchange: AdminExchange,
+  ) => Promise<unknown>,
 ): AdminRoute {
   return async (exchange) => {
     readQuery(exchange);
     return {
       body: await act(
-        new ScheduleDesk(exchange.engine),
+        new ScheduleOperations(exchange.engine),
         param(exchange, "name"),
         exactJsonOf(exchange),
         exchange,
@@ -39,7 +44,7 @@ function shown({ operator }: AdminExchange, info: ScheduleInfo): ScheduleInfo {
 export const scheduleRoutes = {
   list: async (exchange) => {
     const given = readQuery(exchange, "prefix", "service", "scope", "status", "missed", "limit", "cursor");
-    const page = await new ScheduleDesk(exchange.engine).list({
+    const page = await new ScheduleOperations(exchange.engine).list({
       ...given,
       missed: queryBoolean(given.missed, "missed"),
       limit: queryCount(given.limit, "limit", SCHEDULE_PAGE_DEFAULT, SCHEDULE_PAGE_MAX),
@@ -48,13 +53,13 @@ export const scheduleRoutes = {
   },
   create: async (exchange) => {
     readQuery(exchange);
-    return { body: await new ScheduleDesk(exchange.engine).create(exactJsonOf(exchange)) };
+    return { body: await new ScheduleOperations(exchange.engine).create(exactJsonOf(exchange)) };
   },
-  get: ofOne(async (desk, name, _body, exchange) => shown(exchange, await desk.get(name))),
-  update: ofOne((desk, name, body) => desk.update(name, body)),
-  delete: ofOne((desk, name) => desk.delete(name)),
-  pause: ofOne((desk, name, body, { operator }) => desk.pause(name, body, operator.reason)),
-  resume: ofOne((desk, name, body) => desk.resume(name, body)),
-  run: ofOne((desk, name, body) => desk.run(name, body)),
-  backfill: ofOne((desk, name, body) => desk.backfill(name, body)),
+  get: ofOne(async (operations, name, _body, exchange) => shown(exchange, await operations.get(name))),
+  update: ofOne((operations, name, body) => operations.update(name, body)),
+  delete: ofOne((operations, name) => operations.delete(name)),
+  pause: ofOne((operations, name, body, { operator }) => operations.pause(name, body, operator.reason)),
+  resume: ofOne((operations, name, body) => operations.resume(name, body)),
+  run: ofOne((operations, name, body) => operations.run(name, body)),
+  backfill: ofOne((operations, name, body) => operations.backfill(name, body)),
 } as const satisfies Record<string, AdminRoute>;

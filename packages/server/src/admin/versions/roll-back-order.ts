@@ -47,7 +47,7 @@ export const orderDocument: StoredDocument<Order> = new StoredDocument<Order>({
   ],
 });
 
-export interface RollBackDesk {
+export interface RollBackRunner {
   /** Resolves when the order is durable. `registration`: absent if new calls go to the deployment already. */
   begin(wanted: Wanted, operator: Operator, registration: RecordBody | undefined): Promise<Order>;
   /** Moves the invocations that can move now, and continues with the rest in the background. */

@@ -32,7 +32,13 @@ import { checkedInvocation, checkInvocations, type CheckOptions } from "../check
 import { changeAction } from "../operator-actions.ts";
 import type { Operator } from "../operators.ts";
 import { moveInvocations } from "./move-invocations.ts";
-import { orderDocument, type Judged, type Order, type RollBackDesk, type Wanted } from "./roll-back-order.ts";
+import {
+  orderDocument,
+  type Judged,
+  type Order,
+  type RollBackRunner,
+  type Wanted,
+} from "./roll-back-order.ts";
 import { isPausedByHand } from "./unserved.ts";
 
 export type RollBackDeps = Pick<BulkDeps, "engine" | "audit" | "onDefect" | "onAction">;
@@ -133,7 +139,7 @@ function described(tables: Tables, service: string, deployment: string): string 
   return name === undefined ? deployment : `${name} (${deployment})`;
 }
 
-export class RollBacks implements RollBackDesk {
+export class RollBacks implements RollBackRunner {
   readonly #deps: RollBackDeps;
   readonly #closing: AbortSignal | undefined;
 

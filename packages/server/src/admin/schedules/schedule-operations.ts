@@ -48,7 +48,7 @@ const NAME_SHOWN = 300;
 
 const overlap = oneOf(...OVERLAPS);
 
-export class ScheduleDesk {
+export class ScheduleOperations {
   readonly #engine: EngineAccess;
 
   constructor(engine: EngineAccess) {
