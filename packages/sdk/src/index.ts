@@ -2,108 +2,7 @@
 import type { AesGcmCodecOptions, NodeHandler, ServedEndpoint, ServeOptions } from "./node-options.ts";
 import type { ValueCodec } from "./replay/environment.ts";
 
-export type {
-  AesGcmCodecOptions,
-  NodeHandler,
-  NodeRequest,
-  NodeResponse,
-  ServedEndpoint,
-  ServeOptions,
-} from "./node-options.ts";
-export {
-  service,
-  object,
-  type ObjectDefinition,
-  type ObjectOptions,
-  type ServiceDefinition,
-} from "./services/service.ts";
-export { workflow, type WorkflowDefinition, type WorkflowOptions } from "./services/workflow.ts";
-export {
-  handler,
-  shared,
-  type AnyHandler,
-  type AnySharedHandler,
-  type Handler,
-  type HandlerFunction,
-  type HandlerSpec,
-  type SharedHandler,
-} from "./definition/handler.ts";
-export type { AttemptRetryOptions, ExecutionOptions } from "./definition/options.ts";
-export type { References } from "./definition/references.ts";
-export type {
-  Awakeable,
-  CallOptions,
-  CallPromise,
-  Context,
-  DurableDate,
-  InvocationRef,
-  Log,
-  LogFields,
-  NamedPromise,
-  ObjectContext,
-  OpenState,
-  OpenStateView,
-  Peek,
-  RetryOptions,
-  RunOptions,
-  SendHandle,
-  SendOptions,
-  Settled,
-  SharedContext,
-  StepContext,
-  TypedState,
-  TypedStateView,
-  Undo,
-  UndoOptions,
-  Wait,
-  WorkflowContext,
-  WorkflowSharedContext,
-} from "./context.ts";
-export type { CheckDurable, Durable, NotDurable } from "./durable.ts";
-export {
-  CancelledError,
-  MessageTooLargeError,
-  NestedOperationError,
-  PauseError,
-  RetryableError,
-  StepExhaustedError,
-  TerminalError,
-  TimeoutError,
-  UnawaitedOperationError,
-  UsageError,
-  type TerminalErrorOptions,
-} from "./errors.ts";
-export { fetchHandler, FRAMES_MEDIA_TYPE, type FetchHandlerOptions } from "./endpoint/fetch-handler.ts";
-export { inProcessEndpoint } from "./endpoint/in-process.ts";
-export type { Environment, SessionOptions, Timers, ValueCodec, ValuePlace } from "./replay/environment.ts";
-export type {
-  Database,
-  DatabaseAdapter,
-  IsolationLevel,
-  TransactionMode,
-  TransactionOf,
-} from "./transactions/database.ts";
-export { transaction, type TransactionOptions, type TransactionUndo } from "./transactions/transaction.ts";
-export type { Turns } from "./replay/turns.ts";
-export type {
-  InputOf,
-  OutputOf,
-  SchemaRecord,
-  StandardIssue,
-  StandardResult,
-  StandardSchema,
-  StandardSchemaProps,
-} from "./standard-schema.ts";
-export {
-  UnstorableValueError,
-  registerErrorClass,
-  type Duration,
-  type HandlerRef,
-  type LogEntry,
-  type LogSink,
-  type Servable,
-  type WorkflowRef,
-} from "@holdfast/protocol";
+export * from "./portable-exports.ts";
 
 // On Node, package.json leads to another entry, which implements these two functions. Compilers with "moduleResolution":
 // "bundler" read the types of this entry, whatever runtime the program is for.
@@ -114,4 +13,3 @@ export declare function serve(options: ServeOptions): Promise<ServedEndpoint>;
 export declare function aesGcmCodec(options: AesGcmCodecOptions): ValueCodec;
 /** Turns a fetch handler into a request listener of Node's HTTP servers, for Express and Fastify. On Node only. */
 export declare function toNodeHandler(handle: (request: Request) => Promise<Response>): NodeHandler;
-export type { HandlerSchedule } from "./definition/handler.ts";

@@ -82,6 +82,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
       "node",
       "what needs Node: `serve`, `aesGcmCodec`, `toNodeHandler`; `index.ts` is the package's entry there",
     ],
+    ["portable-exports.ts", "the list of names that both entry points export"],
     ["node-options.ts", "the types of `node`, which the portable entry exports too"],
     ["services", "`service`, `object` and `workflow`, which make definitions"],
     ["endpoint", "serves definitions: in the same process, over the native wire, or by request and response"],
