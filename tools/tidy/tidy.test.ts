@@ -217,6 +217,11 @@ describe("import-cycles", () => {
     });
   });
 
+  it("rejects a cycle through import(), which oxlint does not report", () => {
+    for (const text of ['export const load = () => import("./a.ts");', 'export type B = import("./a.ts").A;'])
+      rejects(importCycles, { "tools/a.ts": 'import "./b.ts";', "tools/b.ts": text }, "tools/b.ts:1");
+  });
+
   it("rejects a cycle of type imports", () => {
     const sources = {
       "tools/a.ts": 'import type { B } from "./deep/b.ts";',

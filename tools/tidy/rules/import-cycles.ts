@@ -1,4 +1,5 @@
 // No file may import itself through others. Type imports count too: readers have to follow those as well.
+// oxlint's import/no-cycle does not replace this rule: it ignores `import()`, both as an expression and as a type.
 
 import { posix } from "node:path";
 
