@@ -29,13 +29,22 @@ export interface Route {
   readonly proxy: URL | undefined;
 }
 
-type Options = http.RequestOptions & { readonly signal: AbortSignal };
+export type OutboundOptions = http.RequestOptions & { readonly signal: AbortSignal };
 
 /** By origin and route, so that a connection is never reused with other credentials or other trust. */
 const agents = new Map<string, http.Agent>();
 
 /** Starts a request. The caller ends it. */
-export function outboundRequest(url: URL, route: Route, options: Options): http.ClientRequest {
+export function outboundRequest(url: URL, route: Route, options: OutboundOptions): http.ClientRequest {
+  return (url.protocol === "https:" ? https : http).request(url, routedOptions(url, route, options));
+}
+
+/** Adds the route to the options of a request, for a client that makes the request itself. */
+export function routedOptions(
+  url: URL,
+  route: Route,
+  options: OutboundOptions,
+): OutboundOptions & { readonly tunnelSignal: AbortSignal } {
   const key = JSON.stringify([url.origin, route.tls, route.proxy]);
   const agent = agents.get(key) ?? createAgent(new URL(url.origin), route);
   agents.delete(key);
@@ -43,8 +52,7 @@ export function outboundRequest(url: URL, route: Route, options: Options): http.
   // The least recently used agent finishes its requests, and its idle connections time out.
   if (agents.size > AGENTS_MAX) agents.delete(agents.keys().next().value ?? "");
   // Node does not pass `signal` to the agent.
-  const all = { ...options, agent, tunnelSignal: options.signal };
-  return (url.protocol === "https:" ? https : http).request(url, all);
+  return { ...options, agent, tunnelSignal: options.signal };
 }
 
 function createAgent(origin: URL, { tls, proxy }: Route): http.Agent {

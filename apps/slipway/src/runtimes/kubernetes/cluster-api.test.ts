@@ -3,6 +3,8 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { describe, it } from "node:test";
 
+import { WebSocketServer } from "ws";
+
 import { ClusterApi } from "./cluster-api.ts";
 
 /** A client of a server that gives these responses in order. */
@@ -16,8 +18,8 @@ async function clientOf(t, ...responses) {
   await once(server, "listening");
   const closing = new AbortController();
   t.after(() => (closing.abort(), server.close()));
-  const access = { server: new URL(`http://127.0.0.1:${server.address().port}`), tls: {} };
-  return { api: new ClusterApi({ get: async () => access, refused() {} }, closing.signal), queries };
+  const access = { server: new URL(`http://127.0.0.1:${server.address().port}`), tls: {}, token: "secret" };
+  return { api: new ClusterApi({ get: async () => access, refused() {} }, closing.signal), queries, server };
 }
 
 const busy = (after, status = 429) => [status, { message: "too many requests" }, { "retry-after": after }];
@@ -36,6 +38,44 @@ describe("the client of the API server", () => {
     });
     const first = { labelSelector: "a=b", limit: "500" };
     assert.deepEqual(queries, [first, { ...first, continue: "a+b=" }, { ...first, continue: "c" }]);
+  });
+
+  it("opens a WebSocket with its credentials, query and subprotocol", async (t) => {
+    const { api, server } = await clientOf(t);
+    const connection = once(new WebSocketServer({ server }), "connection");
+    const socket = await api.upgrade("/attach", { query: { stdin: true } }, "v5.channel.k8s.io");
+    t.after(() => socket.terminate());
+    const [peer, { url, headers }] = await connection;
+    assert.deepEqual(
+      [url, headers.authorization, peer.protocol],
+      ["/attach?stdin=true", "Bearer secret", "v5.channel.k8s.io"],
+    );
+    socket.send(Buffer.of(0, 1));
+    assert.deepEqual(await once(peer, "message"), [Buffer.of(0, 1), true]);
+  });
+
+  it("handles the response to a declined WebSocket like any other response", async (t) => {
+    const { api } = await clientOf(
+      t,
+      busy("0"),
+      [400, { message: "Upgrade request required" }],
+      [200, "page"],
+    );
+    await assert.rejects(api.upgrade("/attach", {}, "v5"), {
+      status: 400,
+      message: "Upgrade request required",
+    });
+    await assert.rejects(api.upgrade("/attach", {}, "v5"), /opens no WebSocket/);
+  });
+
+  it("stops waiting for a WebSocket when the call is aborted", async (t) => {
+    const { api, server } = await clientOf(t);
+    const call = new AbortController();
+    server.on("upgrade", (_, socket) => {
+      t.after(() => socket.destroy());
+      call.abort();
+    });
+    await assert.rejects(api.upgrade("/attach", { signal: call.signal }, "v5"), /ABORT_ERR/);
   });
 
   it("retries after a short Retry-After, a limited number of times", async (t) => {

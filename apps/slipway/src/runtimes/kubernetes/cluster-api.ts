@@ -1,10 +1,10 @@
-import { randomBytes } from "node:crypto";
 import type { ClientRequest, IncomingMessage } from "node:http";
-import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { outboundRequest } from "../../network/outbound-request.ts";
+import { WebSocket, type ClientOptions } from "ws";
+
+import { outboundRequest, routedOptions } from "../../network/outbound-request.ts";
 import type { AccessSource } from "./access.ts";
 import { FIELD_MANAGER, type ClusterObject } from "./kinds.ts";
 
@@ -100,26 +100,19 @@ export class ClusterApi {
   }
 
   async stream(path: string, call: Call = {}): Promise<IncomingMessage> {
-    return (await this.#send(path, call, {})).response;
+    return (await this.#send(path, call)).response;
   }
 
   /** Opens a WebSocket. */
-  async upgrade(path: string, call: Call, protocol: string): Promise<Duplex> {
-    const headers = {
-      connection: "Upgrade",
-      upgrade: "websocket",
-      "sec-websocket-version": "13",
-      "sec-websocket-key": randomBytes(16).toString("base64"),
-      "sec-websocket-protocol": protocol,
-    };
-    const { response, socket } = await this.#send(path, call, headers);
+  async upgrade(path: string, call: Call, protocol: string): Promise<WebSocket> {
+    const { response, socket } = await this.#send(path, call, protocol);
     if (socket !== undefined) return socket;
     response.destroy();
     throw new Error("the API server opens no WebSocket");
   }
 
-  /** Retries a request that the API server rejects with `Retry-After`. */
-  async #send(path: string, call: Call, headers: Readonly<Record<string, string>>) {
+  /** Retries a request that the API server rejects with `Retry-After`. With `protocol`, the request opens a WebSocket. */
+  async #send(path: string, call: Call, protocol?: string) {
     const signal = AbortSignal.any([this.#closing, ...(call.signal === undefined ? [] : [call.signal])]);
     for (let attempts = 1; ; attempts++) {
       while (this.#throttle !== undefined && performance.now() < this.#throttle.until) {
@@ -128,7 +121,7 @@ export class ClusterApi {
         await sleep(waitMs, undefined, { signal });
       }
       try {
-        return await this.#sendOnce(path, { ...call, signal }, headers);
+        return await this.#sendOnce(path, { ...call, signal }, protocol);
       } catch (error) {
         if (!(error instanceof ApiError) || error.retryAfterMs === undefined) throw error;
         const until = performance.now() + error.retryAfterMs;
@@ -138,19 +131,18 @@ export class ClusterApi {
     }
   }
 
-  async #sendOnce(path: string, call: Call, headers: Readonly<Record<string, string>>) {
+  async #sendOnce(path: string, call: Call, protocol?: string) {
     const { method = "GET", query = {}, body, silenceMs = SILENCE_MS } = call;
     const patchType = call.isMerge === true ? "application/merge-patch+json" : "application/apply-patch+yaml";
     const access = await this.#source.get();
     const { server, token } = access;
     const url = new URL(`${server.origin}${server.pathname.replace(/\/$/, "")}${path}`);
     for (const [name, value] of Object.entries(query)) url.searchParams.set(name, String(value));
-    const request = outboundRequest(url, access, {
+    const options = {
       method,
       signal: call.signal ?? this.#closing,
       timeout: SILENCE_MS,
       headers: {
-        ...headers,
         ...access.headers,
         "user-agent": FIELD_MANAGER,
         ...(token !== undefined && { authorization: `Bearer ${token}` }),
@@ -159,12 +151,17 @@ export class ClusterApi {
           "content-length": Buffer.byteLength(JSON.stringify(body)),
         }),
       },
+    };
+    const pending =
+      protocol === undefined
+        ? answerTo(
+            outboundRequest(url, access, options).end(body && Buffer.from(JSON.stringify(body))),
+            silenceMs,
+          )
+        : openWebSocket(url, protocol, routedOptions(url, access, options) as ClientOptions);
+    const answer = await pending.catch((error: NodeJS.ErrnoException) => {
+      throw new Error(`the API server at ${server.host} does not answer (${error.code ?? error.message})`);
     });
-    const answer = await answerTo(request.end(body && Buffer.from(JSON.stringify(body))), silenceMs).catch(
-      (error: NodeJS.ErrnoException) => {
-        throw new Error(`the API server at ${server.host} does not answer (${error.code ?? error.message})`);
-      },
-    );
     const { statusCode: status = 0 } = answer.response;
     for (const [, quoted = ""] of (answer.response.headers.warning ?? "").matchAll(
       /\d{3} \S+ "((?:[^"\\]|\\.)*)"/g,
@@ -189,15 +186,34 @@ export class ClusterApi {
   }
 }
 
-function answerTo(request: ClientRequest, silenceMs: number) {
-  return new Promise<{ readonly response: IncomingMessage; readonly socket?: Duplex }>((resolve, reject) => {
+interface Exchange {
+  readonly response: IncomingMessage;
+  readonly socket?: WebSocket;
+}
+
+function answerTo(request: ClientRequest, silenceMs: number): Promise<Exchange> {
+  return new Promise((resolve, reject) => {
     request.on("error", reject);
     request.on("timeout", () => request.destroy(new Error("it is silent")));
     request.once("response", (response) => {
       request.setTimeout(silenceMs);
       resolve({ response });
     });
-    request.once("upgrade", (response, socket) => resolve({ response, socket: socket.setTimeout(0) }));
+  });
+}
+
+/** Resolves without a socket if the server declines the upgrade. The caller then reads or destroys the response. */
+function openWebSocket(url: URL, protocol: string, options: ClientOptions): Promise<Exchange> {
+  return new Promise((resolve, reject) => {
+    const socket = new WebSocket(url, protocol, {
+      ...options,
+      handshakeTimeout: SILENCE_MS,
+      perMessageDeflate: false,
+    });
+    socket.on("error", reject);
+    socket.once("unexpected-response", (_, response) => resolve({ response }));
+    // `ws` validates the handshake between these two events.
+    socket.once("upgrade", (response) => socket.once("open", () => resolve({ response, socket })));
   });
 }
 

@@ -1,11 +1,11 @@
 /** A command of `slipway run` in a pod of its own. Its output is the pod's log, which has both outputs in one. */
 
-import { randomBytes } from "node:crypto";
-import { PassThrough, Writable, type Duplex } from "node:stream";
+import { PassThrough, Writable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { reasonOf } from "@holdfast/protocol";
+import type { WebSocket } from "ws";
 
 import type { CommandOutput, RunningCommand } from "../../model/interfaces/region.ts";
 import { hasFinishedBefore, interruptionOf } from "./interruptions.ts";
@@ -108,7 +108,7 @@ async function run(
   } catch (error) {
     if (!signal.aborted) say(`Its output may be incomplete: ${reasonOf(error)}`);
   }
-  const detach = (socket: Duplex | Error | undefined) => socket instanceof Error || socket?.destroy();
+  const detach = (socket: WebSocket | Error | undefined) => socket instanceof Error || socket?.terminate();
   const last = await ended.finally(() => void attached.then(detach));
   if (isInputLost) return TERMINATED;
   const end = endOf(last);
@@ -127,7 +127,7 @@ async function attach(
   namespace: Namespace,
   path: string,
   ended: Promise<unknown>,
-): Promise<Duplex | Error | undefined> {
+): Promise<WebSocket | Error | undefined> {
   const call = { query: { container: CONTAINER, stdin: true } };
   const exit = Promise.allSettled([ended]).then(() => true);
   for (let attempt = 1; ; attempt++) {
@@ -141,23 +141,12 @@ async function attach(
   }
 }
 
-function inputTo(socket: Duplex): Writable {
+function inputTo(socket: WebSocket): Writable {
   // A command that has ended takes no more input, and its exit code says the rest.
-  socket.on("error", () => undefined).resume();
-  const send = (message: Buffer, done: () => void): void => void socket.write(frameOf(message), () => done());
+  socket.on("error", () => undefined);
+  const send = (message: Buffer, done: () => void): void => socket.send(message, () => done());
   return new Writable({
     write: (data: Buffer, _, done) => send(Buffer.concat([Buffer.of(STDIN), data]), done),
     final: (done) => send(Buffer.of(CLOSE, STDIN), done),
   });
-}
-
-/** A binary message of a WebSocket, masked as a client has to. */
-function frameOf(message: Buffer): Buffer {
-  const { length } = message;
-  const extra = length < 126 ? 0 : length < 65_536 ? 2 : 8;
-  const head = Buffer.alloc(2 + extra);
-  head.writeUInt16BE(0x8280 | (extra === 0 ? length : extra === 2 ? 126 : 127));
-  if (extra > 0) head.writeUIntBE(length, extra === 2 ? 2 : 6, extra === 2 ? 2 : 4);
-  const mask = randomBytes(4);
-  return Buffer.concat([head, mask, message.map((byte, index) => byte ^ (mask[index % 4] ?? 0))]);
 }
