@@ -4,7 +4,8 @@ import { posix } from "node:path";
 import { pipeline, Readable } from "node:stream";
 import { createGunzip, createZstdDecompress } from "node:zlib";
 
-import { padded, readerOf, readHeader, TarError } from "../storage/tar-header.ts";
+import { readContent, tarEntries } from "../storage/tar-entries.ts";
+import { TarError } from "../storage/tar-header.ts";
 import type { Descriptor, ImageReader } from "./manifests.ts";
 
 /** The most uncompressed bytes and entries that are read from one image. */
@@ -12,7 +13,6 @@ const READ_BYTES_MAX = 1024 * 1024 * 1024;
 const ENTRIES_MAX = 500_000;
 /** Only this much of a file is returned. */
 const FILE_BYTES_MAX = 256 * 1024;
-const SKIP_BYTES = 64 * 1024;
 const SHELLS = new Set(["/bin/sh", "/usr/bin/sh"]);
 const WHITEOUT = ".wh.";
 const OPAQUE = ".wh..wh..opq";
@@ -72,24 +72,13 @@ export class ImageFiles {
     const content = size > this.#bytesLeft ? undefined : await this.#reader.get(digest);
     if (content === undefined) throw new UnreadableLayer();
     const pieces = this.#uncompressed(content);
-    const read = readerOf(pieces);
     try {
-      for (let longName: string | undefined; ;) {
-        // Some builders omit the blocks that end an archive.
-        const header = await readHeader(read).catch((error: unknown) =>
-          error instanceof TarError && error.isCut ? undefined : Promise.reject(error),
-        );
-        if (header === undefined) return;
+      // Some builders omit the blocks that end an archive.
+      for await (const entry of tarEntries(pieces, { isEndOptional: true })) {
         if ((this.#entriesLeft -= 1) < 0) throw new UnreadableLayer();
-        const path = posix.resolve("/", longName ?? header.path.toString());
-        const isLongName = header.type === "L";
-        const isWanted = isLongName || (wanted.has(path) && /^0?$/.test(header.type));
-        const kept = isWanted ? Math.min(header.size, FILE_BYTES_MAX) : 0;
-        const text = isWanted ? Buffer.from(await read(kept)).toString() : undefined;
-        longName = isLongName ? text?.replace(/\0$/, "") : undefined;
-        if (!isLongName) yield { path, text };
-        for (let left = padded(header.size) - kept; left > 0; left -= SKIP_BYTES)
-          await read(Math.min(left, SKIP_BYTES));
+        const path = posix.resolve("/", entry.path);
+        const isWanted = wanted.has(path) && entry.type === "file";
+        yield { path, text: isWanted ? (await readContent(entry, FILE_BYTES_MAX)).toString() : undefined };
       }
     } finally {
       await pieces.return(undefined);

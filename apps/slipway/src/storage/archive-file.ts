@@ -13,7 +13,6 @@ import { constants, createZstdCompress, createZstdDecompress } from "node:zlib";
 
 import { requireFreeSpace } from "./free-space.ts";
 import type { SourceBudget } from "./source-budget.ts";
-import { readerOf } from "./tar-header.ts";
 import { unpackTree } from "./tar-reader.ts";
 import { packTree, PIECE_BYTES, tooLarge, TREE_BYTES_MAX, type PackOptions } from "./tar-writer.ts";
 
@@ -71,8 +70,7 @@ export async function unpackFrom(
   const hash = createHash(ALGORITHM);
   const pieces = tarOf(packed, hash);
   try {
-    await unpackTree(readerOf(pieces), directory, budget);
-    for await (const _ of pieces); // The end of the archive is part of its digest.
+    await unpackTree(pieces, directory, budget);
   } finally {
     await pieces.return();
   }

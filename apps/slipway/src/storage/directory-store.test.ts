@@ -10,6 +10,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { beforeEach, describe, it } from "node:test";
 import { gunzipSync } from "node:zlib";
 
@@ -17,7 +18,7 @@ import { TerminalError } from "@holdfast/sdk";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { DirectoryStore } from "./directory-store.ts";
-import { BLOCK_BYTES } from "./tar-header.ts";
+import { header } from "./tar-header.ts";
 import { unpackTree } from "./tar-reader.ts";
 import { ALL, testTrees, writeTree } from "./trees.contract.ts";
 
@@ -29,6 +30,9 @@ Ak5dyFsCaJo0eR99j0FUl2UP9dfwo7PgrPMketY/OspY0eShXBXfBME3i5ehDzNifkMK2Z/5H9C3/jdK
 4+7xdv+DVzDc/1JQ7ep9iv73lv4KxjkSums3Mh/6Aesfi/ZUL7vyx/orfe9/xfd/ChZzud7Vsiu5B0ySIWL/Lv/hrOH/n2T6x75i
 n7//3Dj/reL8T0K5raojZz/DMMzkuADBhCdAABwAAA==`,
 };
+
+/** Computed with the writer of the previous release. Do not update it: deployments store such digests and compare them. */
+const RELEASED_DIGEST = "sha256:b561072e6fbee924728e46a30905d520d6dbf43fdfbb61db62d5e2ed41822792";
 
 testTrees("trees in a folder", async (directory) => ({
   store: await DirectoryStore.open(directory),
@@ -114,6 +118,34 @@ describe("the store of trees", () => {
     assert.deepEqual(readdirSync(join(root, "out", "empty")), []);
   });
 
+  it(
+    "writes the same archive as the previous release, and reads it",
+    { skip: process.platform !== "linux" },
+    async () => {
+      const files = {
+        "empty.txt": "",
+        "block.txt": "b".repeat(512),
+        "large.txt": "0123456789".repeat(300_000),
+        "grüße.txt": "short name",
+        // The name field of this file ends with a slash.
+        [`${"s".repeat(99)}/after-slash.txt`]: "long path",
+        // The name field of this file ends in the middle of a character.
+        [`x${"é".repeat(60)}\nline.txt`]: "long name",
+      };
+      const source = tree("source", files);
+      for (const name of Object.keys(files)) chmodSync(join(source, name), 0o644);
+      chmodSync(join(source, "s".repeat(99)), 0o755);
+      symlinkSync(`${"s".repeat(99)}/after-slash.txt`, join(source, "link"));
+
+      const { digest } = await store.put(source, "shop-1", ALL);
+      assert.equal(digest, RELEASED_DIGEST);
+      await store.unpack(digest, join(root, "out"));
+      for (const [name, text] of Object.entries({ ...files, link: "long path" }))
+        assert.ok(readFileSync(join(root, "out", name), "utf8") === text, name);
+      assert.equal(await store.digestOf(join(root, "out"), ALL), RELEASED_DIGEST);
+    },
+  );
+
   it("clears away what a crash left, and nothing else", async () => {
     const { digest } = await store.put(tree("source", { "a.txt": "a" }), "shop-1", ALL);
     const store2 = join(root, "store");
@@ -142,18 +174,8 @@ describe("the store of trees", () => {
 
   it("writes nothing outside of the directory it unpacks into", async () => {
     for (const path of ["../out.txt", "/out.txt", "a/../../out.txt"]) {
-      const block = new Uint8Array(BLOCK_BYTES);
-      block.set(new TextEncoder().encode(path), 0);
-      block.set(new TextEncoder().encode("0000644"), 100);
-      block.set(new TextEncoder().encode("00000000000"), 124);
-      block.set(new TextEncoder().encode("0"), 156);
-      let read = 0;
-      const reader = (bytes: number): Promise<Uint8Array> => {
-        const piece = read === 0 ? block : new Uint8Array(bytes);
-        read += bytes;
-        return Promise.resolve(piece);
-      };
-      await assert.rejects(unpackTree(reader, root), /would leave its directory/);
+      const tar = Readable.from(header({ path, type: "0", mode: 0o644, size: 0, target: "" }));
+      await assert.rejects(unpackTree(tar, root), /would leave its directory/);
     }
   });
 });

@@ -1,12 +1,15 @@
-/** The headers of a tar file: ustar, with a pax header in front of one whose name or size does not fit. */
+/**
+ * Writes tar headers: ustar, preceded by a pax header if a name or size does not fit.
+ *
+ * These bytes are a stored format, because a tree's digest is the digest of its archive. If they changed, unchanged sources would
+ * appear changed after an upgrade. Tar libraries encode numbers and long names differently, so none of them is used here.
+ */
 
 export const BLOCK_BYTES = 512;
-const NAME_BYTES_MAX = 100;
+export const NAME_BYTES_MAX = 100;
 /** What eleven octal digits hold. */
 const NUMBER_MAX = 8 ** 11 - 1;
 const MODE_PAX = 0o644;
-/** A pax header is read into memory. */
-const PAX_BYTES_MAX = 1024 * 1024;
 
 /** Names are bytes where they need not be UTF-8. */
 export interface Header<Name = string | Buffer> {
@@ -19,9 +22,6 @@ export interface Header<Name = string | Buffer> {
   /** When it was changed, in seconds since the epoch. */
   readonly time?: number;
 }
-
-/** Reads exactly so many bytes. Fails at the end of the file. */
-export type ReadBytes = (bytes: number) => Promise<Uint8Array>;
 
 export class TarError extends Error {
   override readonly name = "TarError";
@@ -87,73 +87,4 @@ export function padded(bytes: number): number {
 
 export function padding(bytes: number): Uint8Array {
   return new Uint8Array(padded(bytes) - bytes);
-}
-
-/** Undefined at the end of the entries. */
-export async function readHeader(read: ReadBytes): Promise<Required<Header<Buffer>> | undefined> {
-  let long: ReadonlyMap<string, Buffer> = new Map();
-  for (;;) {
-    const block = Buffer.from(await read(BLOCK_BYTES));
-    if (block.every((byte) => byte === 0)) return undefined;
-    const size = numberIn(long.get("size") ?? field(block, 124, 12), long.has("size") ? 10 : 8);
-    const type = field(block, 156, 1).toString();
-    if (type !== "x") {
-      const path = long.get("path") ?? nameIn(block);
-      const target = long.get("linkpath") ?? field(block, 157, NAME_BYTES_MAX);
-      const time = Number.parseInt(field(block, 136, 12).toString(), 8) || 0;
-      return { path, type, mode: numberIn(field(block, 100, 8), 8), size, target, time };
-    }
-    if (size > PAX_BYTES_MAX) throw new TarError("An archive is damaged: a header is too long.");
-    long = paxRecords(Buffer.from(await read(padded(size))).subarray(0, size));
-  }
-}
-
-/** Other ustar writers put the start of a long name into a prefix field. */
-function nameIn(block: Buffer): Buffer {
-  const name = field(block, 0, NAME_BYTES_MAX);
-  const prefix = field(block, 345, 155);
-  const hasPrefix = prefix.length > 0 && field(block, 257, 6).toString() === "ustar";
-  return hasPrefix ? Buffer.concat([prefix, Buffer.from("/"), name]) : name;
-}
-
-function paxRecords(records: Buffer): ReadonlyMap<string, Buffer> {
-  const found = new Map<string, Buffer>();
-  for (let offset = 0; offset < records.length;) {
-    const length = numberIn(records.subarray(offset, offset + 10), 10);
-    if (length === 0) throw new TarError("An archive is damaged: a header has an empty record.");
-    const record = records.subarray(offset, offset + length - 1);
-    const split = record.indexOf("=");
-    found.set(record.toString("utf8", record.indexOf(" ") + 1, split), record.subarray(split + 1));
-    offset += length;
-  }
-  return found;
-}
-
-function field(block: Buffer, offset: number, bytes: number): Buffer {
-  const whole = block.subarray(offset, offset + bytes);
-  const end = whole.indexOf(0);
-  return end === -1 ? whole : whole.subarray(0, end);
-}
-
-function numberIn(digits: Buffer, base: 8 | 10): number {
-  const value = Number.parseInt(digits.toString(), base);
-  if (value >= 0) return value;
-  throw new TarError("An archive is damaged: a header holds no number where one belongs.");
-}
-
-export function readerOf(pieces: AsyncIterator<Uint8Array>): ReadBytes {
-  let ahead: Uint8Array = new Uint8Array(0);
-  return async (bytes) => {
-    const parts = [ahead];
-    for (let length = ahead.length; length < bytes;) {
-      const next = await pieces.next();
-      if (next.done === true) throw new TarError("An archive ends in the middle of an entry.", true);
-      parts.push(next.value);
-      length += next.value.length;
-    }
-    if (parts.length > 1) ahead = Buffer.concat(parts);
-    const wanted = ahead.subarray(0, bytes);
-    ahead = ahead.subarray(bytes);
-    return wanted;
-  };
 }

@@ -7,7 +7,7 @@ import { setImmediate } from "node:timers/promises";
 
 import { requireFreeSpace } from "./free-space.ts";
 import type { SourceBudget } from "./source-budget.ts";
-import { padded, readHeader, type ReadBytes } from "./tar-header.ts";
+import { readContent, tarEntries, type TarEntry } from "./tar-entries.ts";
 import {
   FOLDER_PERMISSIONS,
   OWNER_READS,
@@ -27,27 +27,34 @@ const SLICE_MS = 10;
  *
  * Links are created last, and only in folders that existed before the first link. Therefore no write follows a link.
  */
-export async function unpackTree(read: ReadBytes, directory: string, budget?: SourceBudget): Promise<void> {
+export async function unpackTree(
+  tar: AsyncIterable<Uint8Array>,
+  directory: string,
+  budget?: SourceBudget,
+): Promise<void> {
   const links: { readonly name: string; readonly path: string; readonly target: string }[] = [];
   const folders: { readonly path: string; readonly mode: number }[] = [];
   const pace = pacer();
-  for (let entry = await readHeader(read); entry !== undefined; entry = await readHeader(read)) {
-    if (Math.max(entry.path.length, entry.target.length) > PATH_BYTES_MAX)
+  for await (const entry of tarEntries(tar)) {
+    if (Math.max(Buffer.byteLength(entry.path), Buffer.byteLength(entry.target)) > PATH_BYTES_MAX)
       throw new Error(`An archive holds a path of more than ${PATH_BYTES_MAX} bytes.`);
     const { type, size } = entry;
-    const name = inside(entry.path.toString());
+    const name = inside(entry.path);
     const path = join(directory, name);
-    const mode = entry.mode & (type === "5" ? FOLDER_PERMISSIONS : PERMISSIONS);
+    const mode = entry.mode & (type === "directory" ? FOLDER_PERMISSIONS : PERMISSIONS);
     budget?.count(1, size);
     await budget?.requireSpace();
-    if (type === "0") await writeContent(read, path, { mode: mode | OWNER_READS, size }, budget);
-    else if (type === "5") {
+    if (type === "file") await writeContent(entry, path, mode | OWNER_READS, budget);
+    else if (type === "directory") {
       const first = mkdirSync(path, { recursive: true }) ?? path;
       // Parents that the archive does not list count as entries too.
       budget?.count(Math.max(0, depthOf(path) - depthOf(first)), 0);
       folders.push({ path, mode: mode | OWNER_USES_FOLDER });
-    } else if (type === "2") links.push({ name, path, target: entry.target.toString() });
-    else throw new Error(`An archive holds an entry of type "${type}", which Slipway does not write.`);
+    } else if (type === "symlink") links.push({ name, path, target: entry.target });
+    else
+      throw new Error(
+        `An archive holds an entry of type "${type ?? "unknown"}", which Slipway does not write.`,
+      );
     await pace();
   }
   for (const { name, path } of links) {
@@ -82,26 +89,19 @@ function depthOf(path: string): number {
 /** What folders get without asking for it, and almost all have. */
 const usualFolderMode = 0o777 & ~process.umask();
 
-interface FileFacts {
-  readonly mode: number;
-  readonly size: number;
-}
-
 async function writeContent(
-  read: ReadBytes,
+  entry: TarEntry,
   path: string,
-  { mode, size }: FileFacts,
+  mode: number,
   budget?: SourceBudget,
 ): Promise<void> {
-  if (size <= PIECE_BYTES) {
-    const content = (await read(padded(size))).subarray(0, size);
-    writeFileSync(path, content, { mode, flag: "wx" });
-  } else {
+  if (entry.size <= PIECE_BYTES)
+    writeFileSync(path, await readContent(entry, PIECE_BYTES), { mode, flag: "wx" });
+  else {
     await using file = await open(path, "wx", mode);
-    for (let left = size; left > 0; left -= PIECE_BYTES) {
-      const bytes = Math.min(left, PIECE_BYTES);
-      if (budget !== undefined) await requireFreeSpace(path, bytes);
-      await file.writeFile((await read(padded(bytes))).subarray(0, bytes));
+    for await (const chunk of entry.content) {
+      if (budget !== undefined) await requireFreeSpace(path, chunk.length);
+      await file.writeFile(chunk);
     }
   }
   // The process's umask has taken away what it does not allow to others.

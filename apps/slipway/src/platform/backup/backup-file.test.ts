@@ -9,9 +9,10 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { header, readerOf, readHeader } from "../../storage/tar-header.ts";
+import { header } from "../../storage/tar-header.ts";
 import { snapshotFiles } from "./application-files.ts";
 import { FORMAT, packBackup, readBackup } from "./backup-file.ts";
+import { readerOf, readHeader } from "./backup-headers.ts";
 import { bytesOf, Snapshot } from "./snapshot.ts";
 import { Unpacker } from "./unpacker.ts";
 

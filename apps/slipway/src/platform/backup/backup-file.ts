@@ -10,19 +10,10 @@
 
 import { createHash } from "node:crypto";
 
-import {
-  BLOCK_BYTES,
-  header,
-  padded,
-  padding,
-  readerOf,
-  readHeader,
-  TarError,
-  type Header,
-  type ReadBytes,
-} from "../../storage/tar-header.ts";
+import { BLOCK_BYTES, header, padded, padding, TarError, type Header } from "../../storage/tar-header.ts";
 import { PIECE_BYTES } from "../../storage/tar-writer.ts";
 import { BackupError } from "./backup-error.ts";
+import { readerOf, readHeader, type ReadBytes } from "./backup-headers.ts";
 
 export const FORMAT = 1;
 export const MANIFEST = "slipway-backup.json";

@@ -9,12 +9,12 @@ import { pipeline } from "node:stream/promises";
 import { promisify } from "node:util";
 
 import type { AccountFiles } from "../../model/image-user.ts";
-import { padded, readerOf, readHeader } from "../../storage/tar-header.ts";
+import { readContent, tarEntries } from "../../storage/tar-entries.ts";
+import { padding } from "../../storage/tar-header.ts";
 import { isMissing, LIBPOD, type ContainerEngine } from "./container-engine.ts";
 import { isRealFolder } from "./volume-layout.ts";
 
 const ACCOUNT_BYTES_MAX = 1024 * 1024;
-const PIECE_BYTES = 64 * 1024;
 const LINKS_MAX = 4;
 const EXECUTABLE = 0o100;
 
@@ -66,16 +66,16 @@ export class ImageContents implements AsyncDisposable {
     const archive: Readable | undefined = await this.#archive("GET", `${path}/.`);
     if (archive === undefined) return digests;
     try {
-      const read = readerOf(archive[Symbol.asyncIterator]());
-      for (let entry = await readHeader(read); entry !== undefined; entry = await readHeader(read)) {
-        const [file, target] = [posix.join(path, entry.path.toString()), entry.target.toString()];
+      for await (const entry of tarEntries(archive)) {
+        const [file, target] = [posix.join(path, entry.path), entry.target];
         const hash = createHash("sha256").update(
           JSON.stringify([target, entry.mode & EXECUTABLE, entry.size]),
         );
-        for (let left = padded(entry.size); left > 0; left -= PIECE_BYTES)
-          hash.update(await read(Math.min(left, PIECE_BYTES)));
+        for await (const chunk of entry.content) hash.update(chunk);
+        // The digests in stored volume seeds include the padding.
+        hash.update(padding(entry.size));
         const isPlaceholder = entry.size === 0 && target === "" && posix.basename(file).startsWith(".");
-        if (entry.type !== "5" && !isPlaceholder) digests.set(file, hash.digest("base64"));
+        if (entry.type !== "directory" && !isPlaceholder) digests.set(file, hash.digest("base64"));
       }
       return digests;
     } finally {
@@ -127,11 +127,12 @@ export class ImageContents implements AsyncDisposable {
     const archive: Readable | undefined = await this.#archive("GET", path);
     if (archive === undefined) return "";
     try {
-      const read = readerOf(archive[Symbol.asyncIterator]());
-      const entry = await readHeader(read);
-      if (entry?.type === "2" && links < LINKS_MAX)
-        return await this.#text(posix.resolve(posix.dirname(path), entry.target.toString()), links + 1);
-      return Buffer.from(await read(Math.min(entry?.size ?? 0, ACCOUNT_BYTES_MAX))).toString();
+      for await (const entry of tarEntries(archive)) {
+        if (entry.type === "symlink" && links < LINKS_MAX)
+          return await this.#text(posix.resolve(posix.dirname(path), entry.target), links + 1);
+        return (await readContent(entry, ACCOUNT_BYTES_MAX)).toString();
+      }
+      return "";
     } finally {
       archive.destroy();
     }

@@ -1,0 +1,73 @@
+/**
+ * Reads the tar headers of a backup. `tar-stream` cannot read them: it decodes pax names as UTF-8, and a backup preserves file names
+ * that are not UTF-8.
+ */
+
+import { BLOCK_BYTES, NAME_BYTES_MAX, padded, TarError, type Header } from "../../storage/tar-header.ts";
+
+/** A pax header is read into memory. */
+const PAX_BYTES_MAX = 1024 * 1024;
+
+/** Reads exactly so many bytes. Fails at the end of the file. */
+export type ReadBytes = (bytes: number) => Promise<Uint8Array>;
+
+/** Undefined at the end of the entries. */
+export async function readHeader(read: ReadBytes): Promise<Required<Header<Buffer>> | undefined> {
+  let long: ReadonlyMap<string, Buffer> = new Map();
+  for (;;) {
+    const block = Buffer.from(await read(BLOCK_BYTES));
+    if (block.every((byte) => byte === 0)) return undefined;
+    const size = numberIn(long.get("size") ?? field(block, 124, 12), long.has("size") ? 10 : 8);
+    const type = field(block, 156, 1).toString();
+    if (type !== "x") {
+      const path = long.get("path") ?? field(block, 0, NAME_BYTES_MAX);
+      const target = long.get("linkpath") ?? field(block, 157, NAME_BYTES_MAX);
+      const time = Number.parseInt(field(block, 136, 12).toString(), 8) || 0;
+      return { path, type, mode: numberIn(field(block, 100, 8), 8), size, target, time };
+    }
+    if (size > PAX_BYTES_MAX) throw new TarError("An archive is damaged: a header is too long.");
+    long = paxRecords(Buffer.from(await read(padded(size))).subarray(0, size));
+  }
+}
+
+function paxRecords(records: Buffer): ReadonlyMap<string, Buffer> {
+  const found = new Map<string, Buffer>();
+  for (let offset = 0; offset < records.length;) {
+    const length = numberIn(records.subarray(offset, offset + 10), 10);
+    if (length === 0) throw new TarError("An archive is damaged: a header has an empty record.");
+    const record = records.subarray(offset, offset + length - 1);
+    const split = record.indexOf("=");
+    found.set(record.toString("utf8", record.indexOf(" ") + 1, split), record.subarray(split + 1));
+    offset += length;
+  }
+  return found;
+}
+
+function field(block: Buffer, offset: number, bytes: number): Buffer {
+  const whole = block.subarray(offset, offset + bytes);
+  const end = whole.indexOf(0);
+  return end === -1 ? whole : whole.subarray(0, end);
+}
+
+function numberIn(digits: Buffer, base: 8 | 10): number {
+  const value = Number.parseInt(digits.toString(), base);
+  if (value >= 0) return value;
+  throw new TarError("An archive is damaged: a header holds no number where one belongs.");
+}
+
+export function readerOf(pieces: AsyncIterator<Uint8Array>): ReadBytes {
+  let ahead: Uint8Array = new Uint8Array(0);
+  return async (bytes) => {
+    const parts = [ahead];
+    for (let length = ahead.length; length < bytes;) {
+      const next = await pieces.next();
+      if (next.done === true) throw new TarError("An archive ends in the middle of an entry.", true);
+      parts.push(next.value);
+      length += next.value.length;
+    }
+    if (parts.length > 1) ahead = Buffer.concat(parts);
+    const wanted = ahead.subarray(0, bytes);
+    ahead = ahead.subarray(bytes);
+    return wanted;
+  };
+}

@@ -1,0 +1,89 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { symlinkSync } from "node:fs";
+import { describe, it } from "node:test";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { readContent, tarEntries } from "./tar-entries.ts";
+import { BLOCK_BYTES, header, padding } from "./tar-header.ts";
+import { writeTree } from "./trees.contract.ts";
+
+const FILES = { a: "first", ["long".repeat(40)]: "x".repeat(20 * 1024), empty: "", z: "y".repeat(1024) };
+const ENTRIES = Buffer.concat(
+  Object.entries(FILES).flatMap(([path, text]) => [
+    ...header({ path, type: "0", mode: 0o644, size: text.length, target: "" }),
+    Buffer.from(text),
+    padding(text.length),
+  ]),
+);
+const ARCHIVE = Buffer.concat([ENTRIES, Buffer.alloc(2 * BLOCK_BYTES)]);
+
+async function* inPieces(bytes: Buffer, size = bytes.length) {
+  for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
+}
+
+async function filesIn(pieces, { bytesMax = Infinity, isEndOptional = false } = {}) {
+  const files = {};
+  for await (const entry of tarEntries(pieces, { isEndOptional }))
+    files[entry.path] = entry.target || (await readContent(entry, bytesMax)).toString();
+  return files;
+}
+
+describe("the entries of a tar archive", () => {
+  it("are independent of how the archive is split into pieces", async () => {
+    for (const size of [7, 511, 512, 513, 20_000, ARCHIVE.length]) {
+      assert.deepEqual(await filesIn(inPieces(ARCHIVE, size)), FILES);
+      assert.deepEqual(await filesIn(inPieces(ENTRIES, size), { isEndOptional: true }), FILES);
+      const starts = await filesIn(inPieces(ARCHIVE, size), { bytesMax: 2 });
+      assert.deepEqual(Object.values(starts), ["fi", "xx", "", "yy"]);
+    }
+  });
+
+  it("fail wherever the archive is truncated", async () => {
+    for (let length = 0; length < ENTRIES.length + BLOCK_BYTES; length += 256) {
+      const pieces = inPieces(ARCHIVE.subarray(0, length), 4_000);
+      await assert.rejects(filesIn(pieces), { name: "TarError", isCut: true }, `${length} bytes`);
+    }
+  });
+
+  it("fail if a header is damaged", async () => {
+    const damaged = Buffer.from(ARCHIVE).fill("b", 0, 1);
+    await assert.rejects(filesIn(inPieces(damaged)), { name: "TarError", isCut: false });
+  });
+
+  it("fail with the error of their source", async () => {
+    const failure = new Error("connection reset");
+    for (const length of [0, 100, 1_024, 5_000, ARCHIVE.length]) {
+      const pieces = (async function* () {
+        yield ARCHIVE.subarray(0, length);
+        throw failure;
+      })();
+      await assert.rejects(filesIn(pieces), (error) => error === failure);
+    }
+  });
+
+  it("close their source when the reader stops", async () => {
+    const closed = Promise.withResolvers();
+    const endless = (async function* () {
+      try {
+        for (;;) yield ENTRIES;
+      } finally {
+        closed.resolve(true);
+      }
+    })();
+    for await (const { path } of tarEntries(endless)) if (path === "z") break;
+    assert.equal(await closed.promise, true);
+  });
+
+  it("have their long names in each format of GNU tar", { skip: process.platform !== "linux" }, async () => {
+    const path = `${"d".repeat(90)}/${"é".repeat(20)}`;
+    const folder = writeTree(new TemporaryDirectory().path, { [path]: "text" });
+    symlinkSync(path, `${folder}/link`);
+    const read = (format: string, ...names: string[]) =>
+      filesIn(inPieces(execFileSync("tar", ["-c", `--format=${format}`, "-C", folder, ...names])));
+    assert.deepEqual(await read("ustar", path), { [path]: "text" });
+    for (const format of ["gnu", "pax"])
+      assert.deepEqual(await read(format, path, "link"), { [path]: "text", link: path });
+  });
+});
