@@ -3,6 +3,7 @@
 import { HoldfastError, MINUTE, SECOND } from "@holdfast/protocol";
 
 import type { HttpRequest } from "../../http/exchange.ts";
+import { AddressSlots } from "./address-slots.ts";
 import type { TokenVerifier } from "./principal.ts";
 import { Rates } from "./rate.ts";
 
@@ -17,6 +18,8 @@ export type AuthenticatorOptions = {
   readonly now: () => number;
 };
 
+/** Concurrent verifications for one address. A failure counts only when its verification ends, so a burst could otherwise ignore the limit. */
+export const VERIFICATIONS_MAX = 8;
 const BEARER = /^bearer +(\S+)$/i;
 
 /** Returns the principal, nearly always synchronously. Throws or rejects with a HoldfastError. */
@@ -31,6 +34,7 @@ export function authenticator(options: AuthenticatorOptions): Authenticate {
   const { verifier, now } = options;
   const rates = new Rates(options.principalRateMax, SECOND, now);
   const failures = new Rates(options.failuresMax, MINUTE, now);
+  const slots = new AddressSlots(VERIFICATIONS_MAX);
   const admit = (principal: string): string => {
     if (!rates.allows(principal)) {
       throw tooMany(
@@ -42,8 +46,18 @@ export function authenticator(options: AuthenticatorOptions): Authenticate {
     rates.count(principal);
     return principal;
   };
+  const requireAllowance = (token: string, address: string): void => {
+    if (failures.allows(address) || verifier.wasValid(token)) return;
+    throw tooMany(
+      `more than ${options.failuresMax} with a wrong token in a minute`,
+      "ingress.authFailuresMax",
+      options.failuresMax,
+    );
+  };
   const verify = async (token: string, address: string): Promise<string> => {
-    const principal = await verifier.verify(token);
+    // The address may have reached the limit while this request was waiting.
+    requireAllowance(token, address);
+    const principal = await (verifier.known(token) ?? verifier.verify(token));
     if (principal !== undefined) return admit(principal);
     failures.count(address);
     throw unauthorized();
@@ -54,14 +68,8 @@ export function authenticator(options: AuthenticatorOptions): Authenticate {
     const known = verifier.known(token);
     if (known !== undefined) return admit(known);
     const address = options.addressOf(req);
-    if (!failures.allows(address) && !verifier.wasValid(token)) {
-      throw tooMany(
-        `more than ${options.failuresMax} with a wrong token in a minute`,
-        "ingress.authFailuresMax",
-        options.failuresMax,
-      );
-    }
-    return verify(token, address);
+    requireAllowance(token, address);
+    return slots.run(address, () => verify(token, address));
   };
 }
 
