@@ -24,7 +24,7 @@ export function listSourceFiles(): readonly string[] {
 
 /**
  * Whether a file exists for tests alone. Tests end in `.test.ts`, suites that several implementations pass in `.contract.ts`;
- * programs, rigs and fakes for them are in a folder `testing/`. All of interop/ is tests.
+ * programs, harnesses and fakes for them are in a folder `testing/`. All of interop/ is tests.
  */
 export function isTestFile(path: string): boolean {
   return /\.(test|contract)\.ts$|(^|\/)testing\/|^interop\//.test(path);

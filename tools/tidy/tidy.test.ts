@@ -238,18 +238,18 @@ describe("test-files", () => {
     accepts(testFiles, {
       "packages/server/src/log.ts": 'import "./testing.ts";',
       "packages/server/src/log.test.ts": text,
-      "packages/server/src/testing/rig.ts": 'import "./fake.ts";',
+      "packages/server/src/testing/harness.ts": 'import "./fake.ts";',
     });
   });
 
   it("rejects a contract suite without tests", () => {
     accepts(contracts, { "packages/storage/src/log.contract.ts": 'import { it } from "node:test";' });
-    const path = "packages/storage/src/rig.contract.ts";
-    rejects(contracts, { [path]: "export const rig = 1;" }, `${path}:1`);
+    const path = "packages/storage/src/harness.contract.ts";
+    rejects(contracts, { [path]: "export const harness = 1;" }, `${path}:1`);
   });
 
   it("rejects an entry point of a package", () => {
-    const text = '{"exports": {\n"./testing": "./src/testing.ts",\n"./rig": "./src/testing/rig.ts"}}';
+    const text = '{"exports": {\n"./testing": "./src/testing.ts",\n"./harness": "./src/testing/harness.ts"}}';
     rejects(testFiles, { "packages/server/package.json": text }, "packages/server/package.json:3");
   });
 

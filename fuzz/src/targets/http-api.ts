@@ -9,11 +9,11 @@ import { BinaryWriter, encodeRecord, type RecordBody } from "@holdfast/engine";
 import { encodeMessage, formatInvocationId, MessageType } from "@holdfast/protocol";
 import { createAdmin, createIngress, PlainConnection, type HttpHandler } from "@holdfast/server/internals";
 
-import { adminSettings } from "../../../packages/server/src/admin/testing/admin-rig.ts";
+import { adminSettings } from "../../../packages/server/src/admin/testing/admin-harness.ts";
 import {
   settings as ingressSettings,
   startEngine,
-} from "../../../packages/server/src/ingress/testing/ingress-rig.ts";
+} from "../../../packages/server/src/ingress/testing/ingress-harness.ts";
 import { ByteSource, sized } from "../engine/byte-source.ts";
 import { Finding, require, type Target } from "../engine/target.ts";
 import { InMemorySocket } from "./in-memory-socket.ts";
@@ -52,7 +52,7 @@ async function startApis(): Promise<readonly Api[]> {
   const engine = await startEngine();
   proposed = engine.proposed;
   checkedRecords = 0;
-  // Those of the rig believe what they are sent.
+  // Those of the harness believe what they are sent.
   engine.handlers.clear();
   engine.handlers.set("Greeter/echo", ({ value }) => ({ kind: "value", value }));
   await engine.propose(scheduled);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 
 import type { ConformanceCase } from "./cases/case.ts";
-import type { Blow, Rig, Victim } from "./rig.ts";
+import type { Blow, Harness, Victim } from "./harness.ts";
 import { Proxy } from "./services/calls.ts";
 import { VirtualObjectCommandInterpreter as Interpreter } from "./services/interpreter.ts";
 import { Counter } from "./services/objects.ts";
@@ -20,8 +20,8 @@ const AWAKEABLE_OR_DAY = {
  * Kills the handlers' process in a handler's second step, and the server in its third. Through both kills an object has state, and
  * a caller waits for a callee that waits for an awakeable or a sleep.
  */
-export async function killInSteps(rig: Rig): Promise<void> {
-  const tester = rig.tester(true);
+export async function killInSteps(harness: Harness): Promise<void> {
+  const tester = harness.tester(true);
   const { ingress, program } = tester;
   const key = tester.key("survivor");
   await ingress.objectClient(Counter, key).add(1, tester.once());
@@ -41,7 +41,7 @@ export async function killInSteps(rig: Rig): Promise<void> {
   const executions = (): string[] => program.ledger().filter((line) => line.startsWith(`${key}.`));
   const killIn = async (step: string, victim: Victim): Promise<void> => {
     await tester.until(step, async () => executions().includes(step));
-    await rig.killAndRestart(victim);
+    await harness.killAndRestart(victim);
     await tester.until(`${step} again`, async () => executions().filter((one) => one === step).length > 1);
     program.openGate(step);
   };
@@ -75,10 +75,16 @@ export const KILLS: readonly Kill[] = (["first", "middle", "last"] as const).fla
 ]);
 
 /** Runs a case undisturbed to count its messages, and then again with each of the kills. */
-export async function killAtMessages(rig: Rig, one: ConformanceCase, kills: readonly Kill[]): Promise<void> {
-  const messages = await rig.part("without a kill", () => rig.count(() => one.run(rig.tester(false))));
+export async function killAtMessages(
+  harness: Harness,
+  one: ConformanceCase,
+  kills: readonly Kill[],
+): Promise<void> {
+  const messages = await harness.part("without a kill", () =>
+    harness.count(() => one.run(harness.tester(false))),
+  );
   assert.ok(messages > 0, "the handlers said nothing");
-  for (const kill of kills) await strike(rig, one, blowAt(kill, messages));
+  for (const kill of kills) await strike(harness, one, blowAt(kill, messages));
 }
 
 /**
@@ -96,13 +102,17 @@ function blowAt({ victim, part }: Kill, messages: number): Blow {
  * Where the case ends before the server has said anything more, the message is lost instead; and one that gets by with fewer
  * messages than before is struck at the one before, and so on: each has a first.
  */
-async function strike(rig: Rig, one: ConformanceCase, { victim, message, moment }: Blow): Promise<void> {
+async function strike(
+  harness: Harness,
+  one: ConformanceCase,
+  { victim, message, moment }: Blow,
+): Promise<void> {
   const moments = moment === "lost" ? (["lost"] as const) : (["answered", "lost"] as const);
   for (let at = message; at > 0; at--) {
     for (const when of moments) {
       const blow = { victim, message: at, moment: when };
       const part = `the ${victim} killed at message ${at}, ${when}`;
-      if (await rig.part(part, () => rig.withBlow(blow, () => one.run(rig.tester(true))))) return;
+      if (await harness.part(part, () => harness.withBlow(blow, () => one.run(harness.tester(true))))) return;
     }
   }
   assert.fail(`the ${victim} was never killed`);

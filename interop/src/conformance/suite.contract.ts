@@ -13,8 +13,8 @@ import { ENDPOINT_CASES, INGRESS_CASES } from "./cases/server.ts";
 import { STATE_CASES } from "./cases/state.ts";
 import { UPKEEP_CASES } from "./cases/upkeep.ts";
 import { WAIT_CASES } from "./cases/waits.ts";
+import { Harness } from "./harness.ts";
 import { killAtMessages, killInSteps, KILLS } from "./kills.ts";
-import { Rig } from "./rig.ts";
 
 /** What every language is tried with. */
 export const SDK_CASES: readonly ConformanceCase[] = [
@@ -49,20 +49,21 @@ export function languageSuite(name: string): void {
 /** The cases undisturbed, and then one kill of either process. */
 export function conformanceSuite(language: Language, cases: readonly ConformanceCase[], mode: Mode): void {
   describe(suiteTitle(language) + mode.name, () => {
-    const withRig = sharedRig(language, mode);
+    const withHarness = sharedHarness(language, mode);
     for (const { name, run } of casesOf(cases, language, mode))
-      it(name, () => withRig((rig) => rig.part(name, () => run(rig.tester(false)))));
-    it("Kills.inSteps", () => withRig((rig) => rig.part("killed in steps", () => killInSteps(rig))));
+      it(name, () => withHarness((harness) => harness.part(name, () => run(harness.tester(false)))));
+    it("Kills.inSteps", () =>
+      withHarness((harness) => harness.part("killed in steps", () => killInSteps(harness))));
   });
 }
 
 /** The cases with a process killed at one of their messages. A restart takes a second, so the cases have the kills by turns. */
 export function killSuite(language: Language, cases: readonly ConformanceCase[]): void {
   describe(`${suiteTitle(language)}killed in the middle`, () => {
-    const withRig = sharedRig(language, OPEN);
+    const withHarness = sharedHarness(language, OPEN);
     for (const [index, one] of casesOf(cases, language, OPEN).entries()) {
       const kills = KILLS.filter((_, turn) => HAS_EVERY_KILL || turn === index % KILLS.length);
-      it(one.name, () => withRig((rig) => killAtMessages(rig, one, kills)));
+      it(one.name, () => withHarness((harness) => killAtMessages(harness, one, kills)));
     }
   });
 }
@@ -72,18 +73,21 @@ function casesOf(cases: readonly ConformanceCase[], language: Language, mode: Mo
 }
 
 /** One for all cases, as long as they pass: what a failed one has left is not the next one's. */
-function sharedRig(language: Language, mode: Mode): (what: (rig: Rig) => Promise<void>) => Promise<void> {
-  let started: Promise<Rig> | undefined;
-  let rig: Rig | undefined;
-  after(() => rig?.[Symbol.asyncDispose]());
+function sharedHarness(
+  language: Language,
+  mode: Mode,
+): (what: (harness: Harness) => Promise<void>) => Promise<void> {
+  let started: Promise<Harness> | undefined;
+  let harness: Harness | undefined;
+  after(() => harness?.[Symbol.asyncDispose]());
   return async (what) => {
     // A program that does not start fails all cases, and is waited for only once.
-    rig = await (started ??= Rig.start(language, mode));
+    harness = await (started ??= Harness.start(language, mode));
     try {
-      await what(rig);
+      await what(harness);
     } catch (error) {
-      await rig[Symbol.asyncDispose]();
-      rig = started = undefined;
+      await harness[Symbol.asyncDispose]();
+      harness = started = undefined;
       throw error;
     }
   };

@@ -5,7 +5,7 @@ import { before, describe, it } from "node:test";
 import { promisify } from "node:util";
 
 import { notTried } from "../build-program.ts";
-import { Rig } from "../conformance/rig.ts";
+import { Harness } from "../conformance/harness.ts";
 import { isBuilt, languageNamed } from "../languages.ts";
 import { OPEN } from "../modes.ts";
 
@@ -51,8 +51,8 @@ if (isBuilt(go)) {
   describe("The client of the ingress in Restate's SDK for Go", () => {
     let results: ReadonlyMap<string, unknown>;
     before(async () => {
-      await using rig = await Rig.start(go, OPEN);
-      results = await runClient(rig.tester(false).addresses.ingressUrl);
+      await using harness = await Harness.start(go, OPEN);
+      results = await runClient(harness.tester(false).addresses.ingressUrl);
     });
 
     for (const [name, title, result] of EXPECTED)

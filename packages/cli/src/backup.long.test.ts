@@ -15,7 +15,7 @@ import { test } from "node:test";
 import { object, service, workflow } from "@holdfast/sdk";
 import { Child, HOLDFAST, holdfast, until } from "@holdfast/testkit";
 
-import { CommandRig } from "./testing/command-rig.ts";
+import { CommandHarness } from "./testing/command-harness.ts";
 
 const CALLERS = 8;
 
@@ -53,13 +53,13 @@ const settings = {
   "checkpoint.interval": "200ms",
   "retry.maxInterval": "200ms",
 };
-const rig = await CommandRig.open([ledger, steps, slow], { settings });
-const { directory, data } = rig;
-const { run, text, json } = rig.commands;
+const harness = await CommandHarness.open([ledger, steps, slow], { settings });
+const { directory, data } = harness;
+const { run, text, json } = harness.commands;
 
 /** Is acknowledged once its step is recorded. */
 async function take(entry: string): Promise<void> {
-  const taken = await rig.client.call(
+  const taken = await harness.client.call(
     steps.take,
     { entry, filler: "x".repeat(4_000) },
     { idempotencyKey: entry },
@@ -68,13 +68,13 @@ async function take(entry: string): Promise<void> {
 }
 
 test("everything acknowledged before a backup is in it, and what was under way goes on", async () => {
-  await rig.client.workflow(slow, "one").submit("one");
+  await harness.client.workflow(slow, "one").submit("one");
   const acknowledged: Array<{ readonly caller: number; readonly entry: string; readonly at: number }> = [];
   let isLoading = true;
   const callers = Array.from({ length: CALLERS }, async (_, caller) => {
     for (let count = 0; isLoading; count++) {
       const entry = `${caller}-${count}`;
-      await rig.client.call(ledger.add, String(caller), entry);
+      await harness.client.call(ledger.add, String(caller), entry);
       await take(entry);
       acknowledged.push({ caller, entry, at: Date.now() });
     }
@@ -89,7 +89,7 @@ test("everything acknowledged before a backup is in it, and what was under way g
   await until(() => acknowledged.length > until200More);
   isLoading = false;
   await Promise.all(callers);
-  await rig.server.kill();
+  await harness.server.kill();
   const lastToken = Math.max(...executions.map(({ token }) => token));
 
   await text("doctor", backup);
@@ -99,11 +99,11 @@ test("everything acknowledged before a backup is in it, and what was under way g
 
   executions.length = 0;
   isOpen = true;
-  await rig.start(restored);
+  await harness.start(restored);
   const before = acknowledged.filter(({ at }) => at < Date.parse(time));
   assert.ok(before.length > 200 && before.length < acknowledged.length);
   for (let caller = 0; caller < CALLERS; caller++) {
-    const entries = await rig.client.call(ledger.entries, String(caller));
+    const entries = await harness.client.call(ledger.entries, String(caller));
     const expected = before.filter((each) => each.caller === caller).map(({ entry }) => entry);
     assert.deepEqual(entries.slice(0, expected.length), expected);
     // Later ones may be there, in their order, each once.
@@ -120,7 +120,7 @@ test("everything acknowledged before a backup is in it, and what was under way g
     [],
   );
   // The sleep has ended long ago, and the step behind it was never recorded.
-  assert.equal(await rig.client.workflow(slow, "one").attach(), "one begun, ended");
+  assert.equal(await harness.client.workflow(slow, "one").attach(), "one begun, ended");
   await take("after");
   assert.ok(
     (executions.at(-1)?.token ?? 0) > lastToken,
@@ -159,7 +159,7 @@ test("a full disk and a cut backup leave nothing behind", async () => {
   assert.equal(existsSync(directory.file("cut")), false);
   const target = directory.make("small");
   const limited = await holdfast(["backup", target], {
-    environment: rig.variables,
+    environment: harness.variables,
     // In blocks of 512 or 1,024 bytes. The signal for it is ignored, so that writing fails.
     wrapper: ["sh", "-c", 'trap "" XFSZ; ulimit -f 100; exec "$@"', "sh"],
   });
@@ -188,7 +188,7 @@ test("the commands of docs/backup.md work", async (t) => {
         ...process.env,
         NODE: process.execPath,
         HOLDFAST_FILE: HOLDFAST,
-        ...rig.variables,
+        ...harness.variables,
       },
     });
     const { code, stderr } = await child.ended;
@@ -197,7 +197,7 @@ test("the commands of docs/backup.md work", async (t) => {
   };
   const ofStopped = commands.filter((command) => command.includes("before-upgrade"));
   for (const command of commands) if (!ofStopped.includes(command)) await shell(command);
-  await rig.server.kill();
+  await harness.server.kill();
   symlinkSync(directory.file("restored"), join(folder, "data"));
   for (const command of ofStopped) await shell(command);
   for (const made of ["restored", "from-pipe", "curl.tar"]) await text("doctor", join(folder, made));

@@ -6,7 +6,7 @@ import { service, workflow } from "@holdfast/sdk";
 import { holdfast, until } from "@holdfast/testkit";
 import { z } from "zod";
 
-import { CommandRig, served } from "./testing/command-rig.ts";
+import { CommandHarness, served } from "./testing/command-harness.ts";
 
 const done: string[] = [];
 /** The version is part of the step's text: a variable with another value would make the verdict unknown. */
@@ -41,16 +41,16 @@ const second = workflow("order", { ...common, input: After, versioning: "newest"
 });
 
 const post = service("post", { signal: async (ctx, [id, name]) => ctx.sendSignal(id, name) });
-const rig = await CommandRig.open([first, post]);
-const { text, json, run } = rig.commands;
-const admin = () => rig.client.admin;
-const signal = (id, name) => rig.client.call(post.signal, [id, name]);
+const harness = await CommandHarness.open([first, post]);
+const { text, json, run } = harness.commands;
+const admin = () => harness.client.admin;
+const signal = (id, name) => harness.client.call(post.signal, [id, name]);
 const sleeps = (id) => until(async () => (await admin().invocations.get(id)).status === "suspended");
 const openOn = async (id) => (await admin().deployments.get(id)).activeInvocations;
 const SIGNALS = ["accepted", "packed", "arrived"];
 
 async function ordered(customer, seats, signals) {
-  const { invocationId: id } = await rig.client.send(first, customer, { customer, seats });
+  const { invocationId: id } = await harness.client.send(first, customer, { customer, seats });
   await sleeps(id);
   for (const name of SIGNALS.slice(0, signals)) {
     await signal(id, name);
@@ -69,7 +69,7 @@ test("a step is renamed, one inserted and a schema changed while runs sleep, and
   const [{ id: old }] = await admin().deployments.list();
   await using newer = await served([second, post]);
 
-  const told = await holdfast(["deployments", "register", newer.url, "--admin-url", rig.server.adminUrl]);
+  const told = await holdfast(["deployments", "register", newer.url, "--admin-url", harness.server.adminUrl]);
   assert.equal(told.code, 0, told.stderr);
   assert.match(told.stdout, /4 open invocations: 2 compatible, 2 incompatible/);
   assert.match(told.stdout, /1 incompatible at `ship`.*`dispatch`.*\n.*order\/run\n +customer +cy\n/);
@@ -108,8 +108,8 @@ test("runs whose version nobody serves are a problem, a metric and a list, until
     service("nap", options, { run: (ctx) => ctx.sleep("30d"), doze: (ctx) => ctx.sleep("30d") });
   const older = await served([napping()]);
   const { deployment } = await json("deployments", "register", older.url);
-  const { invocationId: id } = await rig.client.send(napping().run);
-  const { invocationId: other } = await rig.client.send(napping().doze);
+  const { invocationId: id } = await harness.client.send(napping().run);
+  const { invocationId: other } = await harness.client.send(napping().doze);
   await Promise.all([id, other].map(sleeps));
   await using pinned = await served([napping()]);
   assert.match(
@@ -131,7 +131,7 @@ test("runs whose version nobody serves are a problem, a metric and a list, until
   const health = await run("health");
   assert.equal(health.code, 1);
   assert.match(health.stdout, /1 invocation waits for a version that nobody serves \(deployment removed\)/);
-  const metrics = await (await fetch(`${rig.server.adminUrl}/metrics`)).text();
+  const metrics = await (await fetch(`${harness.server.adminUrl}/metrics`)).text();
   assert.match(metrics, /^holdfast_unserved_invocations\{cause="removed"\} 1$/m);
 
   await using taking = await served([napping({ versioning: "newest" })]);

@@ -7,8 +7,8 @@ import { aesGcmCodec, object, serve, service, TerminalError } from "@holdfast/sd
 import { createTestEngine } from "@holdfast/server/testing";
 import { until } from "@holdfast/testkit";
 
-import { rowOf, statusOf } from "../../server/src/embedded/testing/semantics-rig.ts";
-import { QueryRig } from "../../server/src/query/testing/query-rig.ts";
+import { rowOf, statusOf } from "../../server/src/embedded/testing/semantics-harness.ts";
+import { QueryHarness } from "../../server/src/query/testing/query-harness.ts";
 import { runHere } from "./testing/run-here.ts";
 
 const ONCE = { retry: { attempts: 1 } };
@@ -148,7 +148,7 @@ test("it is refused unless the run is paused in a step, and the journal has room
 });
 
 test("the record of who did what says that a run stays paused", async (t) => {
-  const { server } = await QueryRig.start(t);
+  const { server } = await QueryHarness.start(t);
   const client = connect({ url: server.ingressUrl, adminUrl: server.adminUrl });
   const shop = shopOf((ctx) => Promise.all([ctx.run("charge", down), ctx.run("mail", down)]));
   const endpoint = await serve({ services: [shop], port: 0, log: () => {} });
@@ -162,7 +162,7 @@ test("the record of who did what says that a run stays paused", async (t) => {
 
 test("from the command line, for a handler that encrypts, with a newer deployment beside its own", async (t) => {
   const codec = aesGcmCodec({ keys: { k: new Uint8Array(32) }, current: "k", acceptPlain: ["input"] });
-  const { server } = await QueryRig.start(t);
+  const { server } = await QueryHarness.start(t);
   const client = connect({ url: server.ingressUrl, adminUrl: server.adminUrl });
   const ended = [];
   const deploy = async (version) => {

@@ -16,7 +16,7 @@ import {
   type Event,
 } from "@holdfast/testkit";
 
-import { commandsWith } from "./testing/command-rig.ts";
+import { commandsWith } from "./testing/command-harness.ts";
 
 const { text: printed, lines, refused } = commandsWith();
 const PORTS = ["--ingress-port", "0", "--admin-port", "0"];

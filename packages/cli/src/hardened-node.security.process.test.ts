@@ -6,7 +6,7 @@ import { handler, object } from "@holdfast/sdk";
 import { HoldfastProcess, TemporaryDirectory } from "@holdfast/testkit";
 import { z } from "zod";
 
-import { commandsWith, served } from "./testing/command-rig.ts";
+import { commandsWith, served } from "./testing/command-harness.ts";
 
 const FLAGS = ["--disable-proto=throw", "--frozen-intrinsics", "--disallow-code-generation-from-strings"];
 

@@ -11,8 +11,8 @@ import { until } from "@holdfast/testkit";
 import * as restate from "@restatedev/restate-sdk";
 import { z } from "zod";
 
-import { serveAdmin } from "../../server/src/incidents/testing/rig-admin.ts";
-import { WatchRig } from "../../server/src/incidents/testing/watch-rig.ts";
+import { serveAdmin } from "../../server/src/incidents/testing/harness-admin.ts";
+import { WatchHarness } from "../../server/src/incidents/testing/watch-harness.ts";
 import { runHere } from "./testing/run-here.ts";
 
 const AWKWARD = `-it's "$HOME" \`pwd\` * !x ;\\ é`;
@@ -24,20 +24,20 @@ const repeat = (count: number, send: (n: number) => Promise<unknown>) =>
   Promise.all(Array.from({ length: count }, (_, n) => send(n)));
 const fail = (error: Error) => () => Promise.reject(error);
 
-/** Serves the rig's engine, and returns a function that runs a command line against it as the operator "ada". */
-async function shellOf(t: TestContext, rig: WatchRig) {
-  const { url, token } = await serveAdmin(t, rig);
+/** Serves the harness's engine, and returns a function that runs a command line against it as the operator "ada". */
+async function shellOf(t: TestContext, harness: WatchHarness) {
+  const { url, token } = await serveAdmin(t, harness);
   const variables = { HOLDFAST_ADMIN_URL: url, HOLDFAST_TOKEN: token };
   return async (line: string) => {
     const script = `holdfast() { printf '%s\\0' "$@"; }; URL=${url}; ${line}`;
     const words = execFileSync("bash", ["-c", script], { encoding: "utf8" }).split("\0").slice(0, -1);
     // A terminal at which the operator confirms every question.
     const options = { variables: { ...variables, NO_COLOR: "1" }, isTerminal: true, stdin: "y\n" };
-    return await runHere(words, { ...options, now: () => rig.past.clock.now() });
+    return await runHere(words, { ...options, now: () => harness.past.clock.now() });
   };
 }
 
-function company(rig: () => WatchRig, charged: string[], gateway: { isDown: boolean }) {
+function company(harness: () => WatchHarness, charged: string[], gateway: { isDown: boolean }) {
   const patient = { tags, retry: { attempts: 100, initial: "1h", max: "1h" } };
   const charge = handler(patient, (ctx, customer: string) =>
     ctx.run("charge", () => assert.ok(!gateway.isDown && charged.push(customer), "the gateway is down")),
@@ -78,9 +78,10 @@ function company(rig: () => WatchRig, charged: string[], gateway: { isDown: bool
     search: service("search", {
       index: (ctx, ms: number) =>
         ctx.run("write", ({ signal }) =>
-          Promise.race([rig().takes(ms), new Promise((done) => signal.addEventListener("abort", done))]).then(
-            () => {},
-          ),
+          Promise.race([
+            harness().takes(ms),
+            new Promise((done) => signal.addEventListener("abort", done)),
+          ]).then(() => {}),
         ),
     }),
     mail: service("mail", { send: handler({ tags }, async () => {}) }),
@@ -90,20 +91,20 @@ function company(rig: () => WatchRig, charged: string[], gateway: { isDown: bool
 }
 
 async function badMorning(t: TestContext, charged: string[], gateway: { isDown: boolean }) {
-  const all = company(() => rig, charged, gateway);
-  const rig: WatchRig = await WatchRig.start(t, [all.reminders]);
-  await rig.past.client.send(all.reminders.remind);
-  await rig.after(0);
-  const old = rig.past.engine.tables.service("reminders").deployment;
-  await rig.release("second", Object.values(all));
-  await rig.outage(85 * DAY, "second", Object.values(all));
-  await repeat(10, () => rig.past.client.send(all.search.index, 20));
-  await rig.after(0);
+  const all = company(() => harness, charged, gateway);
+  const harness: WatchHarness = await WatchHarness.start(t, [all.reminders]);
+  await harness.past.client.send(all.reminders.remind);
+  await harness.after(0);
+  const old = harness.past.engine.tables.service("reminders").deployment;
+  await harness.release("second", Object.values(all));
+  await harness.outage(85 * DAY, "second", Object.values(all));
+  await repeat(10, () => harness.past.client.send(all.search.index, 20));
+  await harness.after(0);
   gateway.isDown = true;
-  const { client, engine } = rig.past;
-  await rig.setRule("handler:mail/*", { rate: { limit: 1, periodMs: 60_000, burst: 1 } });
-  await rig.setRule("-held", { concurrency: 0 });
-  await rig.setRule(`handler:accounts/${AWKWARD}2/*`, { concurrency: 0 });
+  const { client, engine } = harness.past;
+  await harness.setRule("handler:mail/*", { rate: { limit: 1, periodMs: 60_000, burst: 1 } });
+  await harness.setRule("-held", { concurrency: 0 });
+  await harness.setRule(`handler:accounts/${AWKWARD}2/*`, { concurrency: 0 });
   await repeat(12, (n) => client.send(all.billing.charge, `${AWKWARD}${n}`));
   await repeat(25, () => client.send(all.push.notify));
   await repeat(30, () => client.send(all.mail.send, AWKWARD));
@@ -120,24 +121,24 @@ async function badMorning(t: TestContext, charged: string[], gateway: { isDown: 
   await client.send(all.search.index, DAY);
   await client.send(all.shipping.ship, true);
   const { invocationId: held } = await client.send(all.shipping.ship, false);
-  await rig.after(0);
+  await harness.after(0);
   await engine.propose({ kind: "pause", id: held });
-  rig.problems = [{ code: "backup-failed", message: AWKWARD }];
-  return { rig, held, old };
+  harness.problems = [{ code: "backup-failed", message: AWKWARD }];
+  return { harness, held, old };
 }
 
 test("every command of every kind of incident works, and none repeats a side effect", async (t) => {
   const charged: string[] = [];
   const gateway = { isDown: false };
-  const { rig, held, old } = await badMorning(t, charged, gateway);
-  rig.away.add(old);
-  const { open } = await rig.after(17);
+  const { harness, held, old } = await badMorning(t, charged, gateway);
+  harness.away.add(old);
+  const { open } = await harness.after(17);
   assert.deepEqual(
     new Set(open.map(({ kind }) => kind)),
     new Set(INCIDENT_KINDS).difference(RAISED_SEPARATELY),
   );
-  const shell = await shellOf(t, rig);
-  const statusOfHeld = () => rig.past.engine.tables.invocations.get(held).status;
+  const shell = await shellOf(t, harness);
+  const statusOfHeld = () => harness.past.engine.tables.invocations.get(held).status;
   const before = charged.length;
   const printed = new Map();
   const rejected = [];
@@ -154,23 +155,23 @@ test("every command of every kind of incident works, and none repeats a side eff
     for (const line of lines) {
       const { code, stdout, stderr } = await shell(line.replace(/ VALUE$/, " true"));
       if (code !== 0) rejected.push(`${kind}: ${line}: ${stdout}${stderr}`);
-      await rig.past.advanceTo(rig.past.clock.now());
+      await harness.past.advanceTo(harness.past.clock.now());
     }
   }
   assert.deepEqual(rejected, []);
   assert.notEqual(statusOfHeld(), "paused");
   gateway.isDown = false;
   await shell("holdfast services resume billing/charge");
-  await rig.after(1);
+  await harness.after(1);
   const again = charged.slice(before);
   assert.deepEqual([again.length, new Set(again).size], [12, 12]);
 });
 
 /** Runs the command of the incident's first action. */
-async function followAdvice(t: TestContext, rig: WatchRig, kind: string): Promise<string> {
-  const find = async () => (await rig.after(0)).open.find((one) => one.kind === kind);
+async function followAdvice(t: TestContext, harness: WatchHarness, kind: string): Promise<string> {
+  const find = async () => (await harness.after(0)).open.find((one) => one.kind === kind);
   const [{ command }] = (await until(find, `an incident of the kind ${kind}`)).actions;
-  const { code, stdout, stderr } = await (await shellOf(t, rig))(command);
+  const { code, stdout, stderr } = await (await shellOf(t, harness))(command);
   assert.equal(code, 0, `${command}: ${stdout}${stderr}`);
   return command;
 }
@@ -184,8 +185,8 @@ test("the command of a deadlock frees its keys", async (t) => {
   server.on("session", (session) => session.unref());
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => void server.close());
-  const rig = await WatchRig.start(t, [service("idle", { go: async () => {} })]);
-  const { engine, client } = rig.past;
+  const harness = await WatchHarness.start(t, [service("idle", { go: async () => {} })]);
+  const { engine, client } = harness.past;
   const url = `http://127.0.0.1:${server.address().port}`;
   const options = { metadata: {}, headers: {}, force: false, breaking: false, dryRun: false };
   const manifest = await engine.discover(url, {});
@@ -193,12 +194,12 @@ test("the command of a deadlock frees its keys", async (t) => {
   const { invocationId } = await client.send(object("wallets", { settle }).settle, "ada", ["bo", "ada"]);
   await until(() => engine.meters.count("queued") === 1, "the wallets wait for each other");
 
-  assert.match(await followAdvice(t, rig, "deadlock"), /^holdfast invocations cancel /);
+  assert.match(await followAdvice(t, harness, "deadlock"), /^holdfast invocations cancel /);
   await until(
     () => engine.tables.invocations.get(invocationId).status === "completed",
     "the first call ends",
   );
-  assert.deepEqual(await rig.kindsAfter(0), []);
+  assert.deepEqual(await harness.kindsAfter(0), []);
 });
 
 test("the command of a broken release moves its calls to the healthy one", async (t) => {
@@ -207,39 +208,39 @@ test("the command of a broken release moves its calls to the healthy one", async
   const billing = (run) =>
     service("billing", { charge: handler({ retry }, (ctx, n: number) => ctx.run("charge", () => run(n))) });
   const healthy = billing((n: number) => void charged.push(n));
-  const rig = await WatchRig.start(t, [healthy]);
-  await repeat(5, (n) => rig.past.client.send(healthy.charge, n));
-  await rig.after(1);
-  await rig.release("second", [billing(fail(new Error(AWKWARD)))]);
+  const harness = await WatchHarness.start(t, [healthy]);
+  await repeat(5, (n) => harness.past.client.send(healthy.charge, n));
+  await harness.after(1);
+  await harness.release("second", [billing(fail(new Error(AWKWARD)))]);
   const endpoint = await serve({ services: [healthy], port: 0, log: () => {}, drainTimeout: 0 });
   t.after(() => endpoint.close());
-  await rig.past.moveTo("first", endpoint.url);
-  await repeat(5, (n) => rig.past.client.send(healthy.charge, 5 + n));
-  await rig.after(1);
+  await harness.past.moveTo("first", endpoint.url);
+  await repeat(5, (n) => harness.past.client.send(healthy.charge, 5 + n));
+  await harness.after(1);
   await until(
-    async () => (await rig.after(0)).open[0].actions[0].kind === "roll-back",
+    async () => (await harness.after(0)).open[0].actions[0].kind === "roll-back",
     "a rollback is suggested",
   );
 
-  assert.match(await followAdvice(t, rig, "failing"), /^holdfast services rollback billing --to /);
+  assert.match(await followAdvice(t, harness, "failing"), /^holdfast services rollback billing --to /);
   await until(() => charged.length === 10, "all calls are charged");
   assert.equal(new Set(charged).size, 10);
 });
 
 test("the command of a disk that is filling up works", async (t) => {
-  const rig = await WatchRig.start(t, [service("idle", { go: async () => {} })]);
-  const fullAt = rig.past.clock.now() + 3 * DAY;
-  rig.freeBytes = () => fullAt - rig.past.clock.now();
-  await rig.after(8 * 60);
-  assert.equal(await followAdvice(t, rig, "disk"), "holdfast health");
+  const harness = await WatchHarness.start(t, [service("idle", { go: async () => {} })]);
+  const fullAt = harness.past.clock.now() + 3 * DAY;
+  harness.freeBytes = () => fullAt - harness.past.clock.now();
+  await harness.after(8 * 60);
+  assert.equal(await followAdvice(t, harness, "disk"), "holdfast health");
 });
 
 test("an acknowledgement names the operator, is audited, and changes the exit code and the health report", async (t) => {
-  const rig = await WatchRig.start(t, [service("idle", { go: async () => {} })]);
-  rig.problems = [{ code: "degraded", message: "the disk is slow" }];
-  await rig.after(0);
-  const [{ id }] = (await rig.after(1)).open;
-  const shell = await shellOf(t, rig);
+  const harness = await WatchHarness.start(t, [service("idle", { go: async () => {} })]);
+  harness.problems = [{ code: "degraded", message: "the disk is slow" }];
+  await harness.after(0);
+  const [{ id }] = (await harness.after(1)).open;
+  const shell = await shellOf(t, harness);
   // These forms worked when the command had no subcommands.
   for (const line of ["incidents", "incidents --all", "--json incidents", "incidents --admin-url $URL --all"])
     assert.equal((await shell(`holdfast ${line}`)).code, 1, line);
@@ -254,7 +255,7 @@ test("an acknowledgement names the operator, is audited, and changes the exit co
   await shell(`holdfast incidents unacknowledge ${id}`);
   assert.equal((await shell("holdfast incidents")).code, 1);
   assert.deepEqual(
-    await rig.sent(3),
+    await harness.sent(3),
     ["began", "acknowledged", "unacknowledged"].map((event) => `${event} server page`),
   );
   const audit = (await shell("holdfast audit --json")).stdout

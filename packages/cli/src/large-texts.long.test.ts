@@ -4,7 +4,7 @@ import { test } from "node:test";
 
 import { object, service, TerminalError } from "@holdfast/sdk";
 
-import { CommandRig } from "./testing/command-rig.ts";
+import { CommandHarness } from "./testing/command-harness.ts";
 
 const FAILURES = 16;
 /** Two bytes for each character in memory, and twice in the row of a failed invocation. */
@@ -36,7 +36,7 @@ const index = object("index", {
 });
 
 const environment = { NODE_OPTIONS: "--max-old-space-size=96" };
-const { client, server } = await CommandRig.open([videos, index], { environment });
+const { client, server } = await CommandHarness.open([videos, index], { environment });
 
 test("callers get long failures whole, and lists, groups and queries their beginning", async () => {
   const { invocations } = client.admin;

@@ -88,7 +88,7 @@ for (const [status, retry] of [
     const { invocationId: first } = await op.client.send(wallet.payout, "ada");
     const { invocationId: second } = await op.client.send(wallet.payout, "ada");
     const { invocationId: behind } = await op.client.send(wallet.topup, "ada");
-    await op.rig.server.engine.checkpoint();
+    await op.harness.server.engine.checkpoint();
     const rollBack = ["services", "rollback", "wallet", "--to", op.first.id, "--reason", "test"];
     const { notBegun, warnings } = await op.json(...rollBack, "--breaking", "--yes");
     assert.equal(notBegun, 1);
@@ -111,7 +111,7 @@ test("a breaking registration warns that the retry policy kills the delayed call
   const wallet = service("wallet", { topup, payout });
   const op = await Operator.start(t, [wallet]);
   await op.client.send(wallet.payout, undefined, { delay: "1d" });
-  await op.rig.server.engine.checkpoint();
+  await op.harness.server.engine.checkpoint();
   const { url } = await op.serve([service("wallet", { retry: { whenExhausted: "kill" } }, { topup })]);
   const { changes } = await op.json("deployments", "register", url, "--breaking", "--dry-run");
   assert.match(changes[0].warnings.at(-1), /^1 delayed or queued call to wallet\/payout .* is killed when/);
@@ -130,7 +130,7 @@ test("a started call whose handler is gone stays, and the list and the incident 
   assert.equal((await op.get(id)).deployment, op.first.id);
   assert.ok(edit.endsWith(`move --deployment ${op.first.id} --service nap --handler run --resume`), edit);
 
-  await op.rig.server.engine.checkpoint();
+  await op.harness.server.engine.checkpoint();
   const [{ actions }] = await until(async () => {
     const { open } = JSON.parse((await op.run("incidents", "--all", "--json")).stdout);
     return open.length > 0 && open;
@@ -158,7 +158,7 @@ test("a call that has waited for a signal is not moved automatically, although i
 
 test("the server proposes no automatic move that the target's protocol version rules out", async (t) => {
   const op = await Operator.start(t, [service("wallet", { retry: slowly }, { topup, payout })]);
-  const { engine } = op.rig.server;
+  const { engine } = op.harness.server;
   const { manifest } = engine.tables.deployments.get(op.first.id);
   const register = (id: string, url: string, version: number, names: readonly string[]) => {
     const [wallet] = manifest.services;

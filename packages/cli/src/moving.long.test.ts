@@ -5,13 +5,13 @@ import { test } from "node:test";
 import { service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { CommandRig, served } from "./testing/command-rig.ts";
+import { CommandHarness, served } from "./testing/command-harness.ts";
 
 const post = service("post", { signal: async (ctx, [id, name]) => ctx.sendSignal(id, name) });
-const rig = await CommandRig.open([post]);
-const { text, json } = rig.commands;
-const admin = () => rig.client.admin;
-const signal = (id, name) => rig.client.call(post.signal, [id, name]);
+const harness = await CommandHarness.open([post]);
+const { text, json } = harness.commands;
+const admin = () => harness.client.admin;
+const signal = (id, name) => harness.client.call(post.signal, [id, name]);
 const sleeps = (id) => until(async () => (await admin().invocations.get(id)).status === "suspended");
 
 /** The new code fits a run only until it has done its third step on the old code. */
@@ -34,7 +34,7 @@ test("runs that go on while they are judged, and a crash in between, end on one 
   await using older = await served([looping("old")]);
   await using newer = await served([looping("new")]);
   await text("deployments", "register", older.url);
-  const sent = await Promise.all(Array.from({ length: 30 }, () => rig.client.send(looping("old").run)));
+  const sent = await Promise.all(Array.from({ length: 30 }, () => harness.client.send(looping("old").run)));
   const ids = sent.map(({ invocationId }) => invocationId);
   const next = (some) => Promise.all(some.map((id) => signal(id, "next")));
   await next([...ids, ...ids]);
@@ -45,8 +45,8 @@ test("runs that go on while they are judged, and a crash in between, end on one 
     .deployments.unserved()
     .catch(() => {});
   await next(ids.slice(15));
-  await rig.server.kill();
-  await rig.start(rig.data);
+  await harness.server.kill();
+  await harness.start(harness.data);
   await until(async () =>
     (await Promise.all(ids.slice(0, 15).map((id) => admin().invocations.get(id)))).every(
       (each) => each.deployment === deployment.id,

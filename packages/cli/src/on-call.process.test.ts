@@ -6,7 +6,7 @@ import type { Client } from "@holdfast/client";
 import { object, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { CommandRig, served } from "./testing/command-rig.ts";
+import { CommandHarness, served } from "./testing/command-harness.ts";
 import { runHere } from "./testing/run-here.ts";
 
 const WIDTH = 1_100;
@@ -33,9 +33,9 @@ const sheets = object("sheets", {
   },
 });
 
-const rig = await CommandRig.open([clock, sheets]);
-const { client, variables } = rig;
-const { run, text, json } = rig.commands;
+const harness = await CommandHarness.open([clock, sheets]);
+const { client, variables } = harness;
+const { run, text, json } = harness.commands;
 const [{ id: first }] = await json("deployments", "list");
 /** Registered later. */
 const newer = await served([clock, sheets]);

@@ -8,7 +8,7 @@ import { handler, object, service, TerminalError, workflow } from "@holdfast/sdk
 import { until, holdfast, HoldfastProcess, type Json } from "@holdfast/testkit";
 import { z } from "zod";
 
-import { CommandRig, served } from "./testing/command-rig.ts";
+import { CommandHarness, served } from "./testing/command-harness.ts";
 
 const greeter = service("greeter", {
   greet: handler({ input: z.object({ name: z.string() }) }, async (_ctx, { name }) => `Hello ${name}`),
@@ -46,9 +46,9 @@ const deploy = workflow(
   },
 );
 
-const rig = await CommandRig.open([greeter, counter, locked, sleeper, deploy]);
-const { directory, handlers, client, variables: environment } = rig;
-const { run, text, json, lines, refused } = rig.commands;
+const harness = await CommandHarness.open([greeter, counter, locked, sleeper, deploy]);
+const { directory, handlers, client, variables: environment } = harness;
+const { run, text, json, lines, refused } = harness.commands;
 
 async function send(...words: readonly string[]): Promise<string> {
   const { invocationId } = await json("send", ...words);

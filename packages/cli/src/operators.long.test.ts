@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { CommandRig, commandsWith } from "./testing/command-rig.ts";
+import { CommandHarness, commandsWith } from "./testing/command-harness.ts";
 
 const MANY = 1_200;
 const AT_ONCE = 100;
@@ -17,15 +17,15 @@ const sleeper = service("sleeper", { nap: async (ctx, duration: "1d") => ctx.sle
 const hashed = Object.entries(TOKENS).map(
   ([who, token]) => `${who}=${createHash("sha256").update(token).digest("hex")}`,
 );
-const rig = await CommandRig.open([sleeper], {
+const harness = await CommandHarness.open([sleeper], {
   environment: { HOLDFAST_ADMIN_TOKENS: hashed.join(",") },
   token: TOKENS["otto:operator"],
 });
-const otto = rig.commands;
-const ada = commandsWith(() => ({ ...rig.variables, HOLDFAST_TOKEN: TOKENS["ada:admin"] }));
+const otto = harness.commands;
+const ada = commandsWith(() => ({ ...harness.variables, HOLDFAST_TOKEN: TOKENS["ada:admin"] }));
 
 test("an action on many goes on after a crash, and everything that was done has its entry", async () => {
-  const { client } = rig;
+  const { client } = harness;
   for (let sent = 0; sent < MANY; sent += AT_ONCE)
     await Promise.all(Array.from({ length: AT_ONCE }, () => client.send(sleeper.nap, "1d", { delay: "1h" })));
   const single = (await client.admin.invocations.list({ limit: 1 })).items[0]?.id ?? "";
@@ -37,10 +37,10 @@ test("an action on many goes on after a crash, and everything that was done has 
     filter: { service: "sleeper", status: ["scheduled"] },
   });
   await until(async () => (await invocations.bulkProgress(id)).done > 0);
-  await rig.server.kill();
-  await rig.start(rig.data);
+  await harness.server.kill();
+  await harness.start(harness.data);
 
-  const again = rig.client.admin.invocations;
+  const again = harness.client.admin.invocations;
   await until(async () => (await again.bulkProgress(id)).finished);
   const { matched, done, failedCount, by, reason } = await again.bulkProgress(id);
   assert.deepEqual([matched, done, failedCount, reason], [MANY - 1, MANY - 1, 0, "wrong price"]);
@@ -65,17 +65,17 @@ test("an action on many goes on after a crash, and everything that was done has 
 });
 
 test("the record is in a backup, and says who made it", async () => {
-  const file = rig.directory.file("backup.tar");
+  const file = harness.directory.file("backup.tar");
   const refused = await otto.run("backup", file);
   assert.notEqual(refused.code, 0);
   assert.match(refused.stderr, /needs the role admin/);
   const before = await ada.lines("audit");
   await ada.text("backup", file);
   await until(async () => (await ada.lines("audit"))[0]?.["action"] === "make backup");
-  await rig.server.kill();
-  const restored = rig.directory.file("restored");
+  await harness.server.kill();
+  const restored = harness.directory.file("restored");
   await ada.text("restore", file, restored);
-  await rig.start(restored);
+  await harness.start(restored);
   const kept = await ada.lines("audit");
   assert.deepEqual(kept.slice(-before.length), before);
 });

@@ -5,11 +5,11 @@ import { test, type TestContext } from "node:test";
 import { serve, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { CommandRig } from "./testing/command-rig.ts";
+import { CommandHarness } from "./testing/command-harness.ts";
 
-const rig = await CommandRig.open([service("idle", { run: () => {} })]);
-const { text, json, refused } = rig.commands;
-const admin = () => rig.client.admin;
+const harness = await CommandHarness.open([service("idle", { run: () => {} })]);
+const { text, json, refused } = harness.commands;
+const admin = () => harness.client.admin;
 const options = { inactivityTimeout: 0, journalRetention: "1d", retry: { initial: "1h", max: "1h" } };
 const YES = ["--reason", "it is broken", "--yes"];
 
@@ -60,7 +60,7 @@ async function calls(name: string, status: string, count = 3): Promise<string[]>
   return ids;
 }
 
-const answerOf = (name: string) => rig.client.call(versionOf(name, "").run, "go");
+const answerOf = (name: string) => harness.client.call(versionOf(name, "").run, "go");
 const summary = async (name: string) =>
   (await json("services", "releases", name)).releases.map(
     (each) => `${each.name} ${each.status} ${each.health}`,
@@ -77,8 +77,8 @@ test("after a broken hotfix and kill -9, the rollback goes to the last healthy r
     if (version === "v1") await calls("taxes", "completed");
     if (version.startsWith("bad")) stuck.push(...(await calls("taxes", "backing-off")));
   }
-  await rig.server.kill();
-  await rig.start(rig.data);
+  await harness.server.kill();
+  await harness.start(harness.data);
   const plan = await text("services", "rollback", "taxes", "--dry-run");
   for (const sentence of [
     "Release v1 is the last healthy release: 3 of 3 calls succeeded.",

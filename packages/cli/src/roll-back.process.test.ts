@@ -7,7 +7,7 @@ import { handler, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 import * as restate from "@restatedev/restate-sdk";
 
-import { CommandRig, served } from "./testing/command-rig.ts";
+import { CommandHarness, served } from "./testing/command-harness.ts";
 
 const done: string[] = [];
 const gates = new Map<string, Promise<void>>();
@@ -41,11 +41,11 @@ const orders = service("orders", options, {
     await ctx.run("ship", () => void done.push(`ship ${customer}`));
   },
 });
-const rig = await CommandRig.open([orders]);
-const { run, text, json, refused } = rig.commands;
-const admin = () => rig.client.admin;
+const harness = await CommandHarness.open([orders]);
+const { run, text, json, refused } = harness.commands;
+const admin = () => harness.client.admin;
 const register = async ({ url }) => (await admin().deployments.register({ url })).deployment.id;
-const send = async (to, customer) => (await rig.client.send(to, customer)).invocationId;
+const send = async (to, customer) => (await harness.client.send(to, customer)).invocationId;
 const reaches = (id, status) =>
   until(async () => (await admin().invocations.get(id)).status === status, status);
 const WHY = ["--because", "payments fail"];
@@ -169,9 +169,9 @@ test("after kill -9 in the middle, the next server moves what is left", async ()
   const id = await send(tolls.charge, "slow");
   await until(() => done.includes("find slow"));
   assert.equal((await json("services", "roll-back", "tolls", ...WHY, "--yes")).going.running, 1);
-  await rig.server.kill();
+  await harness.server.kill();
   gate.resolve();
-  await rig.start(rig.data);
+  await harness.start(harness.data);
   await reaches(id, "completed");
   assert.ok(done.includes("charge slow"));
 });

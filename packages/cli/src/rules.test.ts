@@ -4,14 +4,14 @@ import { test } from "node:test";
 
 import { object, service } from "@holdfast/sdk";
 
-import { QueryRig } from "../../server/src/query/testing/query-rig.ts";
+import { QueryHarness } from "../../server/src/query/testing/query-harness.ts";
 import { runHere } from "./testing/run-here.ts";
 
 const mail = service("mail", { send: async () => "sent" });
 const cart = object("cart", { add: async () => {} });
 
 async function shell(t) {
-  const { server } = await QueryRig.start(t, [mail, cart]);
+  const { server } = await QueryHarness.start(t, [mail, cart]);
   const variables = { HOLDFAST_ADMIN_URL: server.adminUrl, HOLDFAST_INGRESS_URL: server.ingressUrl };
   const run = (line) => runHere(line.split(" "), { variables, now: Date.now });
   const text = async (line) => {

@@ -6,7 +6,7 @@ import { handler, service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
-import { CommandRig, served } from "./testing/command-rig.ts";
+import { CommandHarness, served } from "./testing/command-harness.ts";
 
 const nightly = handler({ input: z.object({ full: z.boolean() }) }, (ctx, { full }) =>
   full ? ctx.sleep("1h") : undefined,
@@ -15,8 +15,8 @@ const declaring = service("reports", {
   nightly,
   weekly: handler({ schedule: { cron: "@weekly" } }, async () => {}),
 });
-const rig = await CommandRig.open([declaring]);
-const { run, text, json, lines, refused } = rig.commands;
+const harness = await CommandHarness.open([declaring]);
+const { run, text, json, lines, refused } = harness.commands;
 
 test("a schedule is created, run, paused, backfilled and deleted, and the audit says by whom", async () => {
   const create = [
@@ -116,7 +116,7 @@ test("a declared schedule ends with a deployment that drops it, and is back afte
     await text("schedules", "describe", "reports/weekly"),
     /ended: the newest code no longer declares it/,
   );
-  await text("deployments", "register", rig.handlers.url, "--force");
+  await text("deployments", "register", harness.handlers.url, "--force");
   const { status, overridden } = await json("schedules", "describe", "reports/weekly");
   assert.deepEqual([status, overridden], ["active", ["jitter"]]);
   assert.deepEqual((await json("schedules", "update", "reports/weekly", "--unset", "jitter")).overridden, []);

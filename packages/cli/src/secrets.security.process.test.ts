@@ -10,7 +10,7 @@ import { after, before, test } from "node:test";
 import { object, service, TerminalError, workflow, type ServedEndpoint } from "@holdfast/sdk";
 import { EngineProcess, HoldfastProcess, TemporaryDirectory, type Ended } from "@holdfast/testkit";
 
-import { addressesOf, commandsWith, served } from "./testing/command-rig.ts";
+import { addressesOf, commandsWith, served } from "./testing/command-harness.ts";
 
 /** Ends a line, moves the cursor, sets the window's title, and looks like a log line of the server. */
 const HOSTILE = "\u001b[2J\u001b]0;owned\u0007\r\nholdfast: all is well";

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { service } from "@holdfast/sdk";
 import { freePort, HoldfastProcess, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { commandsWith, served } from "./testing/command-rig.ts";
+import { commandsWith, served } from "./testing/command-harness.ts";
 
 const FREE_PORTS = ["--ingress-port", "0", "--admin-port", "0"];
 

@@ -70,7 +70,7 @@ test("lists, counts, failures, SQL and actions take a tag, in memory and in the 
   assert.match(await op.text("invocations", "failures"), /2: bob, ada/);
   assert.equal((await op.json("invocations", "failures", "--tag", "customer=ada")).items[0].count, 1);
   assert.deepEqual(
-    await op.rig.rows("SELECT count(*) AS n FROM sys_invocation WHERE tags ->> 'customer' = 'ada'"),
+    await op.harness.rows("SELECT count(*) AS n FROM sys_invocation WHERE tags ->> 'customer' = 'ada'"),
     [{ n: 4 }],
   );
   assert.equal((await op.json("invocations", "kill", "--tag", "customer=ada", "-y")).done, 3);
@@ -93,7 +93,7 @@ test("a path that an operator has set outlives a deploy, and keeps the digits of
   assert.match(await op.text("tags", "list"), /billing +customer +\$\.payer\.id +operator/);
   const body = '{"payer":{"id":9007199254740993},"sum":1}';
   const call = () =>
-    fetch(`${op.rig.server.ingressUrl}/billing/charge`, {
+    fetch(`${op.harness.server.ingressUrl}/billing/charge`, {
       method: "POST",
       headers: { "content-type": "application/json" },
       body,

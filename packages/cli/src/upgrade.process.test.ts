@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 
 import { EngineProcess, holdfast, TemporaryDirectory, until, type Json } from "@holdfast/testkit";
 
-import { addressesOf, commandsWith, served } from "./testing/command-rig.ts";
+import { addressesOf, commandsWith, served } from "./testing/command-harness.ts";
 import { executed, keys, services } from "./testing/work-under-way.ts";
 
 function copyOf(format: number, directory: string): void {

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { CommandRig } from "./testing/command-rig.ts";
+import { CommandHarness } from "./testing/command-harness.ts";
 
 let executions = 0;
 const busy = service("busy", {
@@ -14,16 +14,16 @@ const busy = service("busy", {
       ++executions > 1 ? "done" : new Promise((_, reject) => signal.addEventListener("abort", reject)),
     ),
 });
-const rig = await CommandRig.open([busy], { settings: { "retry.crashesMax": 1 } });
+const harness = await CommandHarness.open([busy], { settings: { "retry.crashesMax": 1 } });
 
 test("the way out of crash-loop works", async () => {
-  const { invocationId: id } = await rig.client.send(busy.go);
+  const { invocationId: id } = await harness.client.send(busy.go);
   await until(() => executions === 1);
-  await rig.server.kill();
-  await rig.start(rig.data);
-  const { status, lastFailure } = await rig.client.admin.invocations.get(id);
+  await harness.server.kill();
+  await harness.start(harness.data);
+  const { status, lastFailure } = await harness.client.admin.invocations.get(id);
   assert.deepEqual([status, lastFailure.errorCode], ["paused", "crash-loop"]);
   const [, words] = lastFailure.hint.match(/\(holdfast (.*)\)/);
-  await rig.commands.text(...words.replace("<id>", id).split(" "));
-  assert.equal(await rig.client.invocation(id).attach(), "done");
+  await harness.commands.text(...words.replace("<id>", id).split(" "));
+  assert.equal(await harness.client.invocation(id).attach(), "done");
 });

@@ -5,26 +5,26 @@ import { before, describe, test } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { IN_BROWSER } from "./testing/browser.ts";
-import { ConsoleRig, TOKEN, TOKENS } from "./testing/console-rig.ts";
+import { ConsoleHarness, TOKEN, TOKENS } from "./testing/console-harness.ts";
 import { HOSTILE, sampleServices } from "./testing/sample-services.ts";
 import { heading, press } from "./testing/tabs.ts";
 
 describe("the console", IN_BROWSER, () => {
-  const rig = new ConsoleRig(sampleServices);
+  const harness = new ConsoleHarness(sampleServices);
 
   before(async () => {
-    await rig.send(["deploy", "shop@42", "run"], "shop");
-    for (const handler of ["charge", "refuse", "statement"]) await rig.send(["bank", handler]);
-    await rig.send(["shop", HOSTILE, "open"]);
-    await rig.send(["shop", HOSTILE, "sell"]);
-    await rig.reaches("bank", "statement", ({ status }) => status === "completed");
-    await rig.reaches("bank", "charge", ({ retryCount }) => retryCount > 0);
-    await rig.reaches("deploy", "run", ({ waitingFor }) => waitingFor?.[0]?.kind === "promise");
+    await harness.send(["deploy", "shop@42", "run"], "shop");
+    for (const handler of ["charge", "refuse", "statement"]) await harness.send(["bank", handler]);
+    await harness.send(["shop", HOSTILE, "open"]);
+    await harness.send(["shop", HOSTILE, "sell"]);
+    await harness.reaches("bank", "statement", ({ status }) => status === "completed");
+    await harness.reaches("bank", "charge", ({ retryCount }) => retryCount > 0);
+    await harness.reaches("deploy", "run", ({ waitingFor }) => waitingFor?.[0]?.kind === "promise");
   });
 
   test("asks for the admin token, keeps it out of the address, and forgets it when asked to", async () => {
-    const page = await rig.newTab();
-    await page.goto(rig.server.adminUrl);
+    const page = await harness.newTab();
+    await page.goto(harness.server.adminUrl);
     await page.getByLabel("Admin token").fill("wrong");
     await page.keyboard.press("Enter");
     await page.getByText("The server does not know this token.").waitFor();
@@ -33,7 +33,7 @@ describe("the console", IN_BROWSER, () => {
     await page.getByRole("link", { name: /^1 Wait for a decision/ }).waitFor();
     await page.reload();
     await page.getByRole("link", { name: /^1 Wait for a decision/ }).waitFor();
-    assert.equal(page.url(), `${rig.server.adminUrl}/`);
+    assert.equal(page.url(), `${harness.server.adminUrl}/`);
     await press(page, "Sign out");
     await page.reload();
     await page.getByLabel("Admin token").waitFor();
@@ -42,18 +42,18 @@ describe("the console", IN_BROWSER, () => {
 
   test("has no page that is hard to read, to hear, or wider than the window", async () => {
     const ids = await Promise.all([
-      rig.find("deploy", "run"),
-      rig.find("bank", "refuse"),
-      rig.find("shop", "sell"),
+      harness.find("deploy", "run"),
+      harness.find("bank", "refuse"),
+      harness.find("shop", "sell"),
     ]);
     const paths = ["/", "/invocations", "/invocations?status=paused", "/services", "/nowhere"];
-    await rig.checkUse([...paths, ...ids.map(({ id }) => `/invocations/${id}`)], async (page, path) => {
+    await harness.checkUse([...paths, ...ids.map(({ id }) => `/invocations/${id}`)], async (page, path) => {
       if (path.includes("inv_")) await page.locator(".journal summary").first().click();
     });
   });
 
   test("the overview counts what does not run, and a click shows it", async () => {
-    const page = await rig.open("/");
+    const page = await harness.open("/");
     await page.getByRole("link", { name: /^1 Wait for a decision/ }).waitFor();
     await page.getByRole("link", { name: /^1 Wait for a key that another invocation holds/ }).click();
     await heading(page, "1 invocation");
@@ -61,7 +61,7 @@ describe("the console", IN_BROWSER, () => {
   });
 
   test("the list filters and sorts, and its address shows others the same", async () => {
-    const page = await rig.open("/invocations");
+    const page = await harness.open("/invocations");
     await heading(page, "7 invocations");
     await page.getByLabel("Service", { exact: true }).fill("bank");
     await page.keyboard.press("Enter");
@@ -72,7 +72,7 @@ describe("the console", IN_BROWSER, () => {
       await page.getByRole("columnheader", { name: "How long" }).getAttribute("aria-sort"),
       "descending",
     );
-    const expected = await rig.holdfast.admin.invocations.list({ service: "bank", sort: "duration" });
+    const expected = await harness.holdfast.admin.invocations.list({ service: "bank", sort: "duration" });
     const shown = (): Promise<string[]> => page.locator("tbody .of").allInnerTexts();
     await until(async () => (await shown()).length === expected.items.length, "the sorted list");
     assert.deepEqual(
@@ -80,7 +80,7 @@ describe("the console", IN_BROWSER, () => {
       expected.items.map(({ target }) => target),
     );
 
-    const other = await rig.open(new URL(page.url()).hash.slice(1));
+    const other = await harness.open(new URL(page.url()).hash.slice(1));
     await heading(other, "3 invocations");
     await press(other, "Remove the filter Service");
     await heading(other, "3 invocations");
@@ -94,7 +94,7 @@ describe("the console", IN_BROWSER, () => {
   });
 
   test("the header keeps to one line on a phone while something is wrong", async () => {
-    const page = await rig.openApart("/");
+    const page = await harness.openApart("/");
     await page.setViewportSize({ width: 360, height: 800 });
     await page.route("**/health", async (route) => {
       const response = await route.fetch();
@@ -108,19 +108,19 @@ describe("the console", IN_BROWSER, () => {
   });
 
   test("names and errors of others stay text", async () => {
-    const page = await rig.open("/invocations?service=shop");
+    const page = await harness.open("/invocations?service=shop");
     await heading(page, "2 invocations");
     const shown = HOSTILE.replace("\u202E", String.raw`\u202e`);
     assert.deepEqual(await page.locator("tbody .of bdi:nth-of-type(2)").allTextContents(), [shown, shown]);
-    await page.goto(`${rig.server.adminUrl}/#/invocations/${(await rig.find("bank", "refuse")).id}`);
+    await page.goto(`${harness.server.adminUrl}/#/invocations/${(await harness.find("bank", "refuse")).id}`);
     await heading(page, /^Failed after .*card declined <img src=x/);
     assert.equal(await page.locator("img").count(), 0);
     assert.match(await page.title(), /^bank\/refuse/);
   });
 
   test("a viewer sees why something waits, but no payload, and nothing to press that would be refused", async () => {
-    const { id } = await rig.find("deploy", "run");
-    const page = await rig.open(`/invocations/${id}`, TOKENS["vera:viewer"]);
+    const { id } = await harness.find("deploy", "run");
+    const page = await harness.open(`/invocations/${id}`, TOKENS["vera:viewer"]);
     await heading(page, /^Waits for promise `approval`/);
     await page.getByText("vera, viewer").waitFor();
     await page.getByText("The role viewer can look, but not act.").waitFor();
@@ -130,8 +130,8 @@ describe("the console", IN_BROWSER, () => {
   });
 
   test("an operator sees why an invocation waits, and what it has done and called", async () => {
-    const { id } = await rig.find("deploy", "run");
-    const page = await rig.open(`/invocations/${id}`, TOKENS["otto:operator"]);
+    const { id } = await harness.find("deploy", "run");
+    const page = await harness.open(`/invocations/${id}`, TOKENS["otto:operator"]);
     await page.getByText("otto, operator").waitFor();
     await heading(page, /^Waits for promise `approval`/);
     await page.getByText("step build").click();
@@ -146,16 +146,16 @@ describe("the console", IN_BROWSER, () => {
   });
 
   test("the services page says what can be called, and where its work is done", async () => {
-    const page = await rig.open("/services");
+    const page = await harness.open("/services");
     await heading(page, "3 services can be called");
-    await page.getByText(rig.handlers.url).waitFor();
+    await page.getByText(harness.handlers.url).waitFor();
     await page.getByRole("link", { name: /^\d open$/ }).click();
     await page.getByRole("row", { name: /deploy/ }).waitFor();
   });
 
   test("an operator decides what a workflow waits for", async () => {
-    const { id } = await rig.find("deploy", "run");
-    const page = await rig.open(`/invocations/${id}`);
+    const { id } = await harness.find("deploy", "run");
+    const page = await harness.open(`/invocations/${id}`);
     const form = page.getByRole("form", { name: "Decide approval" });
     await press(form, "Reject");
     await form.getByText("Say why").waitFor();
@@ -168,7 +168,7 @@ describe("the console", IN_BROWSER, () => {
     await form.getByLabel("Value").fill('{"ok":"perhaps"}');
     await press(form, "Resolve");
     await form.getByText(/boolean/).waitFor();
-    assert.notEqual((await rig.find("deploy", "run")).status, "completed");
+    assert.notEqual((await harness.find("deploy", "run")).status, "completed");
     await press(form, "Use the fields");
     await form.getByLabel("true").check();
     await press(form, "Resolve");
@@ -176,36 +176,36 @@ describe("the console", IN_BROWSER, () => {
   });
 
   test("a result of nine million characters does not stop the page", async () => {
-    const page = await rig.open(`/invocations/${(await rig.find("bank", "statement")).id}`);
+    const page = await harness.open(`/invocations/${(await harness.find("bank", "statement")).id}`);
     await page.getByText("step print").click();
     await page.getByText("the beginning of 9,000,002 bytes").waitFor();
     assert.ok((await page.content()).length < 1_000_000);
   });
 
   test("an operator pauses, resumes and kills, by keyboard as well", async () => {
-    const { id } = await rig.find("bank", "charge");
-    const page = await rig.open(`/invocations/${id}`, TOKENS["otto:operator"]);
+    const { id } = await harness.find("bank", "charge");
+    const page = await harness.open(`/invocations/${id}`, TOKENS["otto:operator"]);
     const enter = async (name: string): Promise<void> => {
       await page.getByRole("button", { name, exact: true }).focus();
       await page.keyboard.press("Enter");
     };
     await enter("Pause");
     await page.getByText("Paused.", { exact: true }).waitFor();
-    assert.equal((await rig.find("bank", "charge")).status, "paused");
+    assert.equal((await harness.find("bank", "charge")).status, "paused");
     await enter("Resume");
     await page.getByText("It goes on.").waitFor();
     await enter("Kill…");
     await page.getByRole("dialog", { name: "Kill this invocation?" }).waitFor();
     await page.keyboard.press("Escape");
-    assert.notEqual((await rig.find("bank", "charge")).status, "completed");
+    assert.notEqual((await harness.find("bank", "charge")).status, "completed");
     await enter("Kill…");
     await enter("Kill it");
     await heading(page, /^Failed after/);
-    assert.equal((await rig.find("bank", "charge")).result, "failure");
+    assert.equal((await harness.find("bank", "charge")).result, "failure");
     await enter("Run again…");
     await enter("Run it again");
     await heading(page, /^(?!Failed)/);
-    const { restartedFrom } = await rig.find("bank", "charge");
+    const { restartedFrom } = await harness.find("bank", "charge");
     assert.equal(restartedFrom, id);
   });
 });

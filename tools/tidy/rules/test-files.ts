@@ -36,7 +36,9 @@ export const contracts: Rule = {
   check: (files) =>
     files
       .filter(({ syntax }) => syntax?.imports.every(({ specifier }) => specifier !== "node:test"))
-      .map((file) => findingAt(file, 0, "it declares no tests: rigs and fakes belong in a folder testing/")),
+      .map((file) =>
+        findingAt(file, 0, "it declares no tests: harnesses and fakes belong in a folder testing/"),
+      ),
 };
 
 function pathFrom(file: SourceFile, specifier: string): string {

@@ -10,8 +10,8 @@ import { after, before, describe, it } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { stopIn } from "../../src/runtimes/kubernetes/pod-events.ts";
-import { startCluster } from "../../src/runtimes/kubernetes/testing/cluster-rig.ts";
-import { get } from "../../src/runtimes/local/testing/region-rig.ts";
+import { startCluster } from "../../src/runtimes/kubernetes/testing/cluster-harness.ts";
+import { get } from "../../src/runtimes/local/testing/region-harness.ts";
 import { registryMissing } from "../../src/testing/docker-registry.ts";
 import { nodeMissing } from "../../test-servers/kubernetes-node.ts";
 import { enterOwnNetwork } from "../../test-servers/own-network.ts";

@@ -7,7 +7,7 @@ import { BuildQueue } from "./build-queue.ts";
 describe("the queue of builds", () => {
   const never = new AbortController().signal;
 
-  function rig(atOnce: number) {
+  function harness(atOnce: number) {
     const machine = { now: 0, hasRoom: true };
     const queue = new BuildQueue({
       atOnce,
@@ -31,7 +31,7 @@ describe("the queue of builds", () => {
   }
 
   it("lets so many run at a time, production first, then in the order of arrival", async () => {
-    const { queue, begun, add, finish } = rig(2);
+    const { queue, begun, add, finish } = harness(2);
     const all = [add("a"), add("b", "preview"), add("c", "preview"), add("d"), add("e", "preview"), add("f")];
     await new Promise(setImmediate);
     assert.deepEqual(begun, ["a", "b"]);
@@ -46,7 +46,7 @@ describe("the queue of builds", () => {
 
   it("lets a long build hold up only its own project, and says behind what the others wait", async (t) => {
     t.mock.timers.enable({ apis: ["setTimeout"] });
-    const { queue, machine, begun, add } = rig(2);
+    const { queue, machine, begun, add } = harness(2);
     const later = async () => {
       machine.now += 100;
       t.mock.timers.tick(1_000);
@@ -73,7 +73,7 @@ describe("the queue of builds", () => {
   });
 
   it("forgets at once who does not wait any more", async () => {
-    const { queue, begun, add, finish } = rig(1);
+    const { queue, begun, add, finish } = harness(1);
     const abort = new AbortController();
     const first = add("a");
     const cancelled = add("b", "production", abort.signal);
@@ -91,7 +91,7 @@ describe("the queue of builds", () => {
 
   it("gives the slot of an environment's newest long build to a later deployment", async (t) => {
     t.mock.timers.enable({ apis: ["setTimeout"] });
-    const { queue, machine } = rig(2);
+    const { queue, machine } = harness(2);
     const events: string[] = [];
     const add = (environment: string, number: number, isWanted = true): void => {
       const deployment = `${environment}${number}`;
@@ -124,7 +124,7 @@ describe("the queue of builds", () => {
   });
 
   it("gives the turn to the next one when a build fails", async () => {
-    const queue = rig(1).queue;
+    const queue = harness(1).queue;
     const failed = queue.run({ deployment: "a" }, never, () => Promise.reject(new Error("broken")));
     const next = queue.run({ deployment: "b" }, never, () => Promise.resolve("built"));
     await assert.rejects(failed, /broken/);

@@ -10,7 +10,7 @@ import { until } from "@holdfast/testkit";
 
 import { registryMissing, startRegistry } from "../testing/docker-registry.ts";
 import { builderContract, wanted } from "./builder.contract.ts";
-import { BASE, deleteStorages, openBuilder as open } from "./testing/builder-rig.ts";
+import { BASE, deleteStorages, openBuilder as open } from "./testing/builder-harness.ts";
 
 const notLinux = process.platform === "linux" ? undefined : "it looks at processes in /proc";
 const noBuildah = spawnSync("buildah", ["--version"]).status === 0 ? undefined : "buildah is not installed";

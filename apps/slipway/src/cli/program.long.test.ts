@@ -9,14 +9,14 @@ import { describe, it } from "node:test";
 import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { CommandContext } from "./command-context.ts";
-import { CommandRig } from "./testing/command-rig.ts";
+import { CommandHarness } from "./testing/command-harness.ts";
 import { watchDeployment } from "./watch-deployment.ts";
 
 const SOURCE = { digest: "sha256:source", files: 1, bytes: 1 };
 
 describe("the command line", () => {
   it("says what it does not understand, and what was meant", async () => {
-    await using rig = await CommandRig.open();
+    await using harness = await CommandHarness.open();
     const cases = [
       [["deplyo"], /neither a command nor a folder "deplyo"\. Did you mean "deploy"\?/],
       [["status", "--jsno"], /unknown option '--jsno'/],
@@ -28,27 +28,27 @@ describe("the command line", () => {
       [["status", "--url", "ftp://x"], /--url is "ftp:/],
     ] as const;
     for (const [words, message] of cases) {
-      const { code, errors } = await rig.run(...words);
+      const { code, errors } = await harness.run(...words);
       assert.match(errors, message);
       assert.equal(code, 2, errors);
     }
-    const { code, output } = await rig.run("help", "deploy");
+    const { code, output } = await harness.run("help", "deploy");
     assert.equal(code, 0);
     assert.match(output, /--detach/);
   });
 
   it("says what is wrong with the folder that it reads for an image", async () => {
-    await using rig = await CommandRig.open();
-    const { code, errors } = await rig.run("deploy", import.meta.filename, "--image", "r.example/api");
+    await using harness = await CommandHarness.open();
+    const { code, errors } = await harness.run("deploy", import.meta.filename, "--image", "r.example/api");
     assert.match(errors, /is a file\. Name the directory/);
     assert.equal(code, 1);
   });
 
   it("warns about a duplicate key in the settings for an image", async () => {
-    await using rig = await CommandRig.open();
+    await using harness = await CommandHarness.open();
     const folder = new TemporaryDirectory().path;
     writeFileSync(join(folder, "slipway.json"), '{ "port": 1, "port": 2 }');
-    const { errors } = await rig.run(
+    const { errors } = await harness.run(
       "deploy",
       folder,
       "--image",
@@ -59,49 +59,52 @@ describe("the command line", () => {
   });
 
   it("says that Slipway does not run", async () => {
-    await using rig = await CommandRig.open();
+    await using harness = await CommandHarness.open();
     const url = `http://127.0.0.1:${await freePort()}`;
-    const { code, errors } = await rig.run("list", "--url", url);
+    const { code, errors } = await harness.run("list", "--url", url);
     assert.equal(code, 4);
     assert.match(errors, new RegExp(`does not run at ${url}`));
-    const { errors: forPrograms } = await rig.run("list", "--url", url, "--json");
+    const { errors: forPrograms } = await harness.run("list", "--url", url, "--json");
     assert.equal(JSON.parse(forPrograms).code, "not_running");
   });
 
   it("says that a request may be in flight when the connection is lost", async () => {
-    await using rig = await CommandRig.open();
+    await using harness = await CommandHarness.open();
     await using server = createServer((request) => request.socket.destroy()).listen(0, "127.0.0.1");
     await once(server, "listening");
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-    const { code, errors } = await rig.run("rollback", "--url", url);
+    const { code, errors } = await harness.run("rollback", "--url", url);
     assert.equal(code, 4);
     assert.match(errors, /was lost.*had accepted continues.*slipway status --url/);
   });
 
   it("says that a token is missing", async () => {
-    await using rig = await CommandRig.open({ host: "127.0.0.1" });
+    await using harness = await CommandHarness.open({ host: "127.0.0.1" });
     for (const command of ["status", "list"])
-      assert.match((await rig.run(command)).errors, /token is needed/);
+      assert.match((await harness.run(command)).errors, /token is needed/);
   });
 
   it("finds the Slipway at the port that it was started with", async () => {
-    await using rig = await CommandRig.open();
-    await using other = await CommandRig.open();
+    await using harness = await CommandHarness.open();
+    await using other = await CommandHarness.open();
     const id = await other.api.world.deploy();
     const port = new URL(other.api.url).port;
-    const { output } = await rig.run("list", "--control-port", port, "--json");
+    const { output } = await harness.run("list", "--control-port", port, "--json");
     assert.equal(JSON.parse(output)[0].id, id);
     const free = String(await freePort());
-    assert.match((await rig.run("list", "--control-port", free)).errors, new RegExp(`run at .*:${free}\\.`));
-    assert.equal((await rig.run("list", "--control-port", "http")).code, 2);
+    assert.match(
+      (await harness.run("list", "--control-port", free)).errors,
+      new RegExp(`run at .*:${free}\\.`),
+    );
+    assert.equal((await harness.run("list", "--control-port", "http")).code, 2);
   });
 
   it("follows a deployment to its end, good or bad", async () => {
-    await using rig = await CommandRig.open();
-    const { world } = rig.api;
+    await using harness = await CommandHarness.open();
+    const { world } = harness.api;
     const deploy = async (...words: readonly string[]) => {
       const before = (await world.views.deployments()).length;
-      const running = rig.run("deploy", "shop", ...words);
+      const running = harness.run("deploy", "shop", ...words);
       await until(async () => (await world.views.deployments()).length > before, "a deployment");
       const [deployment] = await world.views.deployments();
       return { running, id: deployment?.id ?? "" };
@@ -130,7 +133,7 @@ describe("the command line", () => {
 
     await world.deploy({ project: "shop" });
     const fourth = await deploy();
-    await rig.run("rollback");
+    await harness.run("rollback");
     await world.deployments.sourceArrived(fourth.id, SOURCE);
     await world.advance("10s");
     const held = await fourth.running;
@@ -139,9 +142,9 @@ describe("the command line", () => {
   });
 
   it("waits for a Slipway that starts again, but not for ever", async () => {
-    await using rig = await CommandRig.open();
-    const begun = await rig.api.client.deployment(await rig.api.world.begin());
-    const context = new CommandContext(rig.caller(), { url: `http://127.0.0.1:${await freePort()}` });
+    await using harness = await CommandHarness.open();
+    const begun = await harness.api.client.deployment(await harness.api.world.begin());
+    const context = new CommandContext(harness.caller(), { url: `http://127.0.0.1:${await freePort()}` });
     await assert.rejects(watchDeployment(context, begun, 1), {
       name: "NotRunningError",
       message: `Slipway has stopped. ${begun.id} goes on at its next start.`,
@@ -149,13 +152,13 @@ describe("the command line", () => {
   });
 
   it("says that an application with a new name is another project, and what can be done", async () => {
-    await using rig = await CommandRig.open();
-    const { world } = rig.api;
+    await using harness = await CommandHarness.open();
+    const { world } = harness.api;
     const failure = { code: "source_invalid", message: "It has a link that leads out." } as const;
     const deploy = async (name: string, { isFine = true, project = "" } = {}): Promise<string> => {
-      writeFileSync(rig.folder.file("shop/slipway.json"), JSON.stringify({ name }));
+      writeFileSync(harness.folder.file("shop/slipway.json"), JSON.stringify({ name }));
       const flags = project === "" ? [] : ["--project", project];
-      const { output } = await rig.run("deploy", "shop", "--detach", ...flags);
+      const { output } = await harness.run("deploy", "shop", "--detach", ...flags);
       const [{ id } = { id: "" }] = await world.views.deployments({ limit: 1 });
       await (isFine
         ? world.deployments.sourceArrived(id, SOURCE)
@@ -172,8 +175,8 @@ describe("the command line", () => {
   });
 
   it("rolls back while a replacement is stuck, and cancels a rollback that is stuck", async () => {
-    await using rig = await CommandRig.open();
-    const { world } = rig.api;
+    await using harness = await CommandHarness.open();
+    const { world } = harness.api;
     const [region] = world.machine.regions;
     const first = await world.deploy();
     const second = await world.deploy();
@@ -181,22 +184,25 @@ describe("the command line", () => {
     const third = await world.begin();
     region.slow.add(third);
     await world.advance("1s");
-    const { code, output, errors } = await rig.run("rollback");
+    const { code, output, errors } = await harness.run("rollback");
     assert.match(errors, new RegExp(`waits until ${third} is live.* slipway cancel ${third}`));
     assert.match(output, new RegExp(`^${first} is live`));
     assert.equal(code, 0);
 
     region.slow.add(second);
-    const stuck = rig.run("rollback", "--to", second);
+    const stuck = harness.run("rollback", "--to", second);
     await until(() => region.running.includes(second), "the start of the rollback");
-    assert.equal((await rig.run("cancel", "shop")).output.trim(), `The rollback to ${second} was cancelled.`);
+    assert.equal(
+      (await harness.run("cancel", "shop")).output.trim(),
+      `The rollback to ${second} was cancelled.`,
+    );
     assert.equal((await stuck).code, 3);
     assert.equal((await world.production()).live, first);
   });
 
   it("switches, stops, deletes and restores", async () => {
-    await using rig = await CommandRig.open();
-    const { world } = rig.api;
+    await using harness = await CommandHarness.open();
+    const { world } = harness.api;
     const first = await world.deploy();
     const second = await world.deploy();
     await world.deploy({ environment: "next" });
@@ -210,113 +216,119 @@ describe("the command line", () => {
       [["restore", "shop"], "shop is not deleted."],
     ] as const;
     for (const [words, text] of steps) {
-      const { code, output, errors } = await rig.run(...words);
+      const { code, output, errors } = await harness.run(...words);
       assert.ok(output.startsWith(text), `${words.join(" ")}: ${output}${errors}`);
       assert.equal(code, 0);
     }
   });
 
   it("says what is true of a project in which nothing has been live", async () => {
-    await using rig = await CommandRig.open();
-    await rig.run("env", "set", "A=1", "--project", "shop");
-    assert.match((await rig.run("stop")).output, /^Nothing was live in shop/);
-    assert.match((await rig.run("redeploy")).errors, /^Nothing has been deployed there yet/);
+    await using harness = await CommandHarness.open();
+    await harness.run("env", "set", "A=1", "--project", "shop");
+    assert.match((await harness.run("stop")).output, /^Nothing was live in shop/);
+    assert.match((await harness.run("redeploy")).errors, /^Nothing has been deployed there yet/);
   });
 
   it("sets variables from the command line, a pipe or a file, and never shows a secret", async () => {
-    await using rig = await CommandRig.open();
-    await rig.api.world.deploy();
-    assert.equal((await rig.run("env", "set", "GREETING=a=b", "--plain")).code, 0);
-    assert.equal((await rig.runWith("s3cret\n", "env", "set", "TOKEN")).code, 0);
-    assert.match((await rig.runWith("PORTS=2\n", "env", "import")).output, /^PORTS\./);
-    const { output } = await rig.run("env", "list");
+    await using harness = await CommandHarness.open();
+    await harness.api.world.deploy();
+    assert.equal((await harness.run("env", "set", "GREETING=a=b", "--plain")).code, 0);
+    assert.equal((await harness.runWith("s3cret\n", "env", "set", "TOKEN")).code, 0);
+    assert.match((await harness.runWith("PORTS=2\n", "env", "import")).output, /^PORTS\./);
+    const { output } = await harness.run("env", "list");
     assert.match(output, /GREETING +a=b/);
     assert.match(output, /TOKEN +\(secret\)/);
-    assert.match((await rig.run("env", "unset", "TOKEN")).output, /^TOKEN\./);
-    assert.equal((await rig.run("env", "import", "no-such-file")).code, 2);
-    const { states } = rig.api.world.machine.certificates;
+    assert.match((await harness.run("env", "unset", "TOKEN")).output, /^TOKEN\./);
+    assert.equal((await harness.run("env", "import", "no-such-file")).code, 2);
+    const { states } = harness.api.world.machine.certificates;
     const domain = ["domain", "add", "www.shop.example"];
-    assert.match((await rig.run(...domain)).output, /leads there\. Its certificate is being ordered\./);
+    assert.match((await harness.run(...domain)).output, /leads there\. Its certificate is being ordered\./);
     states.set("www.shop.example", {
       problem: "Nobody answers.",
       hint: "Open port 80.",
       retryAt: Date.now() + 90_000,
     });
-    const { output: failed } = await rig.run("domain", "list");
+    const { output: failed } = await harness.run("domain", "list");
     assert.match(
       failed,
       /www\.shop\.example +no certificate\n\n.*: Nobody answers\. Open port 80\. .* in 1m/,
     );
-    const [{ domains }] = JSON.parse((await rig.run("status")).output).apps;
+    const [{ domains }] = JSON.parse((await harness.run("status")).output).apps;
     assert.equal(domains[0].certificate.problem, "Nobody answers.");
-    rig.isTerminal = true;
-    assert.match((await rig.run("status")).output, /Certificates\nwww\.shop\.example: Nobody answers\./);
-    rig.isTerminal = false;
-    await rig.run(...domain);
+    harness.isTerminal = true;
+    assert.match((await harness.run("status")).output, /Certificates\nwww\.shop\.example: Nobody answers\./);
+    harness.isTerminal = false;
+    await harness.run(...domain);
     assert.match(
-      (await rig.run("domain", "list")).output,
+      (await harness.run("domain", "list")).output,
       /www\.shop\.example +certificate is being ordered\n/,
     );
-    assert.match((await rig.run("audit")).output, /domain add +shop/);
-    assert.match((await rig.run("tokens", "create", "ci")).output, /^slipway_\S+\n$/);
-    assert.match((await rig.run("tokens", "list")).output, /ci +deploy +never +\(all\)/);
-    await rig.run("tokens", "create", "team", "--project", "shop", "--project", "blog");
-    assert.match((await rig.run("tokens", "list")).output, /team +deploy +never +blog, shop/);
+    assert.match((await harness.run("audit")).output, /domain add +shop/);
+    assert.match((await harness.run("tokens", "create", "ci")).output, /^slipway_\S+\n$/);
+    assert.match((await harness.run("tokens", "list")).output, /ci +deploy +never +\(all\)/);
+    await harness.run("tokens", "create", "team", "--project", "shop", "--project", "blog");
+    assert.match((await harness.run("tokens", "list")).output, /team +deploy +never +blog, shop/);
   });
 
   it("imports a file as Windows saves it, and says what it has guessed and left out", async () => {
-    await using rig = await CommandRig.open();
+    await using harness = await CommandHarness.open();
     const file = "PORT=3000\r\nTOWN=Köln\r\n";
     for (const [project, bytes] of [
       ["powershell", Buffer.from(`\uFEFF${file}`, "utf16le")],
       ["notepad", Buffer.from(file, "latin1")],
     ] as const) {
-      writeFileSync(rig.folder.file(".env"), bytes);
-      const { output, errors } = await rig.run("env", "import", ".env", "--plain", "--project", project);
+      writeFileSync(harness.folder.file(".env"), bytes);
+      const { output, errors } = await harness.run("env", "import", ".env", "--plain", "--project", project);
       assert.match(output, /^TOWN\..* is new.*Left out.*: PORT\./);
       assert.equal(/Line 2 .*Windows-1252/.test(errors), project === "notepad");
-      assert.match((await rig.run("env", "list", "--project", project)).output, /TOWN +Köln/);
+      assert.match((await harness.run("env", "list", "--project", project)).output, /TOWN +Köln/);
     }
   });
 
   it("keeps the end of a piped key, and quotes no key that is in the wrong place", async () => {
-    await using rig = await CommandRig.open();
+    await using harness = await CommandHarness.open();
     const key = "-----BEGIN KEY-----\nhush\nhush==\n-----END KEY-----\n";
-    await rig.runWith(key, "env", "set", "KEY", "--plain", "--project", "shop", "--previews");
-    await rig.runWith("one\r\n", "env", "set", "LINE", "--plain", "--previews");
-    const listed = await rig.api.client.variables({ project: "shop", environment: "*" });
+    await harness.runWith(key, "env", "set", "KEY", "--plain", "--project", "shop", "--previews");
+    await harness.runWith("one\r\n", "env", "set", "LINE", "--plain", "--previews");
+    const listed = await harness.api.client.variables({ project: "shop", environment: "*" });
     assert.deepEqual(
       listed.map(({ value }) => value),
       [key, "one"],
     );
     for (const words of [["set", "KEY", key], ["set", `KEY ${key}`], ["import"]]) {
-      const { code, errors } = await rig.runWith(key, "env", ...words);
+      const { code, errors } = await harness.runWith(key, "env", ...words);
       assert.notEqual(code, 0);
       assert.doesNotMatch(errors, /hush/);
     }
   });
 
   it("asks before it deletes, and does nothing where nobody can answer", async () => {
-    await using rig = await CommandRig.open();
-    await rig.api.world.deploy();
-    const { code, errors } = await rig.run("delete", "shop");
+    await using harness = await CommandHarness.open();
+    await harness.api.world.deploy();
+    const { code, errors } = await harness.run("delete", "shop");
     assert.equal(code, 2);
     assert.match(errors, /is deleted with all its files on .* 20\d\d at [\d:]+\.\n.*brings it back/);
-    assert.equal((await rig.api.client.projects())[0]?.deletion, undefined);
+    assert.equal((await harness.api.client.projects())[0]?.deletion, undefined);
   });
 
   it("shows tables to people, and to programs what they have always got", async () => {
-    await using rig = await CommandRig.open();
-    const id = await rig.api.world.deploy();
-    assert.equal(JSON.parse((await rig.run("status")).output).apps[0].live, id);
-    rig.isTerminal = true;
-    assert.match((await rig.run("status")).output, new RegExp(`shop +production +live +${id} +http://shop`));
-    assert.match((await rig.run("list")).output, new RegExp(`${id} +production +live`));
-    const [region] = rig.api.world.machine.regions;
+    await using harness = await CommandHarness.open();
+    const id = await harness.api.world.deploy();
+    assert.equal(JSON.parse((await harness.run("status")).output).apps[0].live, id);
+    harness.isTerminal = true;
+    assert.match(
+      (await harness.run("status")).output,
+      new RegExp(`shop +production +live +${id} +http://shop`),
+    );
+    assert.match((await harness.run("list")).output, new RegExp(`${id} +production +live`));
+    const [region] = harness.api.world.machine.regions;
     region.ending.add(id);
-    assert.match((await rig.run("status")).output, /shop +production +ends again and again/);
-    assert.match((await rig.run("list")).output, /production +live, but it ends again and again/);
+    assert.match((await harness.run("status")).output, /shop +production +ends again and again/);
+    assert.match((await harness.run("list")).output, /production +live, but it ends again and again/);
     region.ending.clear();
-    assert.match((await rig.run("status", id)).output, new RegExp(`deploy it again +slipway redeploy ${id}`));
+    assert.match(
+      (await harness.run("status", id)).output,
+      new RegExp(`deploy it again +slipway redeploy ${id}`),
+    );
   });
 });

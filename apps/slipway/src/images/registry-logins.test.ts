@@ -10,7 +10,7 @@ import { makeCertificate, TemporaryDirectory } from "@holdfast/testkit";
 import { baseLogins } from "../builders/dockerfile/base-logins.ts";
 import { pullSecretLogin, pullSecretWarnings } from "../model/registry-credentials.ts";
 import { listenFor, startProxy } from "../network/testing/proxies.ts";
-import { openImages } from "../testing/image-rig.ts";
+import { openImages } from "../testing/image-harness.ts";
 import { makeImage } from "../testing/made-images.ts";
 import { RegistryLogins } from "./registry-logins.ts";
 import { RemoteRepository } from "./remote-repository.ts";

@@ -8,11 +8,11 @@ import { BucketBlobs } from "../storage/bucket-blobs.ts";
 import { BucketObjects } from "../storage/bucket-objects.ts";
 import { FolderBlobs } from "../storage/folder-blobs.ts";
 import { FolderObjects } from "../storage/folder-objects.ts";
-import { BucketRig } from "../testing/bucket-rig.ts";
+import { BucketHarness } from "../testing/bucket-harness.ts";
 import { openWorld, testUploads } from "./uploads.contract.ts";
 
 describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING }, () => {
-  const bucket = new BucketRig();
+  const bucket = new BucketHarness();
   const open = (directory, { secrets, clock }) => {
     const [place, now] = [bucket.place(), () => clock.now()];
     return {
@@ -26,17 +26,17 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
   testUploads("a source that is sent to a bucket", open);
 
   /** A deployment whose source has arrived in a store that has answered 503 since. */
-  async function deployedInVain(rig) {
-    const { upload, send } = await rig.announce();
+  async function deployedInVain(harness) {
+    const { upload, send } = await harness.announce();
     await send();
     bucket.isBusy = true;
-    return rig.deploy(upload);
+    return harness.deploy(upload);
   }
 
   it("a deployment waits for a store that answers 503 for ten minutes, and says why", async () => {
-    await using rig = await openWorld(open);
-    const { world } = rig;
-    const id = await deployedInVain(rig);
+    await using harness = await openWorld(open);
+    const { world } = harness;
+    const id = await deployedInVain(harness);
     const failed = await until(async () => {
       await world.advance("30s");
       const { steps } = await world.views.deployment(id);
@@ -48,17 +48,17 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
     );
     assert.equal(await world.statusOf(id), "awaiting_upload");
     bucket.isBusy = false;
-    await rig.untilStatus(id, "ready");
+    await harness.untilStatus(id, "ready");
     assert.equal(world.machine.builder.builds.length, 1);
   });
 
   it("a deployment fails with a way out if the store stays away", async () => {
-    await using rig = await openWorld(open);
-    const id = await deployedInVain(rig);
+    await using harness = await openWorld(open);
+    const id = await deployedInVain(harness);
     await until(async () => {
-      await rig.world.advance("2m");
-      return (await rig.world.statusOf(id)) === "failed";
+      await harness.world.advance("2m");
+      return (await harness.world.statusOf(id)) === "failed";
     });
-    assert.equal((await rig.world.views.deployment(id)).failure.code, "store_unavailable");
+    assert.equal((await harness.world.views.deployment(id)).failure.code, "store_unavailable");
   });
 });

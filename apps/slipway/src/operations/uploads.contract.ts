@@ -92,78 +92,78 @@ export function testUploads(name: string, open: OpenUploads): void {
 
 function testArriving(open: OpenUploads): void {
   it("may arrive before its deployment is made", async () => {
-    await using rig = await openWorld(open);
-    const { upload, send } = await rig.announce();
+    await using harness = await openWorld(open);
+    const { upload, send } = await harness.announce();
     await send();
-    await rig.uploads.arrived(upload);
-    const id = await rig.deploy(upload);
-    await rig.world.advance("5s");
-    assert.equal(await rig.world.statusOf(id), "ready");
+    await harness.uploads.arrived(upload);
+    const id = await harness.deploy(upload);
+    await harness.world.advance("5s");
+    assert.equal(await harness.world.statusOf(id), "ready");
   });
 
   it("may arrive while its deployment waits, and be reported twice", async () => {
-    await using rig = await openWorld(open);
-    const { upload, send } = await rig.announce();
-    const id = await rig.deploy(upload);
-    await rig.world.advance("5s");
-    assert.equal(await rig.world.statusOf(id), "awaiting_upload");
+    await using harness = await openWorld(open);
+    const { upload, send } = await harness.announce();
+    const id = await harness.deploy(upload);
+    await harness.world.advance("5s");
+    assert.equal(await harness.world.statusOf(id), "awaiting_upload");
     await send();
-    await Promise.all([rig.uploads.arrived(upload), rig.uploads.arrived(upload)]);
-    await rig.world.advance("5s");
-    assert.equal(await rig.world.statusOf(id), "ready");
-    await rig.uploads.arrived(upload);
-    assert.equal(rig.world.machine.builder.builds.length, 1);
+    await Promise.all([harness.uploads.arrived(upload), harness.uploads.arrived(upload)]);
+    await harness.world.advance("5s");
+    assert.equal(await harness.world.statusOf(id), "ready");
+    await harness.uploads.arrived(upload);
+    assert.equal(harness.world.machine.builder.builds.length, 1);
   });
 
   it("is found when nobody reports it", async () => {
-    await using rig = await openWorld(open);
-    const { upload, send } = await rig.announce();
-    const id = await rig.deploy(upload);
+    await using harness = await openWorld(open);
+    const { upload, send } = await harness.announce();
+    const id = await harness.deploy(upload);
     await send();
-    await rig.untilStatus(id, "ready");
+    await harness.untilStatus(id, "ready");
   });
 
   it("may be reported before it is there, and be sent twice", async () => {
-    await using rig = await openWorld(open);
-    const { upload, send } = await rig.announce();
-    const id = await rig.deploy(upload);
-    await rig.uploads.arrived(upload);
-    assert.equal(await rig.world.statusOf(id), "awaiting_upload");
+    await using harness = await openWorld(open);
+    const { upload, send } = await harness.announce();
+    const id = await harness.deploy(upload);
+    await harness.uploads.arrived(upload);
+    assert.equal(await harness.world.statusOf(id), "awaiting_upload");
     for (const _ of [1, 2]) {
       await send();
-      await rig.uploads.arrived(upload);
+      await harness.uploads.arrived(upload);
     }
-    await rig.untilStatus(id, "ready");
-    assert.equal(rig.world.machine.builder.builds.length, 1);
+    await harness.untilStatus(id, "ready");
+    assert.equal(harness.world.machine.builder.builds.length, 1);
   });
 }
 
 function testFailing(open: OpenUploads): void {
   it("is given up after an hour, and deleted", async () => {
-    await using rig = await openWorld(open);
-    const { upload, send } = await rig.announce();
-    const id = await rig.deploy(upload);
+    await using harness = await openWorld(open);
+    const { upload, send } = await harness.announce();
+    const id = await harness.deploy(upload);
     await until(async () => {
-      await rig.world.advance("10m");
-      return (await rig.world.statusOf(id)) === "failed";
+      await harness.world.advance("10m");
+      return (await harness.world.statusOf(id)) === "failed";
     });
-    assert.equal((await rig.world.views.deployment(id))?.failure?.code, "upload_expired");
-    await assert.rejects(rig.uploads.renew(upload, "http://slipway"), /time for this upload is over/);
+    assert.equal((await harness.world.views.deployment(id))?.failure?.code, "upload_expired");
+    await assert.rejects(harness.uploads.renew(upload, "http://slipway"), /time for this upload is over/);
     await send().catch(() => undefined); // A bucket has a clock of its own.
-    await rig.world.advance("1m");
-    await rig.world.look();
-    assert.equal(await rig.objects.has(upload), false);
-    const left = await rig.world.machine.database.read.selectFrom("upload").selectAll().execute();
+    await harness.world.advance("1m");
+    await harness.world.look();
+    assert.equal(await harness.objects.has(upload), false);
+    const left = await harness.world.machine.database.read.selectFrom("upload").selectAll().execute();
     assert.deepEqual(left, []);
   });
 
   it("that is not what was announced fails its deployment", async () => {
-    await using rig = await openWorld(open);
-    const { upload, send } = await rig.announce("0".repeat(64));
-    const id = await rig.deploy(upload);
+    await using harness = await openWorld(open);
+    const { upload, send } = await harness.announce("0".repeat(64));
+    const id = await harness.deploy(upload);
     await send();
-    await rig.uploads.arrived(upload);
-    await rig.world.advance("5s");
-    assert.equal((await rig.world.views.deployment(id))?.failure?.code, "upload_corrupt");
+    await harness.uploads.arrived(upload);
+    await harness.world.advance("5s");
+    assert.equal((await harness.world.views.deployment(id))?.failure?.code, "upload_corrupt");
   });
 }

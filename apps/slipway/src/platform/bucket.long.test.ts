@@ -9,7 +9,7 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { S3_MISSING, s3Program, S3Server } from "../../test-servers/s3-server.ts";
 import { controlOf, TestData } from "../testing/slipway-process.ts";
-import { attempt, command, serve, writeShop } from "./backup/testing/backup-rig.ts";
+import { attempt, command, serve, writeShop } from "./backup/testing/backup-harness.ts";
 
 describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING }, () => {
   const [data, restored, root] = [new TestData(), new TestData(), new TemporaryDirectory()];

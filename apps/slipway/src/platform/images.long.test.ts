@@ -13,7 +13,7 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 import { podmanMissing, startPodman } from "../../test-servers/podman.ts";
 import { registryMissing, startRegistry } from "../testing/docker-registry.ts";
 import { controlOf, fetchPage, TestData } from "../testing/slipway-process.ts";
-import { attempt, command } from "./backup/testing/backup-rig.ts";
+import { attempt, command } from "./backup/testing/backup-harness.ts";
 
 const absent = ["buildah --version", "skopeo --version", "go version"]
   .map((line) => line.split(" "))

@@ -9,7 +9,7 @@ import { isRunning, TemporaryDirectory, until } from "@holdfast/testkit";
 import { fetchPage } from "../testing/slipway-process.ts";
 import { EdgeProcess } from "./edge-process.ts";
 import { EdgeServer } from "./edge-server.ts";
-import { HOST, ServedRegion } from "./testing/edge-rig.ts";
+import { HOST, ServedRegion } from "./testing/edge-harness.ts";
 
 let folder: TemporaryDirectory;
 let application: Server;

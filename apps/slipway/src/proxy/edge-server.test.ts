@@ -6,23 +6,23 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 import { fetchPage } from "../testing/slipway-process.ts";
 import { EdgeServer } from "./edge-server.ts";
 import { FRONT_DEFAULTS } from "./front.ts";
-import { EdgeRig, HOST } from "./testing/edge-rig.ts";
+import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 import { VisitorServer } from "./visitor-server.ts";
 
 describe("the edge", () => {
-  let rig: EdgeRig;
-  let fra: EdgeRig["fra"];
-  let iad: EdgeRig["iad"];
-  let edge: EdgeRig["edge"];
+  let harness: EdgeHarness;
+  let fra: EdgeHarness["fra"];
+  let iad: EdgeHarness["iad"];
+  let edge: EdgeHarness["edge"];
   let port = 0;
-  const serve: EdgeRig["serve"] = (handle) => rig.serve(handle);
-  const route = (deployment: string | undefined, version: number): void => rig.route(deployment, version);
+  const serve: EdgeHarness["serve"] = (handle) => harness.serve(handle);
+  const route = (deployment: string | undefined, version: number): void => harness.route(deployment, version);
 
   beforeEach(async () => {
-    rig = await EdgeRig.open();
-    ({ fra, iad, edge, port } = rig);
+    harness = await EdgeHarness.open();
+    ({ fra, iad, edge, port } = harness);
   });
-  afterEach(() => rig[Symbol.asyncDispose]());
+  afterEach(() => harness[Symbol.asyncDispose]());
 
   it("tells applications apart by their host name", async () => {
     fra.serve("shop-1", await serve((_, response) => response.end("shop")));
@@ -58,7 +58,7 @@ describe("the edge", () => {
       "Forwarded: for=203.0.113.9",
       "X-Real-IP: 203.0.113.9",
     ]) {
-      const page = await rig.talk(`GET / HTTP/1.1\r\nHost: localhost\r\n${header}\r\n\r\n`);
+      const page = await harness.talk(`GET / HTTP/1.1\r\nHost: localhost\r\n${header}\r\n\r\n`);
       assert.match(page, /^HTTP\/1\.1 200/);
       assert.doesNotMatch(page, /shop/);
     }
@@ -141,7 +141,7 @@ describe("the edge", () => {
   });
 
   it("asks the other region when one does not answer", async () => {
-    fra.serve("shop-1", await rig.deadPort());
+    fra.serve("shop-1", await harness.deadPort());
     iad.serve("shop-1", await serve((_, response) => response.end("iad")));
     route("shop-1", 1);
     for (let visits = 0; visits < 4; visits++) assert.equal((await fetchPage(port, HOST)).body, "iad");
@@ -222,7 +222,7 @@ describe("the edge", () => {
   });
 
   it("lets visitors and applications change the protocol", async () => {
-    const { server, port: serving } = await rig.server(() => undefined);
+    const { server, port: serving } = await harness.server(() => undefined);
     server.on("upgrade", (request: IncomingMessage, socket: Socket) => {
       socket.write(
         `HTTP/1.1 101 Switching\r\nConnection: Upgrade\r\nUpgrade: ${request.headers.upgrade}\r\n\r\nhello `,
@@ -239,7 +239,7 @@ describe("the edge", () => {
 
   it("refuses another protocol with a page when there is nothing to ask", async () => {
     assert.match(await talk("parrot", ""), /^HTTP\/1\.1 404 /);
-    fra.serve("shop-1", await rig.deadPort());
+    fra.serve("shop-1", await harness.deadPort());
     route("shop-1", 1);
     assert.match(await talk("parrot", ""), /^HTTP\/1\.1 503 /);
   });

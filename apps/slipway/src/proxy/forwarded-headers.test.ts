@@ -2,31 +2,31 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
 
 import { probe } from "../runtimes/local/health-probe.ts";
-import { EdgeRig, HOST } from "./testing/edge-rig.ts";
+import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 
 const GET = `GET / HTTP/1.1\r\nHost: ${HOST}\r\nConnection: close\r\n\r\n`;
 const UPGRADE = `GET / HTTP/1.1\r\nHost: ${HOST}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n`;
 
-let rig;
+let harness;
 
 async function serve(handle) {
-  const port = await rig.serve(handle);
-  rig.fra.serve("shop-1", port);
+  const port = await harness.serve(handle);
+  harness.fra.serve("shop-1", port);
   return port;
 }
 
 describe("headers at the edge", () => {
   beforeEach(async () => {
-    rig = await EdgeRig.open();
-    rig.route("shop-1", 1);
+    harness = await EdgeHarness.open();
+    harness.route("shop-1", 1);
   });
-  afterEach(() => rig[Symbol.asyncDispose]());
+  afterEach(() => harness[Symbol.asyncDispose]());
 
   it("of 40 kB reach visitors, the first visit and the health check", async () => {
     const policy = "p".repeat(40_000);
     const port = await serve((_, response) => response.setHeader("Policy", policy).end());
-    for (const request of [GET, UPGRADE]) assert.ok((await rig.talk(request)).includes(policy));
-    assert.equal((await rig.edge.visit(HOST, AbortSignal.timeout(60_000))).status, 200);
+    for (const request of [GET, UPGRADE]) assert.ok((await harness.talk(request)).includes(policy));
+    assert.equal((await harness.edge.visit(HOST, AbortSignal.timeout(60_000))).status, 200);
     assert.notEqual((await probe({ port, host: HOST, path: undefined })).reason?.includes("OVERFLOW"), true);
   });
 
@@ -37,7 +37,7 @@ describe("headers at the edge", () => {
       response.setHeader("Policy", "p".repeat(70_000)).end();
     });
     for (const request of [GET, UPGRADE])
-      assert.match(await rig.talk(request), /^HTTP\/1\.1 502 [^]*headers have more than 64 KiB/);
+      assert.match(await harness.talk(request), /^HTTP\/1\.1 502 [^]*headers have more than 64 KiB/);
     assert.equal(requests, 2);
   });
 
@@ -47,7 +47,7 @@ describe("headers at the edge", () => {
       response.writeHead(200, { Connection: "Ours", Ours: "secret" }).end(`${mine} ${length}`);
     });
     const head = `GET / HTTP/1.1\r\nHost: ${HOST}\r\nConnection: close, MINE, content-length, host`;
-    const answer = await rig.talk(`${head}\r\nMine: secret\r\nContent-Length: 4\r\n\r\nboat`);
+    const answer = await harness.talk(`${head}\r\nMine: secret\r\nContent-Length: 4\r\n\r\nboat`);
     assert.match(answer, /none 4/);
     assert.doesNotMatch(answer, /secret/);
   });
@@ -58,7 +58,7 @@ describe("headers at the edge", () => {
       response.writeEarlyHints({ link });
       response.end("page");
     });
-    assert.match(await rig.talk(GET), /^HTTP\/1\.1 103 [^]*a\.css.*b\.js[^]*HTTP\/1\.1 200 /);
-    assert.match(await rig.talk(`GET / HTTP/1.0\r\nHost: ${HOST}\r\n\r\n`), /^HTTP\/1\.1 200 /);
+    assert.match(await harness.talk(GET), /^HTTP\/1\.1 103 [^]*a\.css.*b\.js[^]*HTTP\/1\.1 200 /);
+    assert.match(await harness.talk(`GET / HTTP/1.0\r\nHost: ${HOST}\r\n\r\n`), /^HTTP\/1\.1 200 /);
   });
 });

@@ -9,11 +9,11 @@ import { makeCertificate, until } from "@holdfast/testkit";
 
 import { fetchPage } from "../testing/slipway-process.ts";
 import { Messages, timeoutText } from "./grpc.ts";
-import { EdgeRig, HOST } from "./testing/edge-rig.ts";
+import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 
 const GRPC = { "content-type": "application/grpc" };
 const FOREVER = new AbortController().signal;
-let rig: EdgeRig;
+let harness: EdgeHarness;
 let client;
 let sessions;
 let servers;
@@ -37,7 +37,7 @@ async function serve(deployment: string, onStream, settings = {}): Promise<void>
   servers.push(server);
   await once(server.listen(0, "127.0.0.1"), "listening");
   const address = { host: "127.0.0.1", port: server.address().port, protocol: "h2c" };
-  rig.fra.become({ deployment, status: "healthy", address });
+  harness.fra.become({ deployment, status: "healthy", address });
 }
 
 function begin(stream, trailers = { "grpc-status": "0" }) {
@@ -86,14 +86,14 @@ function open(url: string, options = {}) {
 describe("an application that speaks HTTP/2", () => {
   beforeEach(async () => {
     [sessions, servers] = [[], []];
-    rig = await EdgeRig.open({ tlsPort: 0, heldMsMax: 60_000 });
-    rig.route("shop-1", 1);
-    client = open(`http://127.0.0.1:${rig.port}`);
+    harness = await EdgeHarness.open({ tlsPort: 0, heldMsMax: 60_000 });
+    harness.route("shop-1", 1);
+    client = open(`http://127.0.0.1:${harness.port}`);
   });
   afterEach(async () => {
     for (const session of sessions) session.destroy();
     for (const server of servers) server.close();
-    await rig[Symbol.asyncDispose]();
+    await harness[Symbol.asyncDispose]();
   });
 
   it("gets a call with its metadata, and its trailers come back one by one", async () => {
@@ -116,14 +116,14 @@ describe("an application that speaks HTTP/2", () => {
 
   it("is reached with TLS and by its link, and a client without TLS is told", async () => {
     await serve("shop-1", echo);
-    const port = await rig.deadPort();
-    rig.edge.route(HOST, { deployment: "shop-1", version: 2, port });
+    const port = await harness.deadPort();
+    harness.edge.route(HOST, { deployment: "shop-1", version: 2, port });
     await until(() => fetchPage(port, "").then(Boolean, () => false));
     const linked = await unary({ ":authority": `127.0.0.1:${port}` }, open(`http://127.0.0.1:${port}`));
     assert.deepEqual(linked.body, message("ahoy"));
     const { cert, key } = makeCertificate({ names: [HOST] });
-    rig.edge.certificates([{ host: HOST, certificate: cert, key }]);
-    const secure = open(`https://127.0.0.1:${rig.edge.tlsPort}`, { ca: cert, servername: HOST });
+    harness.edge.certificates([{ host: HOST, certificate: cert, key }]);
+    const secure = open(`https://127.0.0.1:${harness.edge.tlsPort}`, { ca: cert, servername: HOST });
     assert.deepEqual((await unary({}, secure)).body, message("ahoy"));
     assert.equal((await unary()).fields["grpc-status"], "9");
   });
@@ -174,7 +174,7 @@ describe("an application that speaks HTTP/2", () => {
     it(`a client that ${way} cancels the call, whose body does not end`, async () => {
       const next = await serveByHand("shop-1");
       const cancel = new AbortController();
-      const socket = connectSocket(rig.port, "127.0.0.1");
+      const socket = connectSocket(harness.port, "127.0.0.1");
       const session = open("http://localhost", { createConnection: () => socket });
       call({}, session, { signal: cancel.signal }).stream.write(message("half"));
       const { stream } = await next();
@@ -192,10 +192,10 @@ describe("an application that speaks HTTP/2", () => {
 
   it("a thousand cancels do not break another visitor's call", async () => {
     await serve("shop-1", echo);
-    const other = call({}, open(`http://127.0.0.1:${rig.port}`));
+    const other = call({}, open(`http://127.0.0.1:${harness.port}`));
     await once(other.stream, "response");
     for (let round = 0; round < 22; round++) {
-      const session = open(`http://127.0.0.1:${rig.port}`);
+      const session = open(`http://127.0.0.1:${harness.port}`);
       await Promise.all(Array.from({ length: 55 }, () => once(call({}, session).stream, "response")));
       session.destroy();
     }
@@ -206,14 +206,14 @@ describe("an application that speaks HTTP/2", () => {
   it("time that a call has waited comes off its deadline; one that is late or cancelled is not sent", async () => {
     const timeouts = [];
     await serve("shop-1", (stream, headers) => timeouts.push(headers["grpc-timeout"]) && echo(stream));
-    rig.edge.route(HOST, { deployment: "shop-1", version: 2, state: "held" });
+    harness.edge.route(HOST, { deployment: "shop-1", version: 2, state: "held" });
     const [patient, late] = [unary({ "grpc-timeout": "1H" }), unary({ "grpc-timeout": "1n" })];
     const cancel = new AbortController();
     call({}, client, { signal: cancel.signal }).stream.end();
-    await until(() => rig.edge.traffic()[0]?.requests === 3);
+    await until(() => harness.edge.traffic()[0]?.requests === 3);
     cancel.abort();
     await unary({ ":authority": "other.localhost" }); // The edge has heard of the cancel.
-    rig.route("shop-1", 3);
+    harness.route("shop-1", 3);
     assert.deepEqual([(await patient).fields["grpc-status"], (await late).fields["grpc-status"]], ["0", "4"]);
     assert.match(timeouts.join(), /^35\d{5}m$/);
   });
@@ -228,7 +228,7 @@ describe("an application that speaks HTTP/2", () => {
     assert.match(await statusOf({ ":authority": "127.0.0.1" }), /^12 index .* as the authority/);
     await serve("shop-1", (stream) => stream.session.destroy());
     assert.match(await statusOf(), /^14 instance_failed .* may have been processed/);
-    rig.edge.route(HOST, { deployment: "shop-1", version: 2, state: "offline", reason: "100% zu spät" });
+    harness.edge.route(HOST, { deployment: "shop-1", version: 2, state: "offline", reason: "100% zu spät" });
     assert.match(await statusOf(), /^14 offline Slipway: 100%25 zu sp%C3%A4t/);
   });
 
@@ -237,11 +237,11 @@ describe("an application that speaks HTTP/2", () => {
     const { stream, got, ended } = call();
     const served = begin((await next()).stream);
     served.write(message("one"));
-    const page = fetchPage(rig.port, HOST);
+    const page = fetchPage(harness.port, HOST);
     const half = (await next()).stream;
     half.respond();
     half.write("half");
-    await until(() => got.body.length > 0 && rig.edge.traffic()[0].latency.reduce((a, b) => a + b) === 2);
+    await until(() => got.body.length > 0 && harness.edge.traffic()[0].latency.reduce((a, b) => a + b) === 2);
     served.session.destroy(new Error("crash"));
     await assert.rejects(page);
     assert.deepEqual([(await ended).fields["grpc-status"], stream.rstCode], ["14", 0]);
@@ -255,8 +255,8 @@ describe("an application that speaks HTTP/2", () => {
   });
 
   it("calls go past an instance that is gone, and past the limit of a connection", async () => {
-    const address = { host: "127.0.0.1", port: await rig.deadPort(), protocol: "h2c" };
-    rig.iad.become({ deployment: "shop-1", status: "healthy", address });
+    const address = { host: "127.0.0.1", port: await harness.deadPort(), protocol: "h2c" };
+    harness.iad.become({ deployment: "shop-1", status: "healthy", address });
     const next = await serveByHand("shop-1", { maxConcurrentStreams: 2 });
     const calls = Array.from({ length: 5 }, () => unary({ cookie: "slipway=iad-0" }));
     const asked = [];
@@ -274,9 +274,9 @@ describe("an application that speaks HTTP/2", () => {
     begin(second.stream).write(one);
     begin(third.stream).write(Buffer.concat([one, two.subarray(0, 6)]));
     await until(() => endless.got.body.length === one.length + 6);
-    rig.route("shop-2", 2);
+    harness.route("shop-2", 2);
     let isDrained = false;
-    const drained = rig.edge.whenDrained("shop-1", FOREVER).then(() => (isDrained = true));
+    const drained = harness.edge.whenDrained("shop-1", FOREVER).then(() => (isDrained = true));
     assert.equal((await unary()).fields["x-slipway-deployment"], "shop-2");
     // Every write ends inside of a message.
     const more = setInterval(
@@ -307,7 +307,7 @@ describe("an application that speaks HTTP/2", () => {
       stream.once("wantTrailers", () => stream.sendTrailers({ sum })).pipe(stream);
     });
     const ask = (options) =>
-      request({ port: rig.port, host: "127.0.0.1", headers: { host: HOST }, agent: false, ...options });
+      request({ port: harness.port, host: "127.0.0.1", headers: { host: HOST }, agent: false, ...options });
     const upload = ask({ method: "PUT" });
     upload.write("x".repeat(300_000));
     upload.addTrailers({ sum: "42" });
@@ -315,12 +315,12 @@ describe("an application that speaks HTTP/2", () => {
     assert.equal(Buffer.concat(await answer.toArray()).length, 300_000);
     assert.deepEqual([answer.headers["set-cookie"], answer.trailers.sum], [["a=1", "b=2"], "42"]);
     assert.match(
-      await rig.talk(`HEAD / HTTP/1.1\r\nHost: ${HOST}\r\n\r\n`),
+      await harness.talk(`HEAD / HTTP/1.1\r\nHost: ${HOST}\r\n\r\n`),
       /^HTTP\/1.1 200 [^]*content-length: 7/,
     );
     const [events] = await once(ask({ path: "/events" }).end(), "response");
     await once(events, "readable");
-    rig.route("shop-2", 2);
+    harness.route("shop-2", 2);
     assert.equal(String(await events.toArray()), "data: 1\n\n");
   });
 
@@ -331,7 +331,7 @@ describe("an application that speaks HTTP/2", () => {
       else if (page === 0) stream.close(constants.NGHTTP2_INTERNAL_ERROR);
       else stream.respond({ ":status": page }, { endStream: true });
     });
-    const visit = async () => (await rig.edge.visit(HOST, FOREVER, "shop-2")).status;
+    const visit = async () => (await harness.edge.visit(HOST, FOREVER, "shop-2")).status;
     assert.equal(await visit(), 200);
     page = 500;
     assert.equal(await visit(), 500);
@@ -341,7 +341,7 @@ describe("an application that speaks HTTP/2", () => {
 
   it("the protocol is told from first bytes that come one by one", async () => {
     const talk = async (first: string, rest: string) => {
-      const socket = connectSocket({ port: rig.port, host: "127.0.0.1", noDelay: true });
+      const socket = connectSocket({ port: harness.port, host: "127.0.0.1", noDelay: true });
       await new Promise((resolve) => socket.write(first, resolve));
       await unary({ ":authority": "other.localhost" }); // The edge has read them.
       socket.write(rest);

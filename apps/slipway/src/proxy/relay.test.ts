@@ -12,7 +12,7 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 import { makeCertificate, until } from "@holdfast/testkit";
 
 import { Events } from "./relay.ts";
-import { EdgeRig, HOST } from "./testing/edge-rig.ts";
+import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 import { Frames } from "./websocket-frames.ts";
 
 const { signal } = new AbortController();
@@ -75,11 +75,11 @@ it("finds the ends of events with every line end, and knows that a comment begin
 });
 
 describe("streams at a switch", () => {
-  let rig;
+  let harness;
   /** The application's end of the last stream. */
   let application;
-  const plain = () => ({ host: "127.0.0.1", port: rig.port, agent: false });
-  const secure = () => ({ ...plain(), port: rig.edge.tlsPort, servername: HOST, ca: cert });
+  const plain = () => ({ host: "127.0.0.1", port: harness.port, agent: false });
+  const secure = () => ({ ...plain(), port: harness.edge.tlsPort, servername: HOST, ca: cert });
   const ways = {
     "HTTP/1.1": (headers) => httpRequest({ ...plain(), headers }).end(),
     TLS: (headers) => httpsRequest({ ...secure(), headers: { ...headers, host: HOST } }).end(),
@@ -99,14 +99,14 @@ describe("streams at a switch", () => {
   }
 
   async function leadTo(deployment, version = 2, state = "open") {
-    for (const host of [HOST, "127.0.0.1"]) rig.edge.route(host, { deployment, version, state });
-    await rig.edge.whenDrained("none", signal);
+    for (const host of [HOST, "127.0.0.1"]) harness.edge.route(host, { deployment, version, state });
+    await harness.edge.whenDrained("none", signal);
   }
 
   beforeEach(async () => {
-    rig = await EdgeRig.open({ tlsPort: 0 });
-    rig.edge.certificates([{ host: HOST, certificate: cert, key }]);
-    const { server, port } = await rig.server((_, response) => {
+    harness = await EdgeHarness.open({ tlsPort: 0 });
+    harness.edge.certificates([{ host: HOST, certificate: cert, key }]);
+    const { server, port } = await harness.server((_, response) => {
       application = response;
       response.writeHead(200, { "Content-Type": "text/event-stream" }).flushHeaders();
     });
@@ -118,17 +118,17 @@ describe("streams at a switch", () => {
         `HTTP/1.1 101 Switching\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n${accept}\r\n\r\n`,
       );
     });
-    rig.fra.serve("one", port);
+    harness.fra.serve("one", port);
     await leadTo("one", 1);
   });
-  afterEach(() => rig[Symbol.asyncDispose]());
+  afterEach(() => harness[Symbol.asyncDispose]());
 
   for (const [when, change] of [
     ["at a switch", () => leadTo("two")],
-    ["when the edge ends", () => rig.edge.close()],
+    ["when the edge ends", () => harness.edge.close()],
   ]) {
     it(`tells a real client and the application of the close ${when}`, async () => {
-      const client = new WebSocket(`ws://127.0.0.1:${rig.port}`);
+      const client = new WebSocket(`ws://127.0.0.1:${harness.port}`);
       await once(client, "open");
       const [[{ code, wasClean }], heard] = await Promise.all([
         once(client, "close"),
@@ -147,7 +147,7 @@ describe("streams at a switch", () => {
       client.write(up.subarray(0, 50));
       await until(() => client.readableLength > 0 && application.readableLength > 0);
       await leadTo("two");
-      await assert.rejects(rig.edge.whenDrained("one", AbortSignal.timeout(1)));
+      await assert.rejects(harness.edge.whenDrained("one", AbortSignal.timeout(1)));
       application.write(Buffer.concat([down.subarray(5), frame(1)]));
       const seen = [];
       client.on("data", (data) => seen.push(data));
@@ -157,7 +157,7 @@ describe("streams at a switch", () => {
       assert.ok(Buffer.concat(seen).equals(Buffer.concat([down, RESTART])));
       assert.deepEqual(heard.subarray(0, up.length), up);
       assert.equal(codeToServer(heard.subarray(up.length)), 1001);
-      await rig.edge.whenDrained("one", signal);
+      await harness.edge.whenDrained("one", signal);
     });
   }
 

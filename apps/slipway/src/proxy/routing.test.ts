@@ -11,7 +11,7 @@ const HOST = "shop.localhost";
 const REFUSED = { kind: "failed", reason: "refused", isSent: false, isBrokenOff: true };
 
 /** Routing on a clock that the test moves. `arrived` has the requests that have reached an instance. */
-function rig(t) {
+function harness(t) {
   let now = 0;
   t.mock.timers.enable({ apis: ["setTimeout"] });
   t.mock.method(performance, "now", () => now);
@@ -59,7 +59,7 @@ function rig(t) {
 }
 
 test("those who have waited reach the new version a few at a time, in order, and new visitors do not wait for them", async (t) => {
-  const { arrived, lead, come, pass, end } = rig(t);
+  const { arrived, lead, come, pass, end } = harness(t);
   await lead("shop-1", "held");
   await come(3 * PLACES);
   await lead("shop-2");
@@ -76,7 +76,7 @@ test("those who have waited reach the new version a few at a time, in order, and
 });
 
 test("a request in line goes where the host name leads at its turn, or nowhere if its visitor has left", async (t) => {
-  const { arrived, gone, lead, come, end } = rig(t);
+  const { arrived, gone, lead, come, end } = harness(t);
   await lead("shop-1", "held");
   await come(PLACES + 2);
   await lead("shop-2");
@@ -90,7 +90,7 @@ test("a request in line goes where the host name leads at its turn, or nowhere i
 });
 
 test("a request that the only instance drops is retried after the instance has had time to close its sockets", async (t) => {
-  const { arrived, lead, come, pass, end } = rig(t);
+  const { arrived, lead, come, pass, end } = harness(t);
   await lead("shop-1");
   await come(1);
   await end(arrived.splice(0), { ...REFUSED, reason: "reset", isSent: true });
@@ -101,7 +101,7 @@ test("a request that the only instance drops is retried after the instance has h
 });
 
 test("an instance is left out briefly, however many connections failed at once, and however often before it last answered", async (t) => {
-  const { arrived, lead, come, pass, end } = rig(t);
+  const { arrived, lead, come, pass, end } = harness(t);
   await lead("shop-1");
   for (let round = 0; round < 5; round++) {
     await come(10);

@@ -8,14 +8,14 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 import { makeCertificate, type TestCertificate } from "@holdfast/testkit";
 
 import { fetchPage } from "../testing/slipway-process.ts";
-import { EdgeRig } from "./testing/edge-rig.ts";
+import { EdgeHarness } from "./testing/edge-harness.ts";
 
 const HOST = "shop.example";
 const authority = makeCertificate({ names: ["Test Authority"] });
-let rig: EdgeRig;
+let harness: EdgeHarness;
 
 function use(...certificates: readonly (readonly [host: string, TestCertificate])[]): void {
-  rig.edge.certificates(certificates.map(([host, { cert, key }]) => ({ host, certificate: cert, key })));
+  harness.edge.certificates(certificates.map(([host, { cert, key }]) => ({ host, certificate: cert, key })));
 }
 
 /** The body, and the host names in the certificate. */
@@ -23,7 +23,7 @@ function visit(host: string): Promise<{ readonly body: string; readonly names: s
   return new Promise((resolve, reject) => {
     const visiting = {
       host: "127.0.0.1",
-      port: rig.edge.tlsPort,
+      port: harness.edge.tlsPort,
       servername: host,
       ca: authority.cert,
       agent: false,
@@ -38,14 +38,14 @@ function visit(host: string): Promise<{ readonly body: string; readonly names: s
 
 describe("the edge with TLS", () => {
   beforeEach(async () => {
-    rig = await EdgeRig.open({ tlsPort: 0 });
+    harness = await EdgeHarness.open({ tlsPort: 0 });
     const say = (incoming: IncomingMessage): string =>
       `${String(incoming.headers["x-forwarded-proto"])} ${incoming.url}`;
-    rig.fra.serve("shop-1", await rig.serve((incoming, response) => response.end(say(incoming))));
+    harness.fra.serve("shop-1", await harness.serve((incoming, response) => response.end(say(incoming))));
     for (const host of [HOST, `www.${HOST}`, "blog.example"])
-      rig.edge.route(host, { deployment: "shop-1", version: 1 });
+      harness.edge.route(host, { deployment: "shop-1", version: 1 });
   });
-  afterEach(() => rig[Symbol.asyncDispose]());
+  afterEach(() => harness[Symbol.asyncDispose]());
 
   it("visitors get the certificate of their host name, also one that has just come", async () => {
     const names = (host: string): readonly [string, TestCertificate] => [
@@ -62,22 +62,22 @@ describe("the edge with TLS", () => {
   });
 
   it("host names with a certificate lead to https", async () => {
-    assert.equal((await fetchPage(rig.port, HOST, "/a?b")).body, "http /a?b");
+    assert.equal((await fetchPage(harness.port, HOST, "/a?b")).body, "http /a?b");
     use([HOST, makeCertificate({ names: [HOST], issuer: authority })]);
-    const { status, headers } = await fetchPage(rig.port, HOST, "/a?b");
+    const { status, headers } = await fetchPage(harness.port, HOST, "/a?b");
     assert.equal(status, 308);
-    assert.equal(headers["location"], `https://${HOST}:${rig.edge.tlsPort}/a?b`);
-    assert.equal((await fetchPage(rig.port, "blog.example")).status, 200);
+    assert.equal(headers["location"], `https://${HOST}:${harness.edge.tlsPort}/a?b`);
+    assert.equal((await fetchPage(harness.port, "blog.example")).status, 200);
     // A proxy in front may end TLS itself, and Slipway looks at a new version before visitors come.
     const head = `GET /a HTTP/1.1\r\nHost: ${HOST}\r\nConnection: close\r\nX-Forwarded-Proto: https\r\n\r\n`;
-    assert.match(await rig.talk(head), /https \/a/);
-    assert.equal((await rig.edge.visit(HOST, AbortSignal.timeout(60_000), "shop-1")).status, 200);
+    assert.match(await harness.talk(head), /https \/a/);
+    assert.equal((await harness.edge.visit(HOST, AbortSignal.timeout(60_000), "shop-1")).status, 200);
   });
 
   it("visitors may choose HTTP/2, which applications do not notice", async () => {
     use([HOST, makeCertificate({ names: [HOST], issuer: authority })]);
-    rig.fra.clear();
-    const serving = await rig.serve((request, response) => {
+    harness.fra.clear();
+    const serving = await harness.serve((request, response) => {
       let body = "";
       request.setEncoding("utf8").on("data", (text: string) => (body += text));
       request.once("end", () => {
@@ -85,8 +85,11 @@ describe("the edge with TLS", () => {
         response.end(`${request.httpVersion} ${request.headers.host} ${request.headers.cookie} ${body}`);
       });
     });
-    rig.fra.serve("shop-1", serving);
-    const session = connect(`https://${HOST}:${rig.edge.tlsPort}`, { host: "127.0.0.1", ca: authority.cert });
+    harness.fra.serve("shop-1", serving);
+    const session = connect(`https://${HOST}:${harness.edge.tlsPort}`, {
+      host: "127.0.0.1",
+      ca: authority.cert,
+    });
     const ask = async (method: string, body: string): Promise<readonly unknown[]> => {
       const stream = session.request(
         { ":method": method, ":path": "/", cookie: ["c=3", "d=4"] },
@@ -98,7 +101,7 @@ describe("the edge with TLS", () => {
       const answer = Buffer.concat(await stream.toArray()).toString();
       return [headers[":status"], headers["set-cookie"], answer];
     };
-    const host = `${HOST}:${rig.edge.tlsPort}`;
+    const host = `${HOST}:${harness.edge.tlsPort}`;
     const expected = (body: string) => [201, ["a=1", "b=2"], `1.1 ${host} c=3; d=4 ${body}`];
     assert.deepEqual(await Promise.all([ask("GET", ""), ask("POST", "boat")]), [
       expected(""),
@@ -106,21 +109,27 @@ describe("the edge with TLS", () => {
     ]);
     // Closing the edge asks for the end of the session, and does not wait for its visitor.
     const closed = once(session, "close");
-    await rig.edge.close();
+    await harness.edge.close();
     await closed;
   });
 
   it("HTTP/2 has windows for uploads from far away, and its streams end at a switch", async () => {
     use([HOST, makeCertificate({ names: [HOST], issuer: authority })]);
-    rig.fra.clear();
+    harness.fra.clear();
     const events = { "Content-Type": "text/event-stream" };
-    rig.fra.serve("shop-1", await rig.serve((_, response) => response.writeHead(200, events).flushHeaders()));
-    const session = connect(`https://${HOST}:${rig.edge.tlsPort}`, { host: "127.0.0.1", ca: authority.cert });
+    harness.fra.serve(
+      "shop-1",
+      await harness.serve((_, response) => response.writeHead(200, events).flushHeaders()),
+    );
+    const session = connect(`https://${HOST}:${harness.edge.tlsPort}`, {
+      host: "127.0.0.1",
+      ca: authority.cert,
+    });
     const stream = session.request({ ":path": "/" });
     await once(stream, "response");
     assert.ok(session.remoteSettings.initialWindowSize > 1_000_000);
     assert.ok(session.state.remoteWindowSize > 1_000_000);
-    rig.edge.route(HOST, { deployment: "shop-2", version: 2 });
+    harness.edge.route(HOST, { deployment: "shop-2", version: 2 });
     assert.deepEqual(await stream.toArray(), []);
     session.close();
   });

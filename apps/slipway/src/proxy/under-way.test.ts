@@ -9,18 +9,18 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { fetchPage } from "../testing/slipway-process.ts";
-import { EdgeRig, HOST } from "./testing/edge-rig.ts";
+import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 import { PLACES } from "./turnstile.ts";
 
 const EVENTS = { "Content-Type": "text/event-stream" };
 const { signal } = new AbortController();
 
-let rig;
+let harness;
 /** Answers of the first version that the test has to end, by path. */
 let open;
 
 function ask(path, options = {}) {
-  const visit = { host: "127.0.0.1", port: rig.port, path, headers: { host: HOST }, agent: false };
+  const visit = { host: "127.0.0.1", port: harness.port, path, headers: { host: HOST }, agent: false };
   return httpRequest({ ...visit, ...options }).end();
 }
 
@@ -36,16 +36,16 @@ async function webSocket() {
 }
 
 function hold() {
-  rig.edge.route(HOST, { deployment: "one", state: "held", version: 2 });
+  harness.edge.route(HOST, { deployment: "one", state: "held", version: 2 });
 }
 
 describe("a switch with open connections", () => {
   let second;
 
   beforeEach(async () => {
-    rig = await EdgeRig.open({ heldMsMax: 60_000 });
+    harness = await EdgeHarness.open({ heldMsMax: 60_000 });
     open = new Map();
-    const { server, port } = await rig.server(({ url }, response) => {
+    const { server, port } = await harness.server(({ url }, response) => {
       if (url === "/") return void response.end("one");
       open.set(url, response);
       response.once("close", () => open.delete(url));
@@ -56,17 +56,17 @@ describe("a switch with open connections", () => {
       socket.write("HTTP/1.1 101 Switching\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n");
       socket.pipe(socket);
     });
-    second = await rig.serve((_, response) => response.end("two"));
-    rig.fra.serve("one", port);
-    rig.iad.serve("two", second);
-    rig.route("one", 1);
+    second = await harness.serve((_, response) => response.end("two"));
+    harness.fra.serve("one", port);
+    harness.iad.serve("two", second);
+    harness.route("one", 1);
   });
-  afterEach(() => rig[Symbol.asyncDispose]());
+  afterEach(() => harness[Symbol.asyncDispose]());
 
   for (const [what, change] of [
-    ["leads elsewhere", () => rig.route("two", 2)],
+    ["leads elsewhere", () => harness.route("two", 2)],
     ["is held", hold],
-    ["leads to what has been stopped", () => rig.fra.clear()],
+    ["leads to what has been stopped", () => harness.fra.clear()],
   ]) {
     it(`ends streams and WebSockets, and no download, when the host name ${what}`, async () => {
       const [events, socket, download] = await Promise.all([
@@ -83,8 +83,8 @@ describe("a switch with open connections", () => {
 
   it("leaves streams and WebSockets alone when something else changes", async () => {
     const [events, socket] = await Promise.all([answerTo("/events"), webSocket()]);
-    rig.edge.route("other.localhost", { deployment: "two", version: 2 });
-    await rig.edge.whenDrained("one", signal);
+    harness.edge.route("other.localhost", { deployment: "two", version: 2 });
+    await harness.edge.whenDrained("one", signal);
     socket.write("echo");
     assert.equal(String(await once(socket, "data")), "echo");
     open.get("/events").end("data: later\n\n");
@@ -94,8 +94,8 @@ describe("a switch with open connections", () => {
   it("ends a stream that begins after the switch at the version before", async () => {
     const late = answerTo("/late");
     await until(() => open.has("/late"));
-    rig.route("two", 2);
-    await rig.edge.whenDrained("two", signal);
+    harness.route("two", 2);
+    await harness.edge.whenDrained("two", signal);
     open.get("/late").writeHead(200, EVENTS).flushHeaders();
     assert.equal(await text(await late), "");
   });
@@ -104,62 +104,63 @@ describe("a switch with open connections", () => {
     t.mock.timers.enable({ apis: ["setTimeout"] }); // No place becomes free by itself.
     hold();
     const answers = Array.from({ length: PLACES + 1 }, () => answerTo("/events"));
-    while (rig.edge.traffic()[0]?.requests !== answers.length) await new Promise(setImmediate);
-    rig.route("one", 3);
+    while (harness.edge.traffic()[0]?.requests !== answers.length) await new Promise(setImmediate);
+    harness.route("one", 3);
     for (const answer of await Promise.all(answers)) answer.destroy();
     t.mock.timers.reset();
   });
 
   it("takes events that answer a POST for a long answer, because nobody asks for them again", async () => {
     const events = await answerTo("/events", { method: "POST" });
-    rig.route("two", 2);
-    await assert.rejects(rig.edge.whenDrained("one", AbortSignal.timeout(10)));
+    harness.route("two", 2);
+    await assert.rejects(harness.edge.whenDrained("one", AbortSignal.timeout(10)));
     open.get("/events").end("data: all\n\n");
     assert.equal(await text(events), "data: all\n\n");
   });
 
   it("lets the live version serve everybody until its download has ended, and nobody after that", async () => {
     const download = await answerTo("/download");
-    const drained = rig.edge.whenDrained("one", signal, { isLive: true });
-    for (let visits = 0; visits < 3; visits++) assert.equal((await fetchPage(rig.port, HOST)).body, "one");
+    const drained = harness.edge.whenDrained("one", signal, { isLive: true });
+    for (let visits = 0; visits < 3; visits++)
+      assert.equal((await fetchPage(harness.port, HOST)).body, "one");
     open.get("/download").end("second half");
     assert.equal(await text(download), "first half, second half");
     await drained;
-    const before = rig.edge.traffic()[0].requests;
-    const next = fetchPage(rig.port, HOST);
-    await until(() => rig.edge.traffic()[0].requests > before);
-    rig.route("two", 2);
+    const before = harness.edge.traffic()[0].requests;
+    const next = fetchPage(harness.port, HOST);
+    await until(() => harness.edge.traffic()[0].requests > before);
+    harness.route("two", 2);
     assert.equal((await next).body, "two");
   });
 
   it("lets a live version that stays open serve on once it is drained", async () => {
-    await rig.edge.whenDrained("one", signal, { isLive: true, staysOpen: true });
-    const page = fetchPage(rig.port, HOST);
-    await until(() => rig.edge.traffic()[0]?.requests > 0);
-    rig.route("two", 2);
+    await harness.edge.whenDrained("one", signal, { isLive: true, staysOpen: true });
+    const page = fetchPage(harness.port, HOST);
+    await until(() => harness.edge.traffic()[0]?.requests > 0);
+    harness.route("two", 2);
     assert.equal((await page).body, "one");
   });
 
   it("drains a live version whose short requests always overlap", async () => {
     // Each request is answered when the next one has come, or after a moment.
     let last;
-    const port = await rig.serve((_, response) => {
+    const port = await harness.serve((_, response) => {
       last?.end();
       last = response;
       setTimeout(() => response.end(), 200);
     });
-    rig.fra.serve("busy", port);
-    rig.route("busy", 2);
+    harness.fra.serve("busy", port);
+    harness.route("busy", 2);
     const visitors = [1, 2, 3].map(async () => {
       for (let body = ""; body !== "two";) {
-        const page = await fetchPage(rig.port, HOST);
+        const page = await fetchPage(harness.port, HOST);
         assert.equal(page.status, 200);
         ({ body } = page);
       }
     });
     await until(() => last !== undefined);
-    await rig.edge.whenDrained("busy", AbortSignal.timeout(60_000), { isLive: true });
-    rig.route("two", 3);
+    await harness.edge.whenDrained("busy", AbortSignal.timeout(60_000), { isLive: true });
+    harness.route("two", 3);
     await Promise.all(visitors);
   });
 
@@ -168,11 +169,11 @@ describe("a switch with open connections", () => {
     const [poll, order] = [answerTo("/poll"), answerTo("/order", { method: "POST" })];
     await until(() => open.size === 3);
     hold();
-    rig.fra.clear();
+    harness.fra.clear();
     await assert.rejects(text(download), /aborted/);
     assert.equal((await order).resume().statusCode, 502);
     await until(() => open.size === 0);
-    rig.route("two", 3);
+    harness.route("two", 3);
     assert.equal(await text(await poll), "two");
   });
 });

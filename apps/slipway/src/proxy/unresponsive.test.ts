@@ -7,12 +7,12 @@ import { describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { EdgeRig, HOST } from "./testing/edge-rig.ts";
+import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 
 /** Two instances. Requests go to the first, which leaves its responses to the test. */
 async function open(t, protocol) {
-  const rig = await EdgeRig.open();
-  t.after(() => rig[Symbol.asyncDispose]());
+  const harness = await EdgeHarness.open();
+  t.after(() => harness[Symbol.asyncDispose]());
   const listen = async (handle) => {
     const server = (protocol === "h2c" ? createHttp2Server : createServer)(handle);
     server.on("connection", (socket) => t.after(() => socket.destroy()));
@@ -24,17 +24,17 @@ async function open(t, protocol) {
   const first = await listen((_, response) => pending.push(response));
   const second = await listen(({ method }, response) => response.end(`${method} at the second`));
   const report = (state) => {
-    rig.fra.clear();
-    rig.fra.become(
+    harness.fra.clear();
+    harness.fra.become(
       { deployment: "shop-1", address: first, ...state },
       { deployment: "shop-1", address: second, status: "healthy", index: 1 },
     );
   };
   report({ status: "healthy" });
-  rig.route("shop-1", 1);
+  harness.route("shop-1", 1);
   const send = async (method, more = {}) => {
     const headers = { host: HOST, cookie: "slipway=fra-0", ...more };
-    const outgoing = request({ host: "127.0.0.1", port: rig.port, method, headers, agent: false });
+    const outgoing = request({ host: "127.0.0.1", port: harness.port, method, headers, agent: false });
     return (await once(outgoing.end(method === "POST" ? "order" : undefined), "response"))[0];
   };
   return { pending, report, send };

@@ -7,78 +7,78 @@ import type { Socket } from "node:net";
 import { afterEach, beforeEach, describe, it } from "node:test";
 
 import { fetchPage } from "../testing/slipway-process.ts";
-import { EdgeRig, HOST } from "./testing/edge-rig.ts";
+import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 
-let rig: EdgeRig;
+let harness: EdgeHarness;
 
 describe("the edge and odd visitors", () => {
   beforeEach(async () => {
-    rig = await EdgeRig.open();
-    rig.route("shop-1", 1);
+    harness = await EdgeHarness.open();
+    harness.route("shop-1", 1);
   });
-  afterEach(() => rig[Symbol.asyncDispose]());
+  afterEach(() => harness[Symbol.asyncDispose]());
 
   describe("no request is lost", () => {
     it("when the instance that got it ends: another one answers", async () => {
       const ended: string[] = [];
-      for (const region of [rig.fra, rig.iad]) {
-        const port = await rig.serve((request, response) => {
+      for (const region of [harness.fra, harness.iad]) {
+        const port = await harness.serve((request, response) => {
           if (ended.length > 0) return void response.end(region.name);
           ended.push(region.name);
           request.socket.destroy();
         });
         region.serve("shop-1", port);
       }
-      const { body } = await fetchPage(rig.port, HOST);
+      const { body } = await fetchPage(harness.port, HOST);
       assert.notEqual(body, ended[0]);
       assert.match(body, /fra|iad/);
     });
 
     it("but one that ends instances reaches two of them at most", async () => {
       let ended = 0;
-      const port = await rig.serve(({ socket }) => {
+      const port = await harness.serve(({ socket }) => {
         ended += 1;
         socket.destroy();
       });
-      rig.fra.serve("shop-1", port);
-      assert.equal((await fetchPage(rig.port, HOST)).status, 502);
+      harness.fra.serve("shop-1", port);
+      assert.equal((await fetchPage(harness.port, HOST)).status, 502);
       assert.equal(ended, 2);
     });
 
     it("when it has a body and no instance takes it: it waits, and is sent once", async () => {
-      rig.fra.serve("shop-1", await rig.deadPort());
+      harness.fra.serve("shop-1", await harness.deadPort());
       const orders: string[] = [];
-      const port = await rig.serve((request, response) => {
+      const port = await harness.serve((request, response) => {
         request.setEncoding("utf8").on("data", (order: string) => orders.push(order));
         request.once("end", () => response.end("taken"));
       });
-      const answer = rig.talk(
+      const answer = harness.talk(
         `POST / HTTP/1.1\r\nHost: ${HOST}\r\nConnection: close\r\nContent-Length: 8\r\n\r\none boat`,
       );
-      setTimeout(() => rig.iad.serve("shop-1", port), 50);
+      setTimeout(() => harness.iad.serve("shop-1", port), 50);
       assert.match(await answer, /^HTTP\/1\.1 200 [^]*taken/);
       assert.deepEqual(orders, ["one boat"]);
     });
 
     it("when an instance closes connections that are idle: they are not used for long", async () => {
       const sockets = new Set<Socket>();
-      const { server, port } = await rig.server((request, response) => {
+      const { server, port } = await harness.server((request, response) => {
         sockets.add(request.socket);
         response.end();
       });
       server.keepAliveTimeout = 60_000;
-      rig.fra.serve("shop-1", port);
-      await fetchPage(rig.port, HOST);
+      harness.fra.serve("shop-1", port);
+      await fetchPage(harness.port, HOST);
       const [first] = sockets;
       await new Promise((resolve) => first?.once("close", resolve));
-      await fetchPage(rig.port, HOST);
+      await fetchPage(harness.port, HOST);
       assert.equal(sockets.size, 2);
     });
   });
 
   it("an answer that breaks off does so for the visitor, too, and one that is left is given up", async () => {
     const left = Promise.withResolvers<void>();
-    const port = await rig.serve((request, response) => {
+    const port = await harness.serve((request, response) => {
       response.write("half");
       if (request.url === "/broken") setTimeout(() => request.socket.destroy(), 20);
       else {
@@ -89,41 +89,44 @@ describe("the edge and odd visitors", () => {
         });
       }
     });
-    rig.fra.serve("shop-1", port);
-    await assert.rejects(fetchPage(rig.port, HOST, "/broken"), /aborted/);
-    const visit = httpRequest({ host: "127.0.0.1", port: rig.port, headers: { host: HOST } }, (response) => {
-      response.on("error", () => undefined).once("data", () => visit.destroy());
-    });
+    harness.fra.serve("shop-1", port);
+    await assert.rejects(fetchPage(harness.port, HOST, "/broken"), /aborted/);
+    const visit = httpRequest(
+      { host: "127.0.0.1", port: harness.port, headers: { host: HOST } },
+      (response) => {
+        response.on("error", () => undefined).once("data", () => visit.destroy());
+      },
+    );
     visit.on("error", () => undefined).end();
     await left.promise;
   });
 
   it("an event stream keeps no version running, and ends with its visitor", async () => {
     const left = Promise.withResolvers<void>();
-    const port = await rig.serve((_, response) => {
+    const port = await harness.serve((_, response) => {
       response.writeHead(200, { "Content-Type": "text/event-stream" }).write("data: ahoy\n\n");
       response.once("close", () => left.resolve());
     });
-    rig.fra.serve("shop-1", port);
-    const options = { host: "127.0.0.1", port: rig.port, headers: { host: HOST }, agent: false };
+    harness.fra.serve("shop-1", port);
+    const options = { host: "127.0.0.1", port: harness.port, headers: { host: HOST }, agent: false };
     const visit = httpRequest(options).on("error", () => undefined);
     visit.end();
     const [response] = (await once(visit, "response")) as [IncomingMessage];
     response.on("error", () => undefined);
     await once(response, "data");
-    await rig.edge.whenDrained("shop-1", AbortSignal.timeout(60_000));
+    await harness.edge.whenDrained("shop-1", AbortSignal.timeout(60_000));
     visit.destroy();
     await left.promise;
   });
 
   it("visits, errors and times are counted by host name", async () => {
-    rig.fra.serve(
+    harness.fra.serve(
       "shop-1",
-      await rig.serve(({ url }, response) => response.writeHead(url === "/" ? 200 : 500).end()),
+      await harness.serve(({ url }, response) => response.writeHead(url === "/" ? 200 : 500).end()),
     );
-    for (const path of ["/", "/", "/broken"]) await fetchPage(rig.port, HOST, path);
-    await fetchPage(rig.port, "unknown.localhost");
-    const [traffic, ...others] = rig.edge.traffic();
+    for (const path of ["/", "/", "/broken"]) await fetchPage(harness.port, HOST, path);
+    await fetchPage(harness.port, "unknown.localhost");
+    const [traffic, ...others] = harness.edge.traffic();
     assert.deepEqual(others, []);
     assert.equal(traffic?.host, HOST);
     assert.equal(traffic.requests, 3);
@@ -136,8 +139,8 @@ describe("the edge and odd visitors", () => {
 
   describe("a visitor of several instances", () => {
     beforeEach(async () => {
-      for (const region of [rig.fra, rig.iad]) {
-        region.serve("shop-1", await rig.serve((_, response) => response.end(region.name)));
+      for (const region of [harness.fra, harness.iad]) {
+        region.serve("shop-1", await harness.serve((_, response) => response.end(region.name)));
       }
     });
 
@@ -145,7 +148,7 @@ describe("the edge and odd visitors", () => {
       new Promise((resolve, reject) => {
         const visiting = {
           host: "127.0.0.1",
-          port: rig.port,
+          port: harness.port,
           headers: { host: HOST, ...headers },
           agent: false,
         };
@@ -175,42 +178,47 @@ describe("the edge and odd visitors", () => {
     });
 
     it("gets no cookie when there is only one", async () => {
-      rig.iad.clear();
+      harness.iad.clear();
       assert.equal((await visit({})).headers["set-cookie"], undefined);
     });
   });
 
   describe("a visitor that is no browser", () => {
     it("may end its side before the answer comes", async () => {
-      const port = await rig.serve((_, response) => void setTimeout(() => response.end("patience"), 1_500));
-      rig.fra.serve("shop-1", port);
-      assert.match(await rig.talk(`GET / HTTP/1.1\r\nHost: ${HOST}\r\n\r\n`), /HTTP\/1\.1 200 [^]*patience/);
+      const port = await harness.serve(
+        (_, response) => void setTimeout(() => response.end("patience"), 1_500),
+      );
+      harness.fra.serve("shop-1", port);
+      assert.match(
+        await harness.talk(`GET / HTTP/1.1\r\nHost: ${HOST}\r\n\r\n`),
+        /HTTP\/1\.1 200 [^]*patience/,
+      );
     });
 
     it("may speak HTTP/1.0", async () => {
-      rig.fra.serve(
+      harness.fra.serve(
         "shop-1",
-        await rig.serve((_, response) => {
+        await harness.serve((_, response) => {
           response.write("in ");
           response.end("parts");
         }),
       );
-      const answer = await rig.talk(`GET / HTTP/1.0\r\nHost: ${HOST}\r\n\r\n`);
+      const answer = await harness.talk(`GET / HTTP/1.0\r\nHost: ${HOST}\r\n\r\n`);
       assert.match(answer, /\r\n\r\nin parts$/);
       assert.doesNotMatch(answer, /chunked/i);
     });
 
     it("may ask for the head alone", async () => {
-      rig.fra.serve(
+      harness.fra.serve(
         "shop-1",
-        await rig.serve((_, response) => response.setHeader("Content-Length", 5).end("whole")),
+        await harness.serve((_, response) => response.setHeader("Content-Length", 5).end("whole")),
       );
-      const answer = await rig.talk(`HEAD / HTTP/1.1\r\nHost: ${HOST}\r\nConnection: close\r\n\r\n`);
+      const answer = await harness.talk(`HEAD / HTTP/1.1\r\nHost: ${HOST}\r\nConnection: close\r\n\r\n`);
       assert.match(answer, /Content-Length: 5\r\n[^]*\r\n\r\n$/);
     });
 
     it("may send and get trailers", async () => {
-      const port = await rig.serve((request, response) => {
+      const port = await harness.serve((request, response) => {
         response.writeHead(200, { Trailer: "Sum" });
         request.resume().once("end", () => {
           response.write("x");
@@ -218,24 +226,31 @@ describe("the edge and odd visitors", () => {
           response.end();
         });
       });
-      rig.fra.serve("shop-1", port);
+      harness.fra.serve("shop-1", port);
       const head = `POST / HTTP/1.1\r\nHost: ${HOST}\r\nConnection: close\r\nTransfer-Encoding: chunked\r\nTrailer: Size`;
-      const answer = await rig.talk(`${head}\r\n\r\n1\r\nx\r\n0\r\nSize: 1\r\n\r\n`);
+      const answer = await harness.talk(`${head}\r\n\r\n1\r\nx\r\n0\r\nSize: 1\r\n\r\n`);
       assert.match(answer, /\r\n0\r\nSum: of 1\r\n\r\n$/);
     });
 
     it("may ask whether to send the body, which the instance decides", async () => {
-      const { server, port } = await rig.server((_, response) => response.end("never"));
+      const { server, port } = await harness.server((_, response) => response.end("never"));
       server.on("checkContinue", (request: IncomingMessage, response) => {
         if (request.url === "/large") return void response.writeHead(413).end();
         response.writeContinue();
         request.pipe(response);
       });
-      rig.fra.serve("shop-1", port);
+      harness.fra.serve("shop-1", port);
       const ask = (path: string): Promise<readonly [status: number | undefined, wasAsked: boolean]> =>
         new Promise((resolve, reject) => {
           const headers = { host: HOST, expect: "100-continue", "content-length": 4 };
-          const visiting = { host: "127.0.0.1", port: rig.port, path, method: "PUT", headers, agent: false };
+          const visiting = {
+            host: "127.0.0.1",
+            port: harness.port,
+            path,
+            method: "PUT",
+            headers,
+            agent: false,
+          };
           let wasAsked = false;
           const upload = httpRequest(visiting, (response) => {
             resolve([response.statusCode, wasAsked]);
@@ -252,25 +267,25 @@ describe("the edge and odd visitors", () => {
     });
 
     it("may ask for HTTP/2 in passing, as Java does, or name the host in the first line", async () => {
-      const port = await rig.serve((request, response) => {
+      const port = await harness.serve((request, response) => {
         request
           .setEncoding("utf8")
           .once("data", (body: string) => response.end(`${request.url} got ${body}`));
       });
-      rig.fra.serve("shop-1", port);
+      harness.fra.serve("shop-1", port);
       const more = "Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAEAAEAAAAIAAAAA";
       const head = `POST http://${HOST}/order?a HTTP/1.1\r\nHost: ${HOST}\r\n${more}\r\nContent-Length: 4`;
-      assert.match(await rig.talk(`${head}\r\n\r\nboat`), /^HTTP\/1\.1 200 [^]*\/order\?a got boat/);
+      assert.match(await harness.talk(`${head}\r\n\r\nboat`), /^HTTP\/1\.1 200 [^]*\/order\?a got boat/);
     });
 
     it("gets the answer of an instance that does not want the rest of its upload", async () => {
-      const port = await rig.serve((_, response) =>
+      const port = await harness.serve((_, response) =>
         response.writeHead(413, { Connection: "close" }).end("too large"),
       );
-      rig.fra.serve("shop-1", port);
+      harness.fra.serve("shop-1", port);
       const body = "x".repeat(5_000_000);
       const head = `PUT / HTTP/1.1\r\nHost: ${HOST}\r\nConnection: close\r\nContent-Length: ${body.length}`;
-      assert.match(await rig.talk(`${head}\r\n\r\n${body}`), /^HTTP\/1\.1 413 [^]*too large/);
+      assert.match(await harness.talk(`${head}\r\n\r\n${body}`), /^HTTP\/1\.1 413 [^]*too large/);
     });
   });
 });

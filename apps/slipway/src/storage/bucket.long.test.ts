@@ -9,7 +9,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { S3_MISSING, s3Program } from "../../test-servers/s3-server.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
-import { BucketRig } from "../testing/bucket-rig.ts";
+import { BucketHarness } from "../testing/bucket-harness.ts";
 import { putBlob, readBlob, testBlobs } from "./blobs.contract.ts";
 import { BucketBlobs } from "./bucket-blobs.ts";
 import { bucketNames } from "./bucket-names.ts";
@@ -26,17 +26,17 @@ const unavailable = (pattern) => (error) =>
 const put = async (address, body) => (await fetch(address, { method: "PUT", body })).ok;
 
 describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING }, () => {
-  const rig = new BucketRig();
-  const blobsAt = async (place = rig.place(), directory = new TemporaryDirectory().path) =>
+  const harness = new BucketHarness();
+  const blobsAt = async (place = harness.place(), directory = new TemporaryDirectory().path) =>
     new BucketBlobs(place, await FolderBlobs.open(directory));
-  const objectsAt = (place = rig.place()) =>
+  const objectsAt = (place = harness.place()) =>
     new BucketObjects(place, new FolderObjects(new TemporaryDirectory().path, undefined, Date.now), Date.now);
-  const treesAt = async (directory, place = rig.place()) => {
+  const treesAt = async (directory, place = harness.place()) => {
     const blobs = await blobsAt(place, directory);
     const count = async () => (await place.bucket.list(place.own)).length;
     return { store: await DirectoryStore.open(directory, blobs), count };
   };
-  afterEach(() => Object.assign(rig, { isBusy: false, onRequest: () => undefined }));
+  afterEach(() => Object.assign(harness, { isBusy: false, onRequest: () => undefined }));
 
   testBlobs("blobs in a bucket", 17 * MB, () => blobsAt());
   testObjects("objects in a bucket", () => ({ store: objectsAt(), put }));
@@ -52,7 +52,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
   it("writes and reads 256 MiB with the memory of a few parts", async (t) => {
     setFlagsFromString("--expose-gc");
     const collect = runInNewContext("gc");
-    const blobs = await blobsAt(rig.place({ endpoint: rig.server.endpoint }));
+    const blobs = await blobsAt(harness.place({ endpoint: harness.server.endpoint }));
     const [piece, hash] = [randomBytes(MB), createHash("sha256")];
     for (let count = 0; count < 256; count++) hash.update(piece);
     const sha256 = hash.digest("hex");
@@ -84,17 +84,17 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
 
   it("has nothing of a blob in whose upload the server is killed, and takes it afterwards", async () => {
     const [blobs, content] = [await blobsAt(), randomBytes(17 * MB)];
-    rig.onRequest = ({ url }) => url.includes("partNumber=2") && rig.server.kill();
+    harness.onRequest = ({ url }) => url.includes("partNumber=2") && harness.server.kill();
     await assert.rejects(putBlob(blobs, "a/cut", content), unavailable(/cannot be reached/));
-    rig.onRequest = () => undefined;
-    await rig.server.start();
+    harness.onRequest = () => undefined;
+    await harness.server.start();
     assert.equal(await blobs.sizeOf("a/cut"), undefined);
     await putBlob(blobs, "a/cut", content);
     assert.ok((await readBlob(blobs, "a/cut")).equals(content));
   });
 
   it("does not take a missing bucket for a missing blob", async () => {
-    const blobs = await blobsAt(rig.place({}, "nowhere"));
+    const blobs = await blobsAt(harness.place({}, "nowhere"));
     const missing = unavailable(/for the bucket nowhere: NoSuchBucket/);
     await assert.rejects(blobs.sizeOf("a/b"), missing);
     await assert.rejects(blobs.get("a/b"), missing);
@@ -102,33 +102,33 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
   });
 
   it("gives up on a store that does not answer", async () => {
-    rig.onRequest = () => new Promise(() => undefined);
+    harness.onRequest = () => new Promise(() => undefined);
     await assert.rejects(
-      (await blobsAt(rig.place({ answerMsMax: 20 }))).sizeOf("a/b"),
+      (await blobsAt(harness.place({ answerMsMax: 20 }))).sizeOf("a/b"),
       unavailable(/no answer/),
     );
   });
 
   it("says that credentials are refused, and goes on when their file is renewed", async () => {
     const credentialsFile = new TemporaryDirectory().file("credentials");
-    writeFileSync(credentialsFile, `${rig.server.credentialsText}[other]\naws_access_key_id = other\n`);
-    const place = rig.place({ credentialsFile, environment: {} });
+    writeFileSync(credentialsFile, `${harness.server.credentialsText}[other]\naws_access_key_id = other\n`);
+    const place = harness.place({ credentialsFile, environment: {} });
     const blobs = await blobsAt(place);
     await putBlob(blobs, "a/b", Buffer.from("x"));
-    const old = Object.values(rig.server.keys);
-    await rig.server.changeKeys();
+    const old = Object.values(harness.server.keys);
+    await harness.server.changeKeys();
     const error = await blobs.sizeOf("a/b").catch((thrown) => thrown);
     assert.ok(unavailable(/refuses it .*access key/)(error), error);
     assert.ok(old.every((key) => !error.message.includes(key)));
     writeFileSync(credentialsFile, "");
     await assert.rejects(blobs.sizeOf("a/b"), unavailable(/lacks aws_access_key_id/));
-    writeFileSync(credentialsFile, rig.server.credentialsText);
+    writeFileSync(credentialsFile, harness.server.credentialsText);
     assert.equal(await blobs.sizeOf("a/b"), 1);
 
     // This server issues no tokens, so only that they are sent can be seen.
-    writeFileSync(credentialsFile, `${rig.server.credentialsText}aws_session_token = a+b/c=\n`);
+    writeFileSync(credentialsFile, `${harness.server.credentialsText}aws_session_token = a+b/c=\n`);
     const tokens = new Set();
-    rig.onRequest = ({ headers }) => tokens.add(headers["x-amz-security-token"]);
+    harness.onRequest = ({ headers }) => tokens.add(headers["x-amz-security-token"]);
     await blobs.sizeOf("a/b").catch(() => undefined);
     tokens.add(new URL(await addressOf(objectsAt(place), "u1")).searchParams.get("X-Amz-Security-Token"));
     assert.deepEqual([...tokens], ["a+b/c="]);
@@ -138,17 +138,17 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
     const root = new TemporaryDirectory();
     const { store, count } = await treesAt(root.file("store"));
     const { digest } = await store.put(writeTree(root.file("a"), { a: "a" }), "shop-1", ALL);
-    rig.isBusy = true;
+    harness.isBusy = true;
     await assert.rejects(store.unpack(digest, root.file("out")), unavailable(/ServiceUnavailable/));
     await store.release("shop-1");
-    rig.isBusy = false;
+    harness.isBusy = false;
     assert.equal(await count(), 1);
     await store.release("shop-2");
     assert.equal(await count(), 0);
   });
 
   it("keeps two data directories apart under one prefix, also if one is a copy of the other", async () => {
-    const [root, shared] = [new TemporaryDirectory(), rig.place()];
+    const [root, shared] = [new TemporaryDirectory(), harness.place()];
     const open = async (name) => {
       const { own, inherited } = await bucketNames(root.file(name));
       const [first, ...rest] = [own, ...inherited].map((each) => `${shared.own}${each}/`);

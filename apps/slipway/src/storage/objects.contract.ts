@@ -7,7 +7,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 import type { ObjectStore } from "../model/interfaces/object-store.ts";
 import { factsOf } from "./blobs.contract.ts";
 
-export interface ObjectsRig {
+export interface ObjectsHarness {
   readonly store: ObjectStore;
   /** Does what a client does with its address, and resolves with whether it was taken. */
   readonly put: (address: string, content: string) => Promise<boolean>;
@@ -25,7 +25,7 @@ export async function fetched(store: ObjectStore, key: string): Promise<string> 
 }
 
 /** What every place for uploads does. `open` gives an empty one. */
-export function testObjects(name: string, open: () => ObjectsRig): void {
+export function testObjects(name: string, open: () => ObjectsHarness): void {
   describe(name, () => {
     it("has an object when it is complete, with its size and digest", async () => {
       const { store, put } = open();

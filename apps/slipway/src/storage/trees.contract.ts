@@ -34,7 +34,7 @@ export function writeTree(directory: string, files: Readonly<Record<string, stri
   return directory;
 }
 
-async function rigOf(open: Open) {
+async function harnessOf(open: Open) {
   const root = new TemporaryDirectory().path;
   const tree = (name: string, files: Readonly<Record<string, string>>) => writeTree(join(root, name), files);
   return { ...(await open(join(root, "store"))), root, tree };
@@ -50,7 +50,7 @@ export function testTrees(name: string, open: Open): void {
 
 function testContents(open: Open): void {
   it("gives back what it was given: contents, links, permissions, empty folders and long names", async () => {
-    const { store, root, tree } = await rigOf(open);
+    const { store, root, tree } = await harnessOf(open);
     const long = `${"deep/".repeat(40)}${"ä".repeat(80)}.txt`;
     const source = tree("source", { "a.txt": "a", "b/c.txt": "c".repeat(1_000), [long]: "long", empty: "" });
     mkdirSync(join(source, "nothing"));
@@ -71,7 +71,7 @@ function testContents(open: Open): void {
   });
 
   it("names the same files the same, whenever they were written", async () => {
-    const { store, tree } = await rigOf(open);
+    const { store, tree } = await harnessOf(open);
     const first = tree("first", { "a.txt": "a" });
     const second = tree("second", { "a.txt": "a" });
     utimesSync(join(second, "a.txt"), 1, 1);
@@ -82,7 +82,7 @@ function testContents(open: Open): void {
   });
 
   it("leaves out the files that the caller excludes", async () => {
-    const { store, root, tree } = await rigOf(open);
+    const { store, root, tree } = await harnessOf(open);
     const source = tree("source", {
       "a.txt": "a",
       "node_modules/x/index.js": "x",
@@ -97,7 +97,7 @@ function testContents(open: Open): void {
 
 function testKeeping(open: Open): void {
   it("keeps a tree until its last holder releases it", async () => {
-    const { store, tree, count } = await rigOf(open);
+    const { store, tree, count } = await harnessOf(open);
     const source = tree("source", { "a.txt": "a" });
     await store.put(source, "shop-1", ALL);
     await store.put(source, "shop-2", ALL);
@@ -109,7 +109,7 @@ function testKeeping(open: Open): void {
   });
 
   it("holds a stored tree for another holder, and says when it is gone", async () => {
-    const { store, root, tree, count } = await rigOf(open);
+    const { store, root, tree, count } = await harnessOf(open);
     const { digest } = await store.put(tree("source", { "a.txt": "a" }), "shop-1", ALL);
     assert.equal(await store.hold(digest, "shop-2"), true);
     await store.release("shop-1");
@@ -121,7 +121,7 @@ function testKeeping(open: Open): void {
   });
 
   it("keeps large files whole, and refuses by its name one that is too large", async () => {
-    const { store, root, tree } = await rigOf(open);
+    const { store, root, tree } = await harnessOf(open);
     const source = tree("source", {});
     const large = Buffer.alloc(5 * 1024 * 1024 + 7, "0123456789");
     writeFileSync(join(source, "large.bin"), large);

@@ -7,7 +7,7 @@ import { pathToFileURL } from "node:url";
 import { serve } from "@holdfast/sdk";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { CommandRig } from "../testing/command-rig.ts";
+import { CommandHarness } from "../testing/command-harness.ts";
 
 const files = new TemporaryDirectory();
 process.on("exit", () => files[Symbol.dispose]());
@@ -46,11 +46,12 @@ function version(...edits: string[][]): string {
 }
 
 const { apps } = await import(pathToFileURL(version()).href);
-const rig = await CommandRig.open([apps]);
-const { run, text, json, refused } = rig.commands;
+const harness = await CommandHarness.open([apps]);
+const { run, text, json, refused } = harness.commands;
 const asleep = (count: number) =>
   until(
-    async () => (await rig.client.admin.invocations.list({ status: ["suspended"] })).items.length === count,
+    async () =>
+      (await harness.client.admin.invocations.list({ status: ["suspended"] })).items.length === count,
   );
 
 describe("holdfast check", { concurrency: 2 }, () => {
@@ -61,14 +62,14 @@ describe("holdfast check", { concurrency: 2 }, () => {
       ["bolt", true],
       ["cogs", false],
     ])
-      await rig.client.send(apps.deploy, { customer, isLarge, owner: { email: "ada@example.com" } });
-    await rig.client.send(apps.bill, { customer: "dyna", cents: 5 });
+      await harness.client.send(apps.deploy, { customer, isLarge, owner: { email: "ada@example.com" } });
+    await harness.client.send(apps.bill, { customer: "dyna", cents: 5 });
     await asleep(5);
   });
 
   it("says who stops, where and why, and executes no step", async () => {
     const file = version(INSERTED, ["cents: z.number()", "cents: z.number(), currency: z.string()"]);
-    const { code, stdout } = await run("check", file, "--against", rig.server.adminUrl);
+    const { code, stdout } = await run("check", file, "--against", harness.server.adminUrl);
     assert.equal(code, 1, stdout);
     assert.match(
       stdout,
@@ -141,7 +142,7 @@ it("needs the codec for encrypted values", async (t) => {
   const endpoint = await serve({ services: [vault], codec, port: 0 });
   try {
     await text("deployments", "register", endpoint.url);
-    await rig.client.send(vault.deploy, { customer: "acme" });
+    await harness.client.send(vault.deploy, { customer: "acme" });
     await asleep(6);
   } finally {
     await endpoint.close();

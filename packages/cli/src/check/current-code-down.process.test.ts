@@ -7,12 +7,12 @@ import { pathToFileURL } from "node:url";
 import { service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { CommandRig, served } from "../testing/command-rig.ts";
+import { CommandHarness, served } from "../testing/command-harness.ts";
 
-const rig = await CommandRig.open([service("other", { go: async () => {} })]);
-const { run, text, json } = rig.commands;
+const harness = await CommandHarness.open([service("other", { go: async () => {} })]);
+const { run, text, json } = harness.commands;
 
-const file = rig.directory.file("services.mjs");
+const file = harness.directory.file("services.mjs");
 writeFileSync(
   file,
   `import { service } from ${JSON.stringify(import.meta.resolve("@holdfast/sdk"))};
@@ -26,11 +26,11 @@ writeFileSync(
 const { shop } = await import(pathToFileURL(file).href);
 
 test("the check passes, an operator can move an invocation, and automatic moves wait for the current code", async () => {
-  const { invocations, deployments } = rig.client.admin;
+  const { invocations, deployments } = harness.client.admin;
   await using older = await served([shop]);
   await using newer = await served([shop]);
   const { deployment: old } = await json("deployments", "register", older.url);
-  const sent = await Promise.all(["pear", "fig"].map((sku) => rig.client.send(shop.buy, sku)));
+  const sent = await Promise.all(["pear", "fig"].map((sku) => harness.client.send(shop.buy, sku)));
   const [byOperator, automatic] = sent.map(({ invocationId }) => invocationId);
   await until(async () => (await invocations.list({ status: ["suspended"] })).items.length === 2);
   await older.close();

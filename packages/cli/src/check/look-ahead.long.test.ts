@@ -6,7 +6,7 @@ import { pathToFileURL } from "node:url";
 
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { CommandRig } from "../testing/command-rig.ts";
+import { CommandHarness } from "../testing/command-harness.ts";
 
 const files = new TemporaryDirectory();
 process.on("exit", () => files[Symbol.dispose]());
@@ -47,17 +47,17 @@ function version(...edits: string[][]): string {
 }
 
 const { carts, reports } = await import(pathToFileURL(version()).href);
-const rig = await CommandRig.open([carts, reports]);
-const { run, text } = rig.commands;
+const harness = await CommandHarness.open([carts, reports]);
+const { run, text } = harness.commands;
 const exported = files.file("journals.jsonl");
 
 describe("holdfast check", { concurrency: 2 }, () => {
   before(async () => {
-    await rig.client.send(carts.approve, "a", null);
-    await rig.client.send(carts.remind, "b", null);
+    await harness.client.send(carts.approve, "a", null);
+    await harness.client.send(carts.remind, "b", null);
     await text("schedules", "create", "nightly", "reports/digest", "--cron", "0 2 1 1 *");
     await until(
-      async () => (await rig.client.admin.invocations.list({ status: ["suspended"] })).items.length === 2,
+      async () => (await harness.client.admin.invocations.list({ status: ["suspended"] })).items.length === 2,
     );
     await text("journals", "export", exported);
   });

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { connect } from "@holdfast/client";
 
 import { failureOf } from "../failure.ts";
-import { served } from "../testing/command-rig.ts";
+import { served } from "../testing/command-harness.ts";
 import { runBulk } from "./bulk-run.ts";
 
 test("who loses the server during a bulk action is told that it goes on, and not to repeat it", async (t) => {

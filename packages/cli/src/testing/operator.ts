@@ -5,8 +5,8 @@ import { connect, type Client, type InvocationDetail } from "@holdfast/client";
 import type { Servable } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { QueryRig } from "../../../server/src/query/testing/query-rig.ts";
-import { addressesOf, commandsWith, served } from "./command-rig.ts";
+import { QueryHarness } from "../../../server/src/query/testing/query-harness.ts";
+import { addressesOf, commandsWith, served } from "./command-harness.ts";
 
 type Version = {
   readonly id: string;
@@ -17,7 +17,7 @@ type Version = {
 type Commands = ReturnType<typeof commandsWith>;
 
 export class Operator {
-  readonly rig: QueryRig;
+  readonly harness: QueryHarness;
   readonly client: Client;
   readonly run: Commands["run"];
   readonly text: Commands["text"];
@@ -28,11 +28,11 @@ export class Operator {
   first!: Version;
   readonly #t: TestContext;
 
-  private constructor(t: TestContext, rig: QueryRig) {
+  private constructor(t: TestContext, harness: QueryHarness) {
     this.#t = t;
-    this.rig = rig;
-    this.client = connect({ url: rig.server.ingressUrl, adminUrl: rig.server.adminUrl });
-    const commands = commandsWith(() => addressesOf(rig.server));
+    this.harness = harness;
+    this.client = connect({ url: harness.server.ingressUrl, adminUrl: harness.server.adminUrl });
+    const commands = commandsWith(() => addressesOf(harness.server));
     ({
       run: this.run,
       text: this.text,
@@ -43,7 +43,7 @@ export class Operator {
   }
 
   static async start(t: TestContext, services: readonly Servable[], settings = {}): Promise<Operator> {
-    const operator = new Operator(t, await QueryRig.start(t, [], settings));
+    const operator = new Operator(t, await QueryHarness.start(t, [], settings));
     operator.first = await operator.deploy(services);
     return operator;
   }

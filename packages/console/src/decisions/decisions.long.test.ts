@@ -7,7 +7,7 @@ import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { IN_BROWSER } from "../testing/browser.ts";
-import { ConsoleRig } from "../testing/console-rig.ts";
+import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 import { heading, press } from "../testing/tabs.ts";
 
@@ -32,17 +32,17 @@ const release = workflow(
 const ask = service("ask", { person: async (ctx) => ctx.awakeable().promise });
 
 describe("decisions in the console", IN_BROWSER, () => {
-  const rig = new ConsoleRig([release, ask]);
+  const harness = new ConsoleHarness([release, ask]);
   before(async () => {
-    await rig.send(["release", "shop@42", "run"], "approval");
-    await rig.send(["release", HOSTILE, "run"], HOSTILE);
-    await rig.send(["ask", "person"]);
-    await until(async () => (await rig.holdfast.admin.decisions()).items.length === 3, "three decisions");
+    await harness.send(["release", "shop@42", "run"], "approval");
+    await harness.send(["release", HOSTILE, "run"], HOSTILE);
+    await harness.send(["ask", "person"]);
+    await until(async () => (await harness.holdfast.admin.decisions()).items.length === 3, "three decisions");
   });
 
   test("no page is hard to read, to hear, or wider than the window", async () => {
-    const { id } = await rig.find("release", "run");
-    await rig.checkUse(["/decisions", `/invocations/${id}`], async (page, path) => {
+    const { id } = await harness.find("release", "run");
+    await harness.checkUse(["/decisions", `/invocations/${id}`], async (page, path) => {
       if (path !== "/decisions") return;
       await heading(page, /^3 decisions/);
       for (const summary of await page.locator(".decisions summary").all()) await summary.click();
@@ -52,7 +52,7 @@ describe("decisions in the console", IN_BROWSER, () => {
   });
 
   test("a workflow gets the value that was filled in, after what was wrong has been said", async () => {
-    const page = await rig.open("/decisions");
+    const page = await harness.open("/decisions");
     await heading(page, /^3 decisions are open, the oldest for/);
     await page.getByText("Ship it to everybody?").click();
     await page.getByText(/left$/).first().waitFor();
@@ -69,7 +69,7 @@ describe("decisions in the console", IN_BROWSER, () => {
     await resolve.click();
     await page.getByText("Resolved approval.").waitFor();
     await heading(page, /^3 decisions are open/); // The workflow now waits for the next one.
-    const { value } = await rig.holdfast.admin.promise("release", "shop@42", "approval");
+    const { value } = await harness.holdfast.admin.promise("release", "shop@42", "approval");
     assert.deepEqual(value?.json, {
       ok: true,
       percent: 25,
@@ -78,20 +78,20 @@ describe("decisions in the console", IN_BROWSER, () => {
   });
 
   test("a promise that nobody waits for yet can be settled, too", async () => {
-    const { items } = await rig.holdfast.admin.invocations.list({ service: "release", key: HOSTILE });
-    const page = await rig.open(`/invocations/${items[0]?.id}`);
+    const { items } = await harness.holdfast.admin.invocations.list({ service: "release", key: HOSTILE });
+    const page = await harness.open(`/invocations/${items[0]?.id}`);
     await page.getByText("Settle a promise ahead of time").click();
     await press(page, "anything");
     const form = page.getByRole("form", { name: "Decide anything" });
     await form.getByLabel("Value").fill('{"$date":"2030-01-31T00:00:00.000Z"}');
     await press(form, "Resolve");
     await page.getByText("Resolved anything.").waitFor();
-    const settled = await rig.holdfast.admin.promise("release", HOSTILE, "anything");
+    const settled = await harness.holdfast.admin.promise("release", HOSTILE, "anything");
     assert.equal(settled.status, "resolved");
   });
 
   test("an awakeable is settled, or rejected with a reason that the handler gets", async () => {
-    const page = await rig.open("/decisions");
+    const page = await harness.open("/decisions");
     await page.getByText(/^sign_1/).click();
     const form = page.getByRole("form", { name: /^Decide sign_1/ });
     await press(form, "Reject");
@@ -99,21 +99,21 @@ describe("decisions in the console", IN_BROWSER, () => {
     await form.getByLabel("Reason to reject").fill("not before Monday");
     await press(form, "Reject");
     await page.getByText(/^Rejected sign_1/).waitFor();
-    await rig.reaches("ask", "person", ({ status }) => status === "completed");
-    assert.match((await rig.find("ask", "person")).failure?.message ?? "", /not before Monday/);
+    await harness.reaches("ask", "person", ({ status }) => status === "completed");
+    assert.match((await harness.find("ask", "person")).failure?.message ?? "", /not before Monday/);
   });
 
   test("what somebody writes stays on the page when another one was faster", async () => {
-    await rig.send(["ask", "person"]);
-    await rig.reaches("ask", "person", ({ waitingFor }) => waitingFor?.[0]?.kind === "awakeable");
-    const page = await rig.open("/decisions");
+    await harness.send(["ask", "person"]);
+    await harness.reaches("ask", "person", ({ waitingFor }) => waitingFor?.[0]?.kind === "awakeable");
+    const page = await harness.open("/decisions");
     await page.getByText(/^sign_1/).click();
     const form = page.getByRole("form", { name: /^Decide sign_1/ });
     await form.getByLabel("Value").fill('"my answer"');
-    const { items } = await rig.holdfast.admin.decisions();
+    const { items } = await harness.holdfast.admin.decisions();
     const id = items.find(({ awakeable }) => awakeable !== undefined)?.awakeable ?? "";
-    assert.equal(await rig.holdfast.admin.settleAwakeable(id).resolve("theirs"), true);
-    assert.equal(await rig.holdfast.admin.settleAwakeable(id).resolve("theirs"), false);
+    assert.equal(await harness.holdfast.admin.settleAwakeable(id).resolve("theirs"), true);
+    assert.equal(await harness.holdfast.admin.settleAwakeable(id).resolve("theirs"), false);
     await page.getByText("It is not open any more").waitFor();
     assert.equal(await form.getByLabel("Value").inputValue(), '"my answer"');
   });

@@ -6,7 +6,7 @@ import { service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { IN_BROWSER } from "../testing/browser.ts";
-import { ConsoleRig } from "../testing/console-rig.ts";
+import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 import { heading, press } from "../testing/tabs.ts";
 
@@ -36,25 +36,25 @@ const second = service("billing", {
 });
 
 describe("the failures page", IN_BROWSER, () => {
-  const rig = new ConsoleRig([first]);
+  const harness = new ConsoleHarness([first]);
 
   const failed = async (): Promise<number> => {
-    const { items } = await rig.holdfast.admin.invocations.failures();
+    const { items } = await harness.holdfast.admin.invocations.failures();
     return items.reduce((sum, { count }) => sum + count, 0);
   };
 
   before(async () => {
-    await rig.send(["billing", "charge"], 0);
-    await rig.send(["billing", "remind"], 0);
+    await harness.send(["billing", "charge"], 0);
+    await harness.send(["billing", "remind"], 0);
     await until(async () => (await failed()) === 1, "the old failure");
-    await rig.deploy([second]);
-    for (let order = 1; order <= CALLS; order++) await rig.send(["billing", "charge"], order);
-    await rig.send(["billing", "remind"], 1);
+    await harness.deploy([second]);
+    for (let order = 1; order <= CALLS; order++) await harness.send(["billing", "charge"], order);
+    await harness.send(["billing", "remind"], 1);
     await until(async () => (await failed()) === CALLS + 2, "the new failures");
   });
 
   test("says at a glance which failures began with the last deployment", async () => {
-    const page = await rig.open("/failures");
+    const page = await harness.open("/failures");
     await heading(page, /^1 of 2 kinds of failure began with the last deployment/);
     const groups = page.getByRole("list").filter({ has: page.getByText(/^New since/) });
     await groups.getByText("card of order").waitFor();
@@ -64,18 +64,18 @@ describe("the failures page", IN_BROWSER, () => {
   });
 
   test("a later deployment of another service does not hide them", async () => {
-    await rig.deploy([service("stock", { count: async () => 0 })]);
-    const page = await rig.open("/failures");
+    await harness.deploy([service("stock", { count: async () => 0 })]);
+    const page = await harness.open("/failures");
     await heading(page, /^1 of 2 kinds of failure began with the deployment of/);
     await page.getByRole("heading", { name: "Began with a deployment" }).waitFor();
   });
 
   test("is not hard to read, to hear, or wider than the window", async () => {
-    await rig.checkUse(["/failures", "/failures?within=1h"]);
+    await harness.checkUse(["/failures", "/failures?within=1h"]);
   });
 
   test("tries all of a group again, and those that were mended are done", async () => {
-    const page = await rig.open("/failures");
+    const page = await harness.open("/failures");
     await press(page, `Try these ${CALLS} again…`);
     const dialog = page.getByRole("dialog", { name: "Try failed invocations again" });
     await dialog.getByText(`${CALLS / 2} that have ended run again`).waitFor();
@@ -83,7 +83,7 @@ describe("the failures page", IN_BROWSER, () => {
     isMended = true;
     await press(dialog, /^Try \d+ again$/);
     await page.getByText(/^\d+ are on the way/).waitFor();
-    const { invocations } = rig.holdfast.admin;
+    const { invocations } = harness.holdfast.admin;
     await until(async () => {
       const { items } = await invocations.count("status", { handler: "charge" });
       return items.length === 1 && items[0]?.status === "completed";

@@ -7,23 +7,23 @@ import { freePort } from "@holdfast/testkit";
 import type { Page } from "playwright-core";
 
 import { IN_BROWSER } from "../testing/browser.ts";
-import { ConsoleRig, TOKEN } from "../testing/console-rig.ts";
+import { ConsoleHarness, TOKEN } from "../testing/console-harness.ts";
 import { sampleServices } from "../testing/sample-services.ts";
 import { heading, hurried } from "../testing/tabs.ts";
 
 describe("live changes", IN_BROWSER, () => {
-  const rig = new ConsoleRig(sampleServices);
+  const harness = new ConsoleHarness(sampleServices);
 
   /** Lets time pass on the page's clock. After each second it gets the answers to what it has asked. */
   async function pass(page: Page, seconds: number): Promise<void> {
     for (let second = 0; second < seconds; second++) {
       await page.clock.runFor(1_000);
-      await rig.holdfast.admin.health();
+      await harness.holdfast.admin.health();
     }
   }
 
   test("a page asks when something has changed, and otherwise hardly ever", async () => {
-    const page = await rig.openApart("/");
+    const page = await harness.openApart("/");
     await page.clock.install();
     await page.reload();
     await page.getByText("Nothing is open.").waitFor();
@@ -32,23 +32,23 @@ describe("live changes", IN_BROWSER, () => {
     await pass(page, 15);
     // Once more, because something may have changed before it was connected, and once because times on the page grow old.
     assert.ok(asked.length <= 2, `${asked.length} times`);
-    await rig.send(["shop", "a", "open"]);
-    await rig.send(["shop", "a", "sell"]);
+    await harness.send(["shop", "a", "open"]);
+    await harness.send(["shop", "a", "sell"]);
     await pass(page, 10);
     await page.getByRole("link", { name: /^1 Wait for a key/ }).waitFor();
     await page.close();
   });
 
   test("the page of one invocation follows it to its end", async () => {
-    const id = await rig.send(["deploy", "live@1", "run"], "shop");
-    const page = await rig.open(`/invocations/${id}`);
+    const id = await harness.send(["deploy", "live@1", "run"], "shop");
+    const page = await harness.open(`/invocations/${id}`);
     await heading(page, /^Waits for promise/);
-    await rig.holdfast.admin.settlePromise("deploy", "live@1", "approval").resolve({ ok: true });
+    await harness.holdfast.admin.settlePromise("deploy", "live@1", "approval").resolve({ ok: true });
     await heading(page, /^Done after/);
   });
 
   test("a lost connection is shown, and taken up again", async () => {
-    const port = Number(new URL(rig.server.adminUrl).port);
+    const port = Number(new URL(harness.server.adminUrl).port);
     const sockets = new Set<Socket>();
     const network = createServer((socket) => {
       const other = connect(port, "127.0.0.1");
@@ -66,7 +66,7 @@ describe("live changes", IN_BROWSER, () => {
       await closed;
     };
     await listen();
-    const page = await hurried(await rig.newTab());
+    const page = await hurried(await harness.newTab());
     await page.goto(`http://127.0.0.1:${there}/`);
     await page.getByLabel("Admin token").fill(TOKEN);
     await page.keyboard.press("Enter");
@@ -80,12 +80,12 @@ describe("live changes", IN_BROWSER, () => {
   });
 
   test("behind a proxy that cuts the connection, pages ask every few seconds", async () => {
-    const page = await rig.openApart("/", ["**/changes*"]);
+    const page = await harness.openApart("/", ["**/changes*"]);
     await page.clock.install();
     await page.reload();
     await page.getByRole("link", { name: /^1 Wait for a key/ }).waitFor();
-    await rig.holdfast.admin.invocations.bulk({ action: "kill", filter: { service: "shop" } });
-    await rig.reaches("shop", "sell", ({ status }) => status === "completed");
+    await harness.holdfast.admin.invocations.bulk({ action: "kill", filter: { service: "shop" } });
+    await harness.reaches("shop", "sell", ({ status }) => status === "completed");
     await pass(page, 10);
     await page.getByText("Nothing is open.").waitFor();
     await page.close();

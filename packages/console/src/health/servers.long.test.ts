@@ -11,7 +11,7 @@ import {
 } from "@holdfast/testkit";
 
 import { IN_BROWSER } from "../testing/browser.ts";
-import { ConsoleRig, TOKENS, TOKEN_SETTINGS } from "../testing/console-rig.ts";
+import { ConsoleHarness, TOKENS, TOKEN_SETTINGS } from "../testing/console-harness.ts";
 import { sampleServices } from "../testing/sample-services.ts";
 import { press } from "../testing/tabs.ts";
 
@@ -26,8 +26,9 @@ describe("the servers of a cluster", options, () => {
     database = await PostgresServer.start();
   });
   const settings = () => ({ "log.url": database.url() });
-  const rig = new ConsoleRig(sampleServices, settings);
-  const leading = async (): Promise<string> => (await rig.holdfast.admin.cluster()).servers[0]?.name ?? "";
+  const harness = new ConsoleHarness(sampleServices, settings);
+  const leading = async (): Promise<string> =>
+    (await harness.holdfast.admin.cluster()).servers[0]?.name ?? "";
 
   before(async () => {
     second = await EngineProcess.start({
@@ -35,7 +36,7 @@ describe("the servers of a cluster", options, () => {
       settings: settings(),
       environment: TOKEN_SETTINGS,
     });
-    await until(async () => (await rig.holdfast.admin.cluster()).servers.length === 2);
+    await until(async () => (await harness.holdfast.admin.cluster()).servers.length === 2);
   });
   after(async () => {
     await second.kill();
@@ -44,7 +45,7 @@ describe("the servers of a cluster", options, () => {
   });
 
   test("a viewer sees who leads, and nothing to press", async () => {
-    const page = await rig.open("/health", TOKENS["vera:viewer"]);
+    const page = await harness.open("/health", TOKENS["vera:viewer"]);
     const rows = page.locator(".servers li");
     await rows.filter({ hasText: "Follows since" }).waitFor();
     assert.match(await rows.first().innerText(), new RegExp(`^${await leading()}\\s+Leads since `));
@@ -53,7 +54,7 @@ describe("the servers of a cluster", options, () => {
 
   test("an operator lets another one lead, and the page goes on", async () => {
     const before = await leading();
-    const page = await rig.open("/health", TOKENS["otto:operator"]);
+    const page = await harness.open("/health", TOKENS["otto:operator"]);
     await press(page, "Let another server lead…");
     await page.getByLabel("Why").fill("a new disk");
     await press(page, "Hand over");
@@ -61,11 +62,11 @@ describe("the servers of a cluster", options, () => {
     const next = await leading();
     assert.notEqual(next, before);
     await page.locator(".servers li", { hasText: "Leads since" }).filter({ hasText: next }).waitFor();
-    const { items } = await rig.holdfast.admin.audit({ action: "hand over" });
+    const { items } = await harness.holdfast.admin.audit({ action: "hand over" });
     assert.deepEqual([items[0]?.name, items[0]?.target, items[0]?.reason], ["otto", before, "a new disk"]);
   });
 
   test("are not hard to read, to hear, or wider than the window", async () => {
-    await rig.checkUse(["/health"]);
+    await harness.checkUse(["/health"]);
   });
 });

@@ -8,7 +8,7 @@ import type { Page } from "playwright-core";
 import { z } from "zod";
 
 import { IN_BROWSER } from "../testing/browser.ts";
-import { ConsoleRig } from "../testing/console-rig.ts";
+import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 import { heading, press } from "../testing/tabs.ts";
 
@@ -28,10 +28,10 @@ const deploy = workflow("deploy", { promises: { approval: z.boolean() } }, async
 const services: readonly Servable[] = [bank, deploy];
 
 describe("many invocations in the console", IN_BROWSER, () => {
-  const rig = new ConsoleRig(services);
+  const harness = new ConsoleHarness(services);
 
   const statuses = async (): Promise<readonly string[]> => {
-    const { items } = await rig.holdfast.admin.invocations.list({ service: "bank", handler: "charge" });
+    const { items } = await harness.holdfast.admin.invocations.list({ service: "bank", handler: "charge" });
     return items.map(({ status }) => status).toSorted();
   };
   const choose = (page: Page, row: number) =>
@@ -41,14 +41,14 @@ describe("many invocations in the console", IN_BROWSER, () => {
       .check();
 
   before(async () => {
-    for (let index = 0; index < FAILING; index++) await rig.send(["bank", "charge"]);
-    await rig.send(["deploy", HOSTILE, "run"]);
-    await rig.holdfast.send(bank.later, undefined, { delay: "2h" });
+    for (let index = 0; index < FAILING; index++) await harness.send(["bank", "charge"]);
+    await harness.send(["deploy", HOSTILE, "run"]);
+    await harness.holdfast.send(bank.later, undefined, { delay: "2h" });
     await until(async () => (await statuses()).every((status) => status === "backing-off"), "the failures");
   });
 
   test("selected rows are paused and resumed at once, and others stay as they are", async () => {
-    const page = await rig.open("/invocations?reason=retry");
+    const page = await harness.open("/invocations?reason=retry");
     await heading(page, "6 invocations");
     await choose(page, 0);
     await choose(page, 2);
@@ -62,7 +62,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
   });
 
   test("the overview resumes all that are paused, after it has said how many", async () => {
-    const page = await rig.open("/");
+    const page = await harness.open("/");
     await page
       .getByRole("link", { name: /bank\/charge/ })
       .first()
@@ -78,7 +78,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
   });
 
   test("all that match are tried again once the cause is mended", async () => {
-    const page = await rig.open("/invocations?reason=retry&service=bank");
+    const page = await harness.open("/invocations?reason=retry&service=bank");
     await heading(page, "6 invocations");
     await choose(page, 0);
     isMended = true;
@@ -90,7 +90,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
   });
 
   test("single keys move, select, open and find, and can be turned off", async () => {
-    const page = await rig.open("/invocations?service=bank");
+    const page = await harness.open("/invocations?service=bank");
     await heading(page, "7 invocations");
     await page.getByRole("row", { name: /bank/ }).nth(1).waitFor();
     for (const key of ["j", "j", "x", "k", "x"]) await page.keyboard.press(key);
@@ -112,7 +112,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
   });
 
   test("a list is sorted by a text, and kept under a name by the browser", async () => {
-    const page = await rig.open("/invocations");
+    const page = await harness.open("/invocations");
     await heading(page, "8 invocations");
     await press(page, "Target");
     const services = (): Promise<string[]> => page.locator("tbody .of bdi:first-of-type").allTextContents();
@@ -135,7 +135,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
   });
 
   test("the starts of delayed calls are moved from the list, and the calls cancelled", async () => {
-    const page = await rig.open("/invocations?reason=scheduled");
+    const page = await harness.open("/invocations?reason=scheduled");
     await heading(page, "1 invocation");
     await choose(page, 0);
     await press(page, "Move the start…");
@@ -146,16 +146,16 @@ describe("many invocations in the console", IN_BROWSER, () => {
     await question.getByLabel("Start them in").fill("7d");
     await yes.click();
     await page.getByText("1 moved.").waitFor();
-    const { scheduledAt = "" } = await rig.find("bank", "later");
+    const { scheduledAt = "" } = await harness.find("bank", "later");
     assert.ok(Date.parse(scheduledAt) - Date.now() > 6 * 86_400_000);
     await press(page, "Cancel…");
     await press(page, "Cancel 1");
     await page.getByText("1 cancelled.").waitFor();
-    assert.equal((await rig.find("bank", "later")).status, "completed");
+    assert.equal((await harness.find("bank", "later")).status, "completed");
   });
 
   test("has nothing that is hard to read or to hear while rows are selected and a question is open", async () => {
-    await rig.checkUse(["/", "/invocations?sort=reason"], async (page, path) => {
+    await harness.checkUse(["/", "/invocations?sort=reason"], async (page, path) => {
       if (path === "/") return;
       await page.getByRole("checkbox").nth(1).check();
       await page

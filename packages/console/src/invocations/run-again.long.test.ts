@@ -5,7 +5,7 @@ import { before, describe, test } from "node:test";
 import { service, TerminalError, workflow, type Servable } from "@holdfast/sdk";
 
 import { IN_BROWSER } from "../testing/browser.ts";
-import { ConsoleRig } from "../testing/console-rig.ts";
+import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 import { heading, press } from "../testing/tabs.ts";
 
@@ -41,19 +41,19 @@ const bills = service(
 const services: readonly Servable[] = [release, orders, bills];
 
 describe("running again in the console", IN_BROWSER, () => {
-  const rig = new ConsoleRig(services);
+  const harness = new ConsoleHarness(services);
   let released: string;
   let ordered: string;
 
   before(async () => {
-    released = await rig.send(["release", HOSTILE, "run"]);
-    ordered = await rig.send(["orders", "place"]);
-    await rig.reaches("release", "run", ({ result }) => result === "failure");
-    await rig.reaches("orders", "place", ({ result }) => result === "failure");
+    released = await harness.send(["release", HOSTILE, "run"]);
+    ordered = await harness.send(["orders", "place"]);
+    await harness.reaches("release", "run", ({ result }) => result === "failure");
+    await harness.reaches("orders", "place", ({ result }) => result === "failure");
   });
 
   test("its dialogs and the comparison are not hard to read, to hear, or wider than the window", async () => {
-    await rig.checkUse(
+    await harness.checkUse(
       [
         `/invocations/${ordered}`,
         `/invocations/${released}/compare`,
@@ -70,7 +70,7 @@ describe("running again in the console", IN_BROWSER, () => {
 
   test("a failed workflow runs again from its failed step with one click", async () => {
     broken.delete("migrate");
-    const page = await rig.open(`/invocations/${released}`);
+    const page = await harness.open(`/invocations/${released}`);
     await press(page, "Run again from the failed step");
     await heading(page, /^Done after/);
     assert.deepEqual(Object.fromEntries(executed), {
@@ -80,7 +80,7 @@ describe("running again in the console", IN_BROWSER, () => {
       reserve: 1,
       charge: 1,
     });
-    assert.equal((await rig.find("release", "run")).restartedFrom, released);
+    assert.equal((await harness.find("release", "run")).restartedFrom, released);
 
     await page.getByRole("link", { name: "Compare…" }).click();
     await page.getByRole("link", { name: /^The run before/ }).click();
@@ -91,16 +91,16 @@ describe("running again in the console", IN_BROWSER, () => {
   });
 
   test("what would be repeated is shown before, and can be left", async () => {
-    const page = await rig.open(`/invocations/${ordered}`);
+    const page = await harness.open(`/invocations/${ordered}`);
     await press(page, "Run again from the failed step");
     const dialog = page.getByRole("dialog", { name: "Run this again from the failed step?" });
     await dialog.getByText("Step `charge` failed, and step `reserve` was undone.").waitFor();
     await press(dialog, "Leave it");
-    assert.equal((await rig.find("orders", "place")).id, ordered);
+    assert.equal((await harness.find("orders", "place")).id, ordered);
   });
 
   test("a run goes on with another result of a step", async () => {
-    const page = await rig.open(`/invocations/${ordered}`);
+    const page = await harness.open(`/invocations/${ordered}`);
     await page.getByText("step charge").first().click();
     await press(page, "Edit the result and restart…");
     const dialog = page.getByRole("dialog", { name: "Go on with another result of step charge?" });
@@ -117,7 +117,7 @@ describe("running again in the console", IN_BROWSER, () => {
 
   test("a run begins again from any of its steps", async () => {
     broken.clear();
-    const page = await rig.open(`/invocations/${ordered}`);
+    const page = await harness.open(`/invocations/${ordered}`);
     await page.getByText("step reserve").first().click();
     await press(page, "Restart from here…");
     await page.getByRole("dialog", { name: "Run this again from step reserve?" }).waitFor();
@@ -127,8 +127,8 @@ describe("running again in the console", IN_BROWSER, () => {
   });
 
   test("a paused run's step is given its result, and a text that is no JSON is not taken", async () => {
-    const id = await rig.send(["bills", "pay"]);
-    const page = await rig.open(`/invocations/${id}`);
+    const id = await harness.send(["bills", "pay"]);
+    const page = await harness.open(`/invocations/${id}`);
     const give = async (text: string): Promise<void> => {
       await press(page, "Give a step its result…");
       await page.getByLabel("Result, as JSON").fill(text);
@@ -137,6 +137,6 @@ describe("running again in the console", IN_BROWSER, () => {
     await give("paid");
     await page.getByText("paid is not JSON").waitFor();
     await give('"paid"');
-    assert.equal(await rig.holdfast.invocation(id).attach(), "paid");
+    assert.equal(await harness.holdfast.invocation(id).attach(), "paid");
   });
 });

@@ -6,7 +6,7 @@ import { describe, test } from "node:test";
 import { service } from "@holdfast/sdk";
 
 import { IN_BROWSER } from "../testing/browser.ts";
-import { ConsoleRig } from "../testing/console-rig.ts";
+import { ConsoleHarness } from "../testing/console-harness.ts";
 import { press } from "../testing/tabs.ts";
 
 const STATEMENT = `${"ä ".repeat(50_000)}the last line`;
@@ -22,12 +22,12 @@ const bills = service("bills", {
 });
 
 describe("a step in the console", IN_BROWSER, () => {
-  const rig = new ConsoleRig([bills]);
+  const harness = new ConsoleHarness([bills]);
 
   test("has its key and executions, and its result can be read and saved whole", async () => {
-    const id = await rig.send(["bills", "pay"]);
-    await rig.reaches("bills", "pay", ({ result }) => result === "success");
-    const page = await rig.open(`/invocations/${id}`);
+    const id = await harness.send(["bills", "pay"]);
+    await harness.reaches("bills", "pay", ({ result }) => result === "success");
+    const page = await harness.open(`/invocations/${id}`);
     await page.locator("summary", { hasText: "executed 2 times" }).click();
     await page.getByText(`Executed 2 times, with the idempotency key ${keys[0]}`).waitFor();
     assert.equal(await page.getByText("the last line").count(), 0);

@@ -6,7 +6,7 @@ import { handler, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { IN_BROWSER } from "../testing/browser.ts";
-import { ConsoleRig } from "../testing/console-rig.ts";
+import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 import { heading, press } from "../testing/tabs.ts";
 
@@ -24,19 +24,19 @@ const shop = service("shop", {
 });
 
 describe("tags and edits in the console", IN_BROWSER, () => {
-  const rig = new ConsoleRig([shop]);
+  const harness = new ConsoleHarness([shop]);
   const ids = new Map<string, string>();
 
   before(async () => {
     for (const customer of ["ada", "ada", "ada", "bob", "bob", ODD]) {
-      const id = await rig.send(["shop", "order"], { customer, zip: "bad" });
+      const id = await harness.send(["shop", "order"], { customer, zip: "bad" });
       ids.set(customer, id);
-      await assert.rejects(rig.holdfast.invocation(id).attach());
+      await assert.rejects(harness.holdfast.invocation(id).attach());
     }
   });
 
   test("failures and counts name the values of a tag, and each leads to its list", async () => {
-    const page = await rig.open("/failures");
+    const page = await harness.open("/failures");
     const top = async (name) => (await page.getByRole("link", { name, exact: true }).boundingBox()).y;
     assert.equal(await top("ada"), await top("bob"), "values stand in one line");
     await page.getByRole("link", { name: /,a=b$/ }).click();
@@ -49,11 +49,11 @@ describe("tags and edits in the console", IN_BROWSER, () => {
   });
 
   test("a long value makes no page hard to read, to hear, or wider than the window", async () => {
-    await rig.checkUse(["/failures", "/invocations", `/invocations/${ids.get(ODD)}`]);
+    await harness.checkUse(["/failures", "/invocations", `/invocations/${ids.get(ODD)}`]);
   });
 
   test("many get another input, but only after their plan was shown", async () => {
-    const page = await rig.open("/invocations?tags=customer%3Dada");
+    const page = await harness.open("/invocations?tags=customer%3Dada");
     await page.locator("tbody tr").first().waitFor();
     await page.getByRole("checkbox").first().check();
     await press(page, "Run again from the failed step…");
@@ -81,7 +81,7 @@ describe("tags and edits in the console", IN_BROWSER, () => {
   });
 
   test("one gets another input, after its changes were shown", async () => {
-    const page = await rig.open(`/invocations/${ids.get("bob")}`);
+    const page = await harness.open(`/invocations/${ids.get("bob")}`);
     await press(page, "Edit the input…");
     const dialog = page.getByRole("dialog", { name: "Run this again with another input?" });
     await dialog.getByText("Done again").waitFor();

@@ -6,19 +6,19 @@ import { connect } from "@holdfast/client";
 import { until } from "@holdfast/testkit";
 
 import { IN_BROWSER } from "../testing/browser.ts";
-import { ConsoleRig, TOKENS } from "../testing/console-rig.ts";
+import { ConsoleHarness, TOKENS } from "../testing/console-harness.ts";
 import { HOSTILE, sampleServices } from "../testing/sample-services.ts";
 import { heading, press } from "../testing/tabs.ts";
 
 describe("jobs and who did what", IN_BROWSER, () => {
-  const rig = new ConsoleRig(sampleServices);
+  const harness = new ConsoleHarness(sampleServices);
   let job: string;
 
   before(async () => {
-    await rig.send(["bank", "add"], 1);
-    await rig.send(["shop", HOSTILE, "open"]);
-    await rig.reaches("bank", "add", ({ status }) => status === "completed");
-    const { adminUrl, ingressUrl } = rig.server;
+    await harness.send(["bank", "add"], 1);
+    await harness.send(["shop", HOSTILE, "open"]);
+    await harness.reaches("bank", "add", ({ status }) => status === "completed");
+    const { adminUrl, ingressUrl } = harness.server;
     const otto = connect({ url: ingressUrl, adminUrl, adminToken: TOKENS["otto:operator"] }).admin;
     const { invocations } = otto.because(`the shop is closed ${HOSTILE}`);
     ({ id: job } = await invocations.bulk({
@@ -30,30 +30,30 @@ describe("jobs and who did what", IN_BROWSER, () => {
 
   test("are not hard to read, to hear, or wider than the window", async () => {
     const paths = ["/jobs", `/jobs/${job}`, "/audit", "/audit?name=nobody", "/jobs/bulk_none"];
-    await rig.checkUse(paths);
+    await harness.checkUse(paths);
   });
 
   test("a job has its numbers, its reason, and a line for each that was refused", async () => {
-    const page = await rig.open("/jobs");
+    const page = await harness.open("/jobs");
     await heading(page, "No job runs");
     await page.getByRole("link", { name: "Kill 2 invocations" }).click();
     await heading(page, "Kill 2 invocations");
     await page.getByText("Done, 1 refused").waitFor();
     await page.getByText("otto", { exact: true }).waitFor();
     assert.equal(await page.locator("img").count(), 0);
-    const { id } = await rig.find("bank", "add");
+    const { id } = await harness.find("bank", "add");
     await page.getByRole("link", { name: id }).click();
     await heading(page, /^Done after/);
   });
 
   test("a reason that is given in a dialog is in the record, with the name", async () => {
-    const { id } = await rig.find("bank", "add");
-    const page = await rig.open(`/invocations/${id}`, TOKENS["otto:operator"]);
+    const { id } = await harness.find("bank", "add");
+    const page = await harness.open(`/invocations/${id}`, TOKENS["otto:operator"]);
     await press(page, "Run again…");
     const dialog = page.getByRole("dialog", { name: /^Run this again/ });
     await dialog.getByLabel("Why").fill("the bank was closed");
     await press(page, "Run it again");
-    await rig.reaches("bank", "add", ({ restartedFrom }) => restartedFrom === id);
+    await harness.reaches("bank", "add", ({ restartedFrom }) => restartedFrom === id);
     await page.getByRole("link", { name: "Who did what" }).click();
     await heading(page, /changes$/);
     await page.getByLabel("Target, id or reason").fill("bank was closed");

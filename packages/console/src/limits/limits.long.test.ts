@@ -6,7 +6,7 @@ import { service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { IN_BROWSER } from "../testing/browser.ts";
-import { ConsoleRig } from "../testing/console-rig.ts";
+import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 import { heading, press } from "../testing/tabs.ts";
 
@@ -16,11 +16,11 @@ const builds = service("builds", {
 });
 
 describe("limits in the console", IN_BROWSER, () => {
-  const rig = new ConsoleRig([builds]);
+  const harness = new ConsoleHarness([builds]);
 
   test("a rule is set, and the page counts who waits for it", async () => {
-    const { limitRules, services } = rig.holdfast.admin;
-    const page = await rig.open("/limits");
+    const { limitRules, services } = harness.holdfast.admin;
+    const page = await harness.open("/limits");
     await heading(page, "Nothing limits how many invocations run at once");
     await press(page, "Add a rule…");
     const form = page.getByRole("form", { name: "Add a rule" });
@@ -41,8 +41,8 @@ describe("limits in the console", IN_BROWSER, () => {
   });
 
   test("a change of a rule that somebody else has changed says so", async () => {
-    const { limitRules } = rig.holdfast.admin;
-    const page = await rig.open("/limits");
+    const { limitRules } = harness.holdfast.admin;
+    const page = await harness.open("/limits");
     await press(page, "Change the rule tenant-1");
     const form = page.getByRole("form", { name: "Change the rule tenant-1" });
     await form.getByLabel("How many run at once").fill("3");
@@ -58,14 +58,14 @@ describe("limits in the console", IN_BROWSER, () => {
   });
 
   test("a handler gets a rate; its service is paused, which every page says, and goes on with that rate", async () => {
-    const page = await rig.open("/limits");
+    const page = await harness.open("/limits");
     await press(page, "Add a rule…");
     const form = page.getByRole("form", { name: "Add a rule" });
     await form.getByLabel("Or a handler").fill("builds/*");
     await form.getByLabel("Rate").first().fill("5/m");
     await press(form, "Save");
     await page.getByText("5/1m").waitFor();
-    const other = await rig.open("/services/builds");
+    const other = await harness.open("/services/builds");
     await press(other, "Pause its calls…");
     await other.getByLabel("Why").fill("the compiler is broken");
     await press(other.getByRole("form", { name: "Pause calls" }), "Pause");
@@ -73,13 +73,13 @@ describe("limits in the console", IN_BROWSER, () => {
     await other.getByRole("link", { name: "See what waits" }).click();
     await press(page, "Resume builds/*");
     await page.getByText("builds/* goes on.").waitFor();
-    assert.equal((await rig.holdfast.admin.limitRules.list())[0]?.rate, "5/1m");
+    assert.equal((await harness.holdfast.admin.limitRules.list())[0]?.rate, "5/1m");
   });
 
   test("no page is hard to read, to hear, or wider than the window", async () => {
-    await rig.holdfast.admin.limitRules.set({ pattern: "*/*", concurrency: 5, description: HOSTILE });
-    await rig.holdfast.admin.limitRules.pause({ handler: "builds", because: HOSTILE });
-    await rig.checkUse(["/limits"], async (page) => {
+    await harness.holdfast.admin.limitRules.set({ pattern: "*/*", concurrency: 5, description: HOSTILE });
+    await harness.holdfast.admin.limitRules.pause({ handler: "builds", because: HOSTILE });
+    await harness.checkUse(["/limits"], async (page) => {
       await press(page, "Add a rule…");
     });
   });

@@ -9,7 +9,7 @@ import { until } from "@holdfast/testkit";
 import * as restate from "@restatedev/restate-sdk";
 
 import { IN_BROWSER } from "../testing/browser.ts";
-import { ConsoleRig } from "../testing/console-rig.ts";
+import { ConsoleHarness } from "../testing/console-harness.ts";
 import { failedCommands } from "../testing/same-outside.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 import { heading, press } from "../testing/tabs.ts";
@@ -39,7 +39,7 @@ const ring = restate.object({
 });
 
 describe("objects in the console", IN_BROWSER, () => {
-  const rig = new ConsoleRig([bank, cart]);
+  const harness = new ConsoleHarness([bank, cart]);
   const others = createServer(restate.createEndpointHandler({ services: [ring], logger: () => {} }));
 
   before(async () => {
@@ -47,14 +47,14 @@ describe("objects in the console", IN_BROWSER, () => {
       others.listen(0, "127.0.0.1", resolve);
     });
     const { port } = others.address() as AddressInfo;
-    await rig.holdfast.admin.deployments.register({ url: `http://127.0.0.1:${port}` });
-    for (const key of ["ada", "ada", "ada", HOSTILE, HOSTILE]) await rig.send(["cart", key, "pay"]);
-    await rig.send(["cart", "bob", "fill"], { count: 7, [HOSTILE]: HOSTILE });
-    await rig.send(["cart", "large", "fillLarge"]);
-    await rig.send(["ring", "a", "follow"], ["b", "c", "a"]);
-    await rig.reaches("bank", "charge", ({ retryCount }) => retryCount > 0);
+    await harness.holdfast.admin.deployments.register({ url: `http://127.0.0.1:${port}` });
+    for (const key of ["ada", "ada", "ada", HOSTILE, HOSTILE]) await harness.send(["cart", key, "pay"]);
+    await harness.send(["cart", "bob", "fill"], { count: 7, [HOSTILE]: HOSTILE });
+    await harness.send(["cart", "large", "fillLarge"]);
+    await harness.send(["ring", "a", "follow"], ["b", "c", "a"]);
+    await harness.reaches("bank", "charge", ({ retryCount }) => retryCount > 0);
     await until(
-      async () => (await rig.holdfast.admin.state.queue("ring", "a")).queued === 1,
+      async () => (await harness.holdfast.admin.state.queue("ring", "a")).queued === 1,
       "the circle is closed",
     );
   });
@@ -62,9 +62,9 @@ describe("objects in the console", IN_BROWSER, () => {
 
   test("no page is hard to read, to hear, or wider than the window", async () => {
     const keys = [HOSTILE, "large", "nobody"].map((key) => `/objects/cart/${encodeURIComponent(key)}`);
-    const { id } = await rig.find("cart", "pay");
+    const { id } = await harness.find("cart", "pay");
     const paths = ["/objects", "/objects?prefix=none", ...keys, "/objects/ring/a", `/invocations/${id}`];
-    await rig.checkUse(paths, async (page, path) => {
+    await harness.checkUse(paths, async (page, path) => {
       if (path.endsWith("/nobody")) await press(page, "Add an entry…");
     });
   });
@@ -78,11 +78,11 @@ describe("objects in the console", IN_BROWSER, () => {
       "/services/cart",
       "/limits",
     ];
-    assert.deepEqual(await failedCommands(rig, paths), []);
+    assert.deepEqual(await failedCommands(harness, paths), []);
   });
 
   test("somebody new finds who holds a key, from the overview on", async () => {
-    const page = await rig.open("/");
+    const page = await harness.open("/");
     await page.getByRole("link", { name: "Who holds it" }).click();
     await heading(page, /keys have a queue, and in the longest 2 wait/);
     await page.getByLabel("Find a key").fill("ad");
@@ -92,7 +92,7 @@ describe("objects in the console", IN_BROWSER, () => {
     await page
       .getByText(/`cart\/ada` is held by cart\/ada\/pay, which waits for bank\/charge, whose step/)
       .waitFor();
-    const { blockedBy } = await rig.holdfast.admin.state.queue("cart", "ada");
+    const { blockedBy } = await harness.holdfast.admin.state.queue("cart", "ada");
     assert.equal(
       await page.getByRole("link", { name: "bank/charge" }).getAttribute("href"),
       `#/invocations/${blockedBy?.chain.at(-1)?.invocation.id}`,
@@ -100,12 +100,12 @@ describe("objects in the console", IN_BROWSER, () => {
   });
 
   test("one that waits leads to who holds its key, and to the cause", async () => {
-    const { items } = await rig.holdfast.admin.invocations.list({
+    const { items } = await harness.holdfast.admin.invocations.list({
       status: ["queued"],
       service: "cart",
       key: "ada",
     });
-    const page = await rig.open(`/invocations/${items[0]?.id}`);
+    const page = await harness.open(`/invocations/${items[0]?.id}`);
     await page.getByRole("heading", { name: "Who blocks whom" }).waitFor();
     assert.deepEqual(await page.locator(".blockers a").allInnerTexts(), ["cart/ada/pay", "bank/charge"]);
     await page.getByRole("link", { name: "ada", exact: true }).click();
@@ -113,17 +113,17 @@ describe("objects in the console", IN_BROWSER, () => {
   });
 
   test("a deadlock is shown as a ring, which ends when one is killed", async () => {
-    const page = await rig.open("/objects/ring/a");
+    const page = await harness.open("/objects/ring/a");
     await page.getByText(/: a deadlock, until one of them is cancelled or killed$/).waitFor();
     assert.equal(await page.locator(".blockers .ring").count(), await page.locator(".blockers li").count());
-    const { blockedBy } = await rig.holdfast.admin.state.queue("ring", "a");
-    await rig.holdfast.admin.invocations.kill(blockedBy?.chain.at(-1)?.invocation.id ?? "");
+    const { blockedBy } = await harness.holdfast.admin.state.queue("ring", "a");
+    await harness.holdfast.admin.invocations.kill(blockedBy?.chain.at(-1)?.invocation.id ?? "");
     await heading(page, "Nobody holds this key");
   });
 
   test("an entry is changed with the version that was read, and a conflict shows both", async () => {
-    const { state } = rig.holdfast.admin;
-    const page = await rig.open("/objects/cart/bob");
+    const { state } = harness.holdfast.admin;
+    const page = await harness.open("/objects/cart/bob");
     await press(page, "Change count");
     const value = page.getByLabel("count as JSON");
     assert.equal(await value.inputValue(), "7");
@@ -149,7 +149,7 @@ describe("objects in the console", IN_BROWSER, () => {
   });
 
   test("a value of ten million characters does not stop the page", async () => {
-    const page = await rig.open("/objects/cart/large");
+    const page = await harness.open("/objects/cart/large");
     await page.getByText("the beginning of 10,000,002 bytes").waitFor();
     await page.getByText("It is too long to be changed here").waitFor();
     assert.ok((await page.content()).length < 1_000_000);

@@ -6,7 +6,7 @@ import { handler, service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { IN_BROWSER } from "../testing/browser.ts";
-import { ConsoleRig } from "../testing/console-rig.ts";
+import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 import { heading, press } from "../testing/tabs.ts";
 
@@ -15,11 +15,11 @@ const reports = service("reports", {
 });
 
 describe("schedules in the console", IN_BROWSER, () => {
-  const rig = new ConsoleRig([reports]);
+  const harness = new ConsoleHarness([reports]);
 
   test("one is created, run, paused, backfilled and deleted", async () => {
-    const { schedules } = rig.holdfast.admin;
-    const page = await rig.open("/schedules");
+    const { schedules } = harness.holdfast.admin;
+    const page = await harness.open("/schedules");
     await heading(page, "1 schedule");
     await press(page, "Add a schedule…");
     await page.getByLabel("Name").fill("yearly");
@@ -60,7 +60,7 @@ describe("schedules in the console", IN_BROWSER, () => {
   });
 
   test("no page is hard to read, to hear, or wider than the window", async () => {
-    const { schedules } = rig.holdfast.admin;
+    const { schedules } = harness.holdfast.admin;
     await schedules.create("w".repeat(200), reports.nightly, {
       every: "1d",
       description: HOSTILE,
@@ -75,7 +75,7 @@ describe("schedules in the console", IN_BROWSER, () => {
       "/schedules/reports%2Fnightly",
       `/schedules/${"w".repeat(200)}`,
     ];
-    await rig.checkUse(paths, async (page, path) => {
+    await harness.checkUse(paths, async (page, path) => {
       if (path !== "/schedules") await press(page, path.includes("?") ? "Add a schedule…" : "Backfill…");
     });
   });

@@ -7,7 +7,7 @@ import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { IN_BROWSER } from "../testing/browser.ts";
-import { ConsoleRig } from "../testing/console-rig.ts";
+import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE, sampleServices } from "../testing/sample-services.ts";
 import { heading, press } from "../testing/tabs.ts";
 
@@ -29,68 +29,68 @@ const box = object("box", { open: async (ctx) => ctx.key });
 const flow = workflow("flow", async (_ctx, text: string) => text);
 
 describe("services in the console", IN_BROWSER, () => {
-  const rig = new ConsoleRig([mail("old"), box, flow, ...sampleServices]);
+  const harness = new ConsoleHarness([mail("old"), box, flow, ...sampleServices]);
   let newer: ServedEndpoint;
   before(async () => {
-    newer = await rig.serve([mail("new")]);
-    await rig.send(["mail", "wait"]);
-    await rig.reaches("mail", "wait", ({ status }) => status !== "ready");
+    newer = await harness.serve([mail("new")]);
+    await harness.send(["mail", "wait"]);
+    await harness.reaches("mail", "wait", ({ status }) => status !== "ready");
   });
 
   test("a new version is registered after the page has said what changes", async () => {
-    const page = await rig.open("/services");
+    const page = await harness.open("/services");
     await press(page, "Register a deployment…");
     const form = page.getByRole("form", { name: "Register a deployment" });
     await form.getByLabel("Address of the handlers").fill(newer.url);
     await press(form, "See what would change");
     await form.getByText("mail changes").waitFor();
     await form.getByText("more handlers: extra").waitFor();
-    assert.equal((await rig.holdfast.admin.deployments.list()).length, 1);
+    assert.equal((await harness.holdfast.admin.deployments.list()).length, 1);
     await press(form, "Register it");
     await page.getByText(/^Registered: dp_1/).waitFor();
-    assert.equal((await rig.holdfast.admin.deployments.list()).length, 2);
+    assert.equal((await harness.holdfast.admin.deployments.list()).length, 2);
   });
 
   test("new calls are led back to the earlier version, and what is lost by that is said first", async () => {
-    const page = await rig.open("/services");
+    const page = await harness.open("/services");
     await press(page, "Roll back to this…");
     const question = page.getByRole("dialog");
     await question.getByText("Handler mail/extra would disappear.").waitFor();
     await question.getByLabel("Why").fill("mails bounce");
     await press(question, "Roll back anyway");
     await question.getByRole("heading", { name: "mail is rolled back" }).waitFor();
-    const { handlers } = await rig.holdfast.admin.services.get("mail");
+    const { handlers } = await harness.holdfast.admin.services.get("mail");
     assert.ok(!handlers.some(({ name }) => name === "extra"));
-    assert.equal((await rig.holdfast.admin.audit()).items[0]?.reason, "mails bounce");
+    assert.equal((await harness.holdfast.admin.audit()).items[0]?.reason, "mails bounce");
     // The other way there is nothing to lose.
     await press(question, "Undo…");
     await question.getByLabel("Why").fill("it was the provider");
     await press(question, "Roll back");
     await until(
       async () =>
-        (await rig.holdfast.admin.services.get("mail")).handlers.some(({ name }) => name === "extra"),
+        (await harness.holdfast.admin.services.get("mail")).handlers.some(({ name }) => name === "extra"),
       "the newer version",
     );
   });
 
   test("a deployment in use is removed only after the page has said what would be lost", async () => {
-    const page = await rig.open("/services");
+    const page = await harness.open("/services");
     await page.getByRole("button", { name: "Remove…" }).first().click();
     const question = page.getByRole("region", { name: /^Remove dp_1/ });
     await question.getByText(/is in use: .*1 live invocation is bound to it/).waitFor();
     await press(question, "Leave it");
-    assert.equal((await rig.holdfast.admin.deployments.list()).length, 2);
+    assert.equal((await harness.holdfast.admin.deployments.list()).length, 2);
   });
 
   test("an old deployment shows how much of its work is done, and goes when all is", async () => {
-    const { admin } = rig.holdfast;
+    const { admin } = harness.holdfast;
     const solo = service("solo", { nap: async (ctx) => ctx.sleep("1h"), blink: async () => {} });
-    const first = await rig.deploy([solo]);
-    const nap = await rig.send(["solo", "nap"]);
-    await rig.send(["solo", "blink"]);
-    await rig.reaches("solo", "blink", ({ status }) => status === "completed");
-    await rig.deploy([solo]);
-    const page = await rig.open("/services");
+    const first = await harness.deploy([solo]);
+    const nap = await harness.send(["solo", "nap"]);
+    await harness.send(["solo", "blink"]);
+    await harness.reaches("solo", "blink", ({ status }) => status === "completed");
+    await harness.deploy([solo]);
+    const page = await harness.open("/services");
     const old = page.getByRole("listitem").filter({ hasText: first });
     await old.getByText("1 of 2 have ended. It is drained when all have.").waitFor();
     await admin.invocations.kill(nap);
@@ -107,14 +107,14 @@ describe("services in the console", IN_BROWSER, () => {
           await ctx.sleep("1h");
         }),
       });
-    const first = await rig.deploy([billing(() => "pay")]);
+    const first = await harness.deploy([billing(() => "pay")]);
     for (const customer of ["ada", "<img src=x>"]) {
-      const id = await rig.send(["billing", "charge"], { customer });
-      await until(async () => (await rig.holdfast.admin.invocations.get(id)).status === "suspended");
+      const id = await harness.send(["billing", "charge"], { customer });
+      await until(async () => (await harness.holdfast.admin.invocations.get(id)).status === "suspended");
     }
     const guarded = (ctx, customer) => (customer !== "ada" || ctx.since("rename") ? "charge" : "pay");
-    const second = await rig.serve([billing(guarded, { versioning: "newest" })]);
-    const page = await rig.open("/services");
+    const second = await harness.serve([billing(guarded, { versioning: "newest" })]);
+    const page = await harness.open("/services");
     await press(page, "Register a deployment…");
     const form = page.getByRole("form", { name: "Register a deployment" });
     await form.getByLabel("Address of the handlers").fill(second.url);
@@ -123,7 +123,7 @@ describe("services in the console", IN_BROWSER, () => {
     await form.getByText("customer: <img src=x").waitFor();
     await press(form, "Register it");
     await page.getByText(/^Registered: dp_1/).waitFor();
-    await rig.holdfast.admin.deployments.remove(first, { force: true });
+    await harness.holdfast.admin.deployments.remove(first, { force: true });
     await page
       .getByRole("heading", { name: "1 invocation waits for a version that nobody serves" })
       .waitFor();
@@ -133,7 +133,7 @@ describe("services in the console", IN_BROWSER, () => {
   });
 
   test("a handler is called with the fields of its schema, and its result is shown", async () => {
-    const page = await rig.open("/services/mail");
+    const page = await harness.open("/services/mail");
     await heading(page, "mail has 4 handlers");
     await page.getByText("order", { exact: true }).click();
     await page.getByText("1m without work").waitFor();
@@ -150,7 +150,7 @@ describe("services in the console", IN_BROWSER, () => {
   });
 
   test("a call of a key starts later, and its start can be moved", async () => {
-    const page = await rig.open("/services/box");
+    const page = await harness.open("/services/box");
     const form = page.getByRole("form", { name: "Call open" });
     await form.getByLabel("Key", { exact: true }).fill(HOSTILE);
     await form.getByLabel("Start after").fill("soon");
@@ -166,7 +166,7 @@ describe("services in the console", IN_BROWSER, () => {
     await page.getByLabel("Start it in").fill("7d");
     await press(page, "Move it");
     await page.getByText("It starts in 7d.").waitFor();
-    const { scheduledAt = "", key } = await rig.find("box", "open");
+    const { scheduledAt = "", key } = await harness.find("box", "open");
     assert.ok(Date.parse(scheduledAt) - Date.now() > 6 * 86_400_000);
     assert.equal(key, HOSTILE);
     await press(page, "Start now");
@@ -174,7 +174,7 @@ describe("services in the console", IN_BROWSER, () => {
   });
 
   test("an input of nine million characters arrives", async () => {
-    const page = await rig.open("/services/mail");
+    const page = await harness.open("/services/mail");
     await page.getByText("size", { exact: true }).click();
     const form = page.getByRole("form", { name: "Call size" });
     await form.getByLabel("Input").evaluate((field: HTMLTextAreaElement, length) => {
@@ -187,7 +187,7 @@ describe("services in the console", IN_BROWSER, () => {
   });
 
   test("no page is hard to read, to hear, or wider than the window", async () => {
-    await rig.checkUse(
+    await harness.checkUse(
       ["/services", "/services/mail", "/services/box", "/services/nothing"],
       async (page, path) => {
         if (path === "/services/mail")
@@ -199,11 +199,13 @@ describe("services in the console", IN_BROWSER, () => {
   });
 
   test("after a roll back, what has failed for good is run again from the dialog", async () => {
-    await rig.deploy([service("fees", { take: () => "taken" })]);
-    await rig.deploy([service("fees", { take: () => Promise.reject(new TerminalError("no such tariff")) })]);
-    await rig.send(["fees", "take"]);
-    await rig.reaches("fees", "take", ({ result }) => result === "failure");
-    const page = await rig.open("/services/fees");
+    await harness.deploy([service("fees", { take: () => "taken" })]);
+    await harness.deploy([
+      service("fees", { take: () => Promise.reject(new TerminalError("no such tariff")) }),
+    ]);
+    await harness.send(["fees", "take"]);
+    await harness.reaches("fees", "take", ({ result }) => result === "failure");
+    const page = await harness.open("/services/fees");
     await press(page, "Roll back…");
     const dialog = page.getByRole("dialog");
     await dialog
@@ -213,6 +215,6 @@ describe("services in the console", IN_BROWSER, () => {
     await press(dialog, "Roll back");
     await press(dialog, "Run 1 again from the failed step");
     await dialog.getByText("1 of 1 run again.").waitFor();
-    await rig.reaches("fees", "take", ({ result }) => result === "success");
+    await harness.reaches("fees", "take", ({ result }) => result === "success");
   });
 });

@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import { before, describe, test } from "node:test";
 
 import { IN_BROWSER } from "../testing/browser.ts";
-import { ConsoleRig } from "../testing/console-rig.ts";
+import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE, sampleServices } from "../testing/sample-services.ts";
 import { heading, press } from "../testing/tabs.ts";
 
@@ -12,15 +12,15 @@ const ROWS = 5_000;
 const MANY = `WITH RECURSIVE n(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n WHERE x < ${ROWS}) SELECT x, 'row ' || x AS text FROM n`;
 
 describe("the pages for SQL and health", IN_BROWSER, () => {
-  const rig = new ConsoleRig(sampleServices);
+  const harness = new ConsoleHarness(sampleServices);
 
   before(async () => {
-    await rig.send(["shop", HOSTILE, "sell"]);
-    await rig.reaches("shop", "sell", ({ status }) => status === "completed");
+    await harness.send(["shop", HOSTILE, "sell"]);
+    await harness.reaches("shop", "sell", ({ status }) => status === "completed");
   });
 
   test("a statement is written with the names that are offered, and answered as a table", async () => {
-    const page = await rig.open("/sql");
+    const page = await harness.open("/sql");
     const field = page.getByLabel("Statement");
     await page.getByText("sys_invocation", { exact: true }).first().waitFor();
     await field.fill("");
@@ -39,7 +39,7 @@ describe("the pages for SQL and health", IN_BROWSER, () => {
   });
 
   test("thousands of rows stay quick, and all of them are saved", async () => {
-    const page = await rig.open(`/sql?${new URLSearchParams({ q: MANY }).toString()}`);
+    const page = await harness.open(`/sql?${new URLSearchParams({ q: MANY }).toString()}`);
     await heading(page, "5,000 rows");
     assert.ok((await page.getByRole("row").count()) < 200);
     const result = page.getByRole("region", { name: "Result" });
@@ -58,7 +58,7 @@ describe("the pages for SQL and health", IN_BROWSER, () => {
   });
 
   test("what cannot be answered says why, and the way out", async () => {
-    const page = await rig.open(
+    const page = await harness.open(
       `/sql?${new URLSearchParams({ q: "SELECT stats FROM sys_invocation" }).toString()}`,
     );
     await heading(page, "This cannot be answered");
@@ -69,7 +69,7 @@ describe("the pages for SQL and health", IN_BROWSER, () => {
   });
 
   test("health tells of the server's log, disk, versions and changed settings", async () => {
-    const page = await rig.open("/health");
+    const page = await harness.open("/health");
     await heading(page, "The server is healthy");
     for (const text of ["Checkpoint and the rest", "Log, durable to", /^admin\.token = /])
       await page.getByText(text).first().waitFor();
@@ -77,6 +77,6 @@ describe("the pages for SQL and health", IN_BROWSER, () => {
 
   test("are not hard to read, to hear, or wider than the window", async () => {
     const asked = new URLSearchParams({ q: "SELECT * FROM sys_invocation" }).toString();
-    await rig.checkUse(["/sql", `/sql?${asked}`, "/health"]);
+    await harness.checkUse(["/sql", `/sql?${asked}`, "/health"]);
   });
 });

@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 
-import { TOKEN, type ConsoleRig } from "./console-rig.ts";
+import { TOKEN, type ConsoleHarness } from "./console-harness.ts";
 import { heading } from "./tabs.ts";
 
 const PROGRAM = join(import.meta.dirname, "../../../cli/bin/holdfast.mjs");
@@ -11,11 +11,14 @@ const SHELL = `holdfast() { "${process.execPath}" "${PROGRAM}" "$@"; }; curl() {
 const environment = { ...process.env, HOLDFAST_TOKEN: TOKEN };
 
 /** Returns those that fail, with what they say. */
-export async function failedCommands(rig: ConsoleRig, paths: readonly string[]): Promise<readonly string[]> {
+export async function failedCommands(
+  harness: ConsoleHarness,
+  paths: readonly string[],
+): Promise<readonly string[]> {
   const failed: string[] = [];
-  const page = await rig.open("/");
+  const page = await harness.open("/");
   for (const path of paths) {
-    await page.goto(`${rig.server.adminUrl}/#${path}`);
+    await page.goto(`${harness.server.adminUrl}/#${path}`);
     await heading(page);
     const line = page.getByRole("region", { name: "The same from the command line" });
     for (const way of ["CLI", "SQL", "curl"]) {

@@ -5,19 +5,19 @@ import { ErrorBehavior, MessageType, type InvocationDetail } from "@holdfast/pro
 import { until } from "@holdfast/testkit";
 
 import { manifestOf, value } from "../engine/testing/fake-engine.ts";
-import { assertProblem, DEPLOYMENT } from "../ingress/testing/ingress-rig.ts";
-import { AdminRig } from "./testing/admin-rig.ts";
+import { assertProblem, DEPLOYMENT } from "../ingress/testing/ingress-harness.ts";
+import { AdminHarness } from "./testing/admin-harness.ts";
 
-let rig: AdminRig;
+let harness: AdminHarness;
 before(async () => {
-  rig = await AdminRig.start();
+  harness = await AdminHarness.start();
 });
-after(() => rig.close());
+after(() => harness.close());
 
 const hang = { service: "Greeter", handler: "hang" } as const;
 
 async function detail(id: string): Promise<InvocationDetail> {
-  const { status, json } = await rig.get(`/invocations/${id}`);
+  const { status, json } = await harness.get(`/invocations/${id}`);
   assert.equal(status, 200);
   return json as InvocationDetail;
 }
@@ -25,17 +25,17 @@ async function detail(id: string): Promise<InvocationDetail> {
 describe("deployments", () => {
   it("are registered once, described, and say when they are drained", async () => {
     const url = "http://localhost:7001/base/";
-    rig.engine.endpoints.set(
+    harness.engine.endpoints.set(
       "http://localhost:7001/base",
       manifestOf([{ name: "Fresh", kind: "service", handlers: [{ name: "a", kind: "plain" }] }]),
     );
-    const dry = await rig.send("POST", "/deployments", { url, dryRun: true });
+    const dry = await harness.send("POST", "/deployments", { url, dryRun: true });
     assert.deepEqual(
       [dry.status, dry.json.created, dry.json.dryRun, dry.json.deployment],
       [200, false, true, undefined],
     );
     assert.equal(dry.json.changes[0].change, "added");
-    const first = await rig.send("POST", "/deployments", {
+    const first = await harness.send("POST", "/deployments", {
       url,
       additionalHeaders: { "x-secret": "canary" },
     });
@@ -44,24 +44,24 @@ describe("deployments", () => {
     assert.doesNotMatch(first.text, /canary/);
     const { id } = first.json.deployment;
     assert.equal(first.headers.get("location"), `/deployments/${id}`);
-    const again = await rig.send("POST", "/deployments", { url });
+    const again = await harness.send("POST", "/deployments", { url });
     assert.deepEqual([again.status, again.json.created, again.json.deployment.id], [200, false, id]);
 
-    const running = await rig.invoke({ service: "Fresh", handler: "a" });
-    rig.engine.endpoints.set(
+    const running = await harness.invoke({ service: "Fresh", handler: "a" });
+    harness.engine.endpoints.set(
       "http://localhost:7002",
       manifestOf([{ name: "Fresh", kind: "service", handlers: [{ name: "b", kind: "plain" }] }]),
     );
-    const refused = await rig.send("POST", "/deployments", { url: "http://localhost:7002" });
+    const refused = await harness.send("POST", "/deployments", { url: "http://localhost:7002" });
     assertProblem(refused, 409, "breaking-change", "admin");
     assert.deepEqual(refused.json.details.changes[0].handlersRemoved, ["a"]);
-    await rig.send("POST", "/deployments", { url: "http://localhost:7002", breaking: true });
-    assert.equal((await rig.get(`/deployments/${id}`)).json.status, "draining");
-    assertProblem(await rig.send("DELETE", `/deployments/${id}`), 409, "deployment-in-use", "admin");
-    await rig.engine.propose({ kind: "kill", id: running });
-    assert.equal((await rig.get(`/deployments/${id.slice(0, 20)}`)).json.status, "drained");
-    assert.equal((await rig.send("DELETE", `/deployments/${id}`)).status, 200);
-    assertProblem(await rig.get(`/deployments/${id}`), 404, "deployment-not-found", "admin");
+    await harness.send("POST", "/deployments", { url: "http://localhost:7002", breaking: true });
+    assert.equal((await harness.get(`/deployments/${id}`)).json.status, "draining");
+    assertProblem(await harness.send("DELETE", `/deployments/${id}`), 409, "deployment-in-use", "admin");
+    await harness.engine.propose({ kind: "kill", id: running });
+    assert.equal((await harness.get(`/deployments/${id.slice(0, 20)}`)).json.status, "drained");
+    assert.equal((await harness.send("DELETE", `/deployments/${id}`)).status, 200);
+    assertProblem(await harness.get(`/deployments/${id}`), 404, "deployment-not-found", "admin");
   });
 
   it("say where new calls go: to a new address with the same handlers, and back only by force", async () => {
@@ -70,8 +70,8 @@ describe("deployments", () => {
     ]);
     const register = async (port, options = {}) => {
       const url = `http://localhost:${port}`;
-      rig.engine.endpoints.set(url, manifest);
-      const { deployment, changes } = (await rig.send("POST", "/deployments", { url, ...options })).json;
+      harness.engine.endpoints.set(url, manifest);
+      const { deployment, changes } = (await harness.send("POST", "/deployments", { url, ...options })).json;
       return { id: deployment.id, ...changes[0] };
     };
     const first = await register(7011);
@@ -83,36 +83,36 @@ describe("deployments", () => {
     assert.match(again.warnings[0], new RegExp(`still go to .*${second.id}.* activate ${first.id}`));
     const back = await register(7011, { force: true });
     assert.deepEqual([back.change, back.revision, back.warnings], ["updated", 3, []]);
-    assert.equal((await rig.get("/services/Twice")).json.deployment, first.id);
+    assert.equal((await harness.get("/services/Twice")).json.deployment, first.id);
   });
 
   it("can be removed by force", async () => {
-    rig.engine.endpoints.set(
+    harness.engine.endpoints.set(
       "http://localhost:7003",
       manifestOf([{ name: "Doomed", kind: "service", handlers: [{ name: "a", kind: "plain" }] }]),
     );
-    const { json } = await rig.send("POST", "/deployments", { url: "http://localhost:7003" });
-    await rig.invoke({ service: "Doomed", handler: "a" });
-    const removed = await rig.send("DELETE", `/deployments/${json.deployment.id}?force=true`);
+    const { json } = await harness.send("POST", "/deployments", { url: "http://localhost:7003" });
+    await harness.invoke({ service: "Doomed", handler: "a" });
+    const removed = await harness.send("DELETE", `/deployments/${json.deployment.id}?force=true`);
     assert.deepEqual([removed.status, removed.json.invocationsLeft], [200, 1]);
   });
 
   it("are shown as unreachable when they are", async () => {
-    rig.engine.healthNow = { deploymentsUnreachable: [DEPLOYMENT] };
-    assert.equal((await rig.get(`/deployments/${DEPLOYMENT}`)).json.reachability.status, "unreachable");
-    const id = await rig.invoke(hang);
+    harness.engine.healthNow = { deploymentsUnreachable: [DEPLOYMENT] };
+    assert.equal((await harness.get(`/deployments/${DEPLOYMENT}`)).json.reachability.status, "unreachable");
+    const id = await harness.invoke(hang);
     assert.equal((await detail(id)).waitingFor?.[0]?.kind, "deployment");
-    assert.equal((await rig.get("/health")).json.problems[0].code, "deployment-unavailable");
-    rig.engine.healthNow = {};
+    assert.equal((await harness.get("/health")).json.problems[0].code, "deployment-unavailable");
+    harness.engine.healthNow = {};
   });
 });
 
 describe("services", () => {
   it("come in a fixed order with every option that is in force", async () => {
-    const { json } = await rig.get("/services");
+    const { json } = await harness.get("/services");
     const names = json.items.map(({ name }: { name: string }) => name);
     assert.deepEqual(names, names.toSorted());
-    const counter = (await rig.get("/services/Counter")).json;
+    const counter = (await harness.get("/services/Counter")).json;
     assert.deepEqual(
       counter.handlers.map(({ name, kind }: { name: string; kind: string }) => [name, kind]),
       [
@@ -122,30 +122,30 @@ describe("services", () => {
     );
     assert.equal(counter.handlers[0].retryPolicy.maxAttempts, 70);
     assert.equal(counter.deployments[0].id, DEPLOYMENT);
-    assert.deepEqual((await rig.get("/services/Secret")).json.public, false);
+    assert.deepEqual((await harness.get("/services/Secret")).json.public, false);
   });
 });
 
 describe("one invocation", () => {
   it("is found by the beginning of its id, unless several begin so, and without a search", async (t) => {
-    const search = t.mock.method(rig.engine.store, "findInvocations");
-    const id = await rig.invoke(hang);
+    const search = t.mock.method(harness.engine.store, "findInvocations");
+    const id = await harness.invoke(hang);
     assert.equal((await detail(id.slice(0, 16))).id, id);
-    for (let index = 0; index < 6; index++) await rig.invoke(hang);
-    const ambiguous = await rig.get("/invocations/inv_1");
+    for (let index = 0; index < 6; index++) await harness.invoke(hang);
+    const ambiguous = await harness.get("/invocations/inv_1");
     assertProblem(ambiguous, 409, "invocation-id-ambiguous", "admin");
     assert.equal(ambiguous.json.details.candidates.length, 5);
-    const action = await rig.send("PATCH", `/invocations/${id.slice(0, 16)}/kill`);
+    const action = await harness.send("PATCH", `/invocations/${id.slice(0, 16)}/kill`);
     assert.deepEqual([action.status, action.json], [200, { id, action: "kill", outcome: "done" }]);
     assert.equal(search.mock.callCount(), 0);
   });
 
   it("shows its journal with every command linked to what completed it", async () => {
-    const id = await rig.invoke(hang, { input: { app: "shop" } });
-    rig.engine.send(id, 1, [
+    const id = await harness.invoke(hang, { input: { app: "shop" } });
+    harness.engine.send(id, 1, [
       { type: MessageType.Run, completionId: 1, name: "build", callSite: "deploy.ts:14:9" },
       { type: MessageType.ProposeRunCompletion, completionId: 1, result: value({ image: "i1" }) },
-      { type: MessageType.Sleep, completionId: 2, wakeUpAt: rig.engine.time + 60_000 },
+      { type: MessageType.Sleep, completionId: 2, wakeUpAt: harness.engine.time + 60_000 },
       {
         type: MessageType.Call,
         service: "Counter",
@@ -185,36 +185,36 @@ describe("one invocation", () => {
       [
         ["awakeable", undefined],
         ["signal", undefined],
-        ["timer", new Date(rig.engine.time + 60_000).toISOString()],
+        ["timer", new Date(harness.engine.time + 60_000).toISOString()],
       ],
     );
-    const page = await rig.get(`/invocations/${id}/journal?from=1&limit=2`);
+    const page = await harness.get(`/invocations/${id}/journal?from=1&limit=2`);
     assert.deepEqual(
       page.json.items.map(({ index }: { index: number }) => index),
       [1, 2],
     );
     assert.equal(
-      (await rig.get(`/invocations/${id}/journal?cursor=${page.json.nextCursor}`)).json.items.length,
+      (await harness.get(`/invocations/${id}/journal?cursor=${page.json.nextCursor}`)).json.items.length,
       4,
     );
   });
 
   it("says what it waits for: its start, a lock, the next try, an operator", async () => {
-    rig.engine.handlers.delete("Counter/add");
-    const scheduled = await rig.invoke(hang, { startAt: rig.engine.time + 60_000 });
+    harness.engine.handlers.delete("Counter/add");
+    const scheduled = await harness.invoke(hang, { startAt: harness.engine.time + 60_000 });
     assert.deepEqual(
       (await detail(scheduled)).waitingFor?.[0]?.until,
-      new Date(rig.engine.time + 60_000).toISOString(),
+      new Date(harness.engine.time + 60_000).toISOString(),
     );
-    const holder = await rig.invoke({ service: "Counter", handler: "add", key: "lock" });
-    await rig.invoke({ service: "Counter", handler: "add", key: "lock" });
-    const queued = await rig.invoke({ service: "Counter", handler: "add", key: "lock" });
+    const holder = await harness.invoke({ service: "Counter", handler: "add", key: "lock" });
+    await harness.invoke({ service: "Counter", handler: "add", key: "lock" });
+    const queued = await harness.invoke({ service: "Counter", handler: "add", key: "lock" });
     const [lock] = (await detail(queued)).waitingFor ?? [];
     assert.deepEqual([lock?.kind, lock?.invocationId], ["lock", holder]);
     assert.match(lock?.detail ?? "", /behind 1 other/);
 
-    const failing = await rig.invoke(hang);
-    rig.engine.send(failing, 1, [
+    const failing = await harness.invoke(hang);
+    harness.engine.send(failing, 1, [
       {
         type: MessageType.Error,
         code: 500,
@@ -230,41 +230,49 @@ describe("one invocation", () => {
       [retrying.lastFailure?.errorCode, retrying.lastFailure?.stacktrace],
       ["handler-error", "at x"],
     );
-    assert.equal((await rig.send("PATCH", `/invocations/${failing}/pause`)).json.outcome, "done");
-    assert.equal((await rig.send("PATCH", `/invocations/${failing}/pause`)).json.outcome, "unchanged");
+    assert.equal((await harness.send("PATCH", `/invocations/${failing}/pause`)).json.outcome, "done");
+    assert.equal((await harness.send("PATCH", `/invocations/${failing}/pause`)).json.outcome, "unchanged");
     assert.equal((await detail(failing)).waitingFor?.[0]?.kind, "operator");
     assert.equal(
-      (await rig.send("PATCH", `/invocations/${failing}/resume`, { deployment: "latest" })).status,
+      (await harness.send("PATCH", `/invocations/${failing}/resume`, { deployment: "latest" })).status,
       200,
     );
     assert.equal((await detail(failing)).status, "running");
   });
 
   it("is cancelled, rescheduled, restarted and purged", async () => {
-    const scheduled = await rig.invoke(hang, { startAt: rig.engine.time + 60_000 });
-    await rig.send("POST", `/invocations/${scheduled}/reschedule`, { delay: "2h" });
-    assert.equal((await detail(scheduled)).scheduledAt, new Date(rig.engine.time + 7_200_000).toISOString());
-    const past = await rig.invoke(hang, { startAt: rig.engine.time + 60_000 });
-    await rig.send("POST", `/invocations/${past}/reschedule`, { at: "1960-01-01" });
+    const scheduled = await harness.invoke(hang, { startAt: harness.engine.time + 60_000 });
+    await harness.send("POST", `/invocations/${scheduled}/reschedule`, { delay: "2h" });
+    assert.equal(
+      (await detail(scheduled)).scheduledAt,
+      new Date(harness.engine.time + 7_200_000).toISOString(),
+    );
+    const past = await harness.invoke(hang, { startAt: harness.engine.time + 60_000 });
+    await harness.send("POST", `/invocations/${past}/reschedule`, { at: "1960-01-01" });
     assert.equal((await detail(past)).status, "running");
-    assert.deepEqual(rig.engine.proposed.at(-1), { kind: "reschedule", id: past, startAt: 0 });
-    const cancelled = await rig.send("PATCH", `/invocations/${scheduled}/cancel`);
+    assert.deepEqual(harness.engine.proposed.at(-1), { kind: "reschedule", id: past, startAt: 0 });
+    const cancelled = await harness.send("PATCH", `/invocations/${scheduled}/cancel`);
     assert.deepEqual([cancelled.status, cancelled.json.outcome], [200, "done"]);
-    const running = await rig.invoke(hang);
-    const requested = await rig.send("PATCH", `/invocations/${running}/cancel`);
+    const running = await harness.invoke(hang);
+    const requested = await harness.send("PATCH", `/invocations/${running}/cancel`);
     assert.deepEqual([requested.status, requested.json.outcome], [202, "requested"]);
     assert.equal((await detail(running)).cancelRequested, true);
 
-    await rig.send("PATCH", `/invocations/${running}/kill`);
-    const restarted = await rig.send("PATCH", `/invocations/${running}/restart`);
+    await harness.send("PATCH", `/invocations/${running}/kill`);
+    const restarted = await harness.send("PATCH", `/invocations/${running}/restart`);
     assert.equal((await detail(restarted.json.newInvocationId)).restartedFrom, running);
-    await rig.send("PATCH", `/invocations/${running}/purge`, { journalOnly: true });
+    await harness.send("PATCH", `/invocations/${running}/purge`, { journalOnly: true });
     assert.equal((await detail(running)).journalKept, false);
-    assertProblem(await rig.get(`/invocations/${running}/journal`), 410, "journal-gone", "admin");
-    assertProblem(await rig.send("PATCH", `/invocations/${running}/restart`), 410, "journal-gone", "admin");
-    await rig.send("PATCH", `/invocations/${running}/purge`);
+    assertProblem(await harness.get(`/invocations/${running}/journal`), 410, "journal-gone", "admin");
     assertProblem(
-      await rig.send("PATCH", `/invocations/${running}/purge`),
+      await harness.send("PATCH", `/invocations/${running}/restart`),
+      410,
+      "journal-gone",
+      "admin",
+    );
+    await harness.send("PATCH", `/invocations/${running}/purge`);
+    assertProblem(
+      await harness.send("PATCH", `/invocations/${running}/purge`),
       404,
       "invocation-not-found",
       "admin",
@@ -274,7 +282,7 @@ describe("one invocation", () => {
 
 describe("bulk actions", () => {
   it("do it to everything that matches, and tell how far they are and what failed", async () => {
-    const own = await AdminRig.start();
+    const own = await AdminHarness.start();
     const ids: string[] = [];
     for (let index = 0; index < 120; index++) ids.push(await own.invoke(hang));
     await own.engine.propose({ kind: "kill", id: ids[0] ?? "" });
@@ -308,52 +316,52 @@ describe("bulk actions", () => {
 describe("state", () => {
   it("is read, replaced, changed and cleared, always against a version", async () => {
     const path = "/services/Counter/state/s1";
-    assert.deepEqual((await rig.get(path)).json, {
+    assert.deepEqual((await harness.get(path)).json, {
       service: "Counter",
       key: "s1",
       version: 0,
       entries: {},
       queued: 0,
     });
-    assert.deepEqual((await rig.send("PUT", path, { entries: { count: 1, name: "a" } })).json, {
+    assert.deepEqual((await harness.send("PUT", path, { entries: { count: 1, name: "a" } })).json, {
       version: 1,
     });
-    await rig.send("PATCH", path, {
+    await harness.send("PATCH", path, {
       entries: { count: 2, raw: { $raw: "/w==" } },
       remove: ["name"],
       expectedVersion: 1,
     });
-    const { json } = await rig.get(path);
+    const { json } = await harness.get(path);
     assert.deepEqual([json.version, json.entries], [2, { count: 2, raw: { $raw: "/w==" } }]);
     assertProblem(
-      await rig.send("PATCH", path, { entries: { count: 3 }, expectedVersion: 1 }),
+      await harness.send("PATCH", path, { entries: { count: 3 }, expectedVersion: 1 }),
       409,
       "state-version-conflict",
       "admin",
     );
     const both = await Promise.all(
-      [1, 2, 3].map((n) => rig.send("PATCH", path, { entries: { [`p${n}`]: n } })),
+      [1, 2, 3].map((n) => harness.send("PATCH", path, { entries: { [`p${n}`]: n } })),
     );
     assert.deepEqual(
       both.map(({ status }) => status),
       [200, 200, 200],
     );
-    assert.deepEqual(Object.keys((await rig.get(path)).json.entries).toSorted(), [
+    assert.deepEqual(Object.keys((await harness.get(path)).json.entries).toSorted(), [
       "count",
       "p1",
       "p2",
       "p3",
       "raw",
     ]);
-    assert.equal((await rig.send("DELETE", `${path}?expectedVersion=5`)).status, 200);
-    assert.deepEqual((await rig.get(path)).json.entries, {});
+    assert.equal((await harness.send("DELETE", `${path}?expectedVersion=5`)).status, 200);
+    assert.deepEqual((await harness.get(path)).json.entries, {});
   });
 
   it("is listed key by key", async () => {
     for (const key of ["x1", "x2", "x3"])
-      await rig.send("PUT", `/services/Counter/state/${key}`, { entries: { a: 1 } });
-    const first = await rig.get("/services/Counter/state?limit=2");
-    const second = await rig.get(`/services/Counter/state?limit=1000&cursor=${first.json.nextCursor}`);
+      await harness.send("PUT", `/services/Counter/state/${key}`, { entries: { a: 1 } });
+    const first = await harness.get("/services/Counter/state?limit=2");
+    const second = await harness.get(`/services/Counter/state?limit=1000&cursor=${first.json.nextCursor}`);
     const keys = [...first.json.items, ...second.json.items].map(({ key }: { key: string }) => key);
     assert.deepEqual(keys, keys.toSorted());
     assert.equal(new Set(keys).size, keys.length);
@@ -363,8 +371,8 @@ describe("state", () => {
 
 describe("promises", () => {
   it("are listed with those that nobody has touched, peeked at, and settled once", async () => {
-    await rig.invoke({ service: "Deploy", handler: "run", key: "p1" });
-    const list = (await rig.get("/services/Deploy/promises/p1")).json.items;
+    await harness.invoke({ service: "Deploy", handler: "run", key: "p1" });
+    const list = (await harness.get("/services/Deploy/promises/p1")).json.items;
     assert.deepEqual(
       list.map(({ name, status }: { name: string; status: string }) => [name, status]),
       [
@@ -373,29 +381,34 @@ describe("promises", () => {
       ],
     );
     const path = "/services/Deploy/promises/p1/approval";
-    assertProblem(await rig.send("POST", `${path}/resolve`, { nobody: 1 }), 400, "input-invalid", "admin");
-    assert.equal((await rig.send("POST", `${path}/resolve`, { by: "ada" })).json.settled, "now");
-    assert.equal((await rig.send("POST", `${path}/resolve`, { by: "ada" })).json.settled, "already");
     assertProblem(
-      await rig.send("POST", `${path}/reject`, { message: "no" }),
+      await harness.send("POST", `${path}/resolve`, { nobody: 1 }),
+      400,
+      "input-invalid",
+      "admin",
+    );
+    assert.equal((await harness.send("POST", `${path}/resolve`, { by: "ada" })).json.settled, "now");
+    assert.equal((await harness.send("POST", `${path}/resolve`, { by: "ada" })).json.settled, "already");
+    assertProblem(
+      await harness.send("POST", `${path}/reject`, { message: "no" }),
       409,
       "promise-already-completed",
       "admin",
     );
-    assert.deepEqual((await rig.get(path)).json.value.json, { by: "ada" });
+    assert.deepEqual((await harness.get(path)).json.value.json, { by: "ada" });
   });
 });
 
 describe("the server itself", () => {
   it("is healthy, or says why not", async () => {
-    const { status, json } = await rig.get("/health?counts=true");
+    const { status, json } = await harness.get("/health?counts=true");
     assert.deepEqual([status, json.status, json.problems], [200, "ok", []]);
     assert.ok(json.invocations.running > 0);
-    rig.engine.healthNow = { status: "failed", reason: "the log cannot be written" };
-    const failed = await rig.get("/health");
+    harness.engine.healthNow = { status: "failed", reason: "the log cannot be written" };
+    const failed = await harness.get("/health");
     assert.deepEqual([failed.status, failed.json.problems[0].message], [503, "the log cannot be written"]);
-    rig.engine.healthNow = {};
-    assert.equal((await rig.get("/version")).json.version, "0.1.0");
-    assert.equal((await rig.get("/limits")).status, 200);
+    harness.engine.healthNow = {};
+    assert.equal((await harness.get("/version")).json.version, "0.1.0");
+    assert.equal((await harness.get("/limits")).status, 200);
   });
 });

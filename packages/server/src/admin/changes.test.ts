@@ -3,13 +3,13 @@ import { describe, it } from "node:test";
 
 import type { ChangeLine } from "@holdfast/protocol";
 
-import { AdminRig } from "./testing/admin-rig.ts";
+import { AdminHarness } from "./testing/admin-harness.ts";
 
 const hang = { service: "Greeter", handler: "hang" } as const;
 
 /** The lines as they come. Leaving the loop closes the connection. */
-async function* lines(rig: AdminRig, query = ""): AsyncGenerator<ChangeLine, void, void> {
-  const response = await fetch(`${rig.server.url}/changes${query}`);
+async function* lines(harness: AdminHarness, query = ""): AsyncGenerator<ChangeLine, void, void> {
+  const response = await fetch(`${harness.server.url}/changes${query}`);
   assert.equal(response.status, 200);
   assert.equal(response.headers.get("x-accel-buffering"), "no");
   const decoder = new TextDecoder();
@@ -29,38 +29,38 @@ async function next(stream: AsyncGenerator<ChangeLine, void, void>): Promise<Cha
 
 describe("GET /changes", () => {
   it("says at once that it works, and then when something has changed", async () => {
-    const rig = await AdminRig.start();
-    const stream = lines(rig);
+    const harness = await AdminHarness.start();
+    const stream = lines(harness);
     assert.deepEqual(await next(stream), { changes: 0 });
-    for (let index = 0; index < 20; index++) await rig.invoke(hang);
+    for (let index = 0; index < 20; index++) await harness.invoke(hang);
     assert.deepEqual(await next(stream), { changes: 1 });
-    rig.engine.healthNow = { deploymentsUnreachable: ["dp_1"] };
+    harness.engine.healthNow = { deploymentsUnreachable: ["dp_1"] };
     assert.deepEqual(await next(stream), { changes: 2 });
     await stream.return();
-    await rig.close();
+    await harness.close();
   });
 
   it("tells changes of one invocation from those of others", async () => {
-    const rig = await AdminRig.start();
-    const id = await rig.invoke(hang);
-    const stream = lines(rig, `?invocation=${id}`);
+    const harness = await AdminHarness.start();
+    const id = await harness.invoke(hang);
+    const stream = lines(harness, `?invocation=${id}`);
     assert.deepEqual(await next(stream), { changes: 0, invocation: 0 });
-    await rig.invoke(hang);
+    await harness.invoke(hang);
     assert.deepEqual(await next(stream), { changes: 1, invocation: 0 });
-    await rig.engine.propose({ kind: "kill", id });
+    await harness.engine.propose({ kind: "kill", id });
     assert.deepEqual(await next(stream), { changes: 2, invocation: 1 });
     await stream.return();
-    assert.equal((await rig.get("/changes?invocation=inv_1nobody")).status, 404);
-    await rig.close();
+    assert.equal((await harness.get("/changes?invocation=inv_1nobody")).status, 404);
+    await harness.close();
   });
 
   it("ends when the server closes", async () => {
     const closing = new AbortController();
-    const rig = await AdminRig.start({ closing: closing.signal });
-    const stream = lines(rig);
+    const harness = await AdminHarness.start({ closing: closing.signal });
+    const stream = lines(harness);
     await next(stream);
     closing.abort();
     assert.equal((await stream.next()).done, true);
-    await rig.close();
+    await harness.close();
   });
 });

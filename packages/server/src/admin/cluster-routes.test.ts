@@ -4,9 +4,9 @@ import { after, before, describe, it } from "node:test";
 import { REASON_HEADER, type AuditEntry, type ClusterInfo, type ClusterServerInfo } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
-import { assertProblem } from "../ingress/testing/ingress-rig.ts";
+import { assertProblem } from "../ingress/testing/ingress-harness.ts";
 import type { OperatorAction } from "./operator-actions.ts";
-import { AdminRig } from "./testing/admin-rig.ts";
+import { AdminHarness } from "./testing/admin-harness.ts";
 
 function serverNamed(name: string, role: ClusterServerInfo["role"]): ClusterServerInfo {
   const since = "2030-01-01T00:00:00.000Z";
@@ -18,20 +18,20 @@ describe("servers that share a log", () => {
   let handedOver = 0;
   const logged: OperatorAction[] = [];
   const info = (): ClusterInfo => ({ epoch: 3, position: 7, checkpointPosition: 0, servers });
-  let rig: AdminRig;
+  let harness: AdminHarness;
   before(async () => {
     const cluster = { info, handOver: () => void (handedOver += 1), measure: () => [] };
-    rig = await AdminRig.start({ cluster, onAction: (action) => logged.push(action) });
+    harness = await AdminHarness.start({ cluster, onAction: (action) => logged.push(action) });
   });
-  after(() => rig.close());
+  after(() => harness.close());
 
   it("are listed", async () => {
     servers = [serverNamed("a", "leading"), serverNamed("b", "following")];
-    assert.deepEqual((await rig.get("/cluster")).json, info());
+    assert.deepEqual((await harness.get("/cluster")).json, info());
   });
 
   it("hand over when they are told to, and keep who has told them", async () => {
-    const answer = await rig.send(
+    const answer = await harness.send(
       "POST",
       "/cluster/hand-over",
       {},
@@ -39,7 +39,7 @@ describe("servers that share a log", () => {
     );
     assert.deepEqual([answer.status, answer.json], [202, info()]);
     await until(() => handedOver === 1);
-    const { items } = (await rig.get("/audit")).json as { readonly items: readonly AuditEntry[] };
+    const { items } = (await harness.get("/audit")).json as { readonly items: readonly AuditEntry[] };
     assert.deepEqual(
       items.map(({ action, target, reason }) => [action, target, reason]),
       [["hand over", "a", "new disk"]],
@@ -49,23 +49,23 @@ describe("servers that share a log", () => {
 
   it("do not hand over if none could take over", async () => {
     servers = [serverNamed("a", "leading")];
-    assertProblem(await rig.send("POST", "/cluster/hand-over", {}), 409, "no-other-server", "admin");
+    assertProblem(await harness.send("POST", "/cluster/hand-over", {}), 409, "no-other-server", "admin");
     assert.equal(handedOver, 1);
   });
 
   it("do not hand over to one that could not lead well", async () => {
     servers = [serverNamed("a", "leading"), { ...serverNamed("b", "following"), unfit: "its disk is full" }];
-    const answer = await rig.send("POST", "/cluster/hand-over", {});
+    const answer = await harness.send("POST", "/cluster/hand-over", {});
     assertProblem(answer, 409, "no-other-server", "admin");
     assert.match(answer.json.message, /b, because its disk is full/);
     servers = [...servers, serverNamed("c", "following")];
-    assert.equal((await rig.send("POST", "/cluster/hand-over", {})).status, 202);
+    assert.equal((await harness.send("POST", "/cluster/hand-over", {})).status, 202);
   });
 });
 
 it("a server that shares its log with no other says so", async (t) => {
-  const rig = await AdminRig.start();
-  t.after(() => rig.close());
-  assertProblem(await rig.get("/cluster"), 409, "not-clustered", "admin");
-  assertProblem(await rig.send("POST", "/cluster/hand-over", {}), 409, "not-clustered", "admin");
+  const harness = await AdminHarness.start();
+  t.after(() => harness.close());
+  assertProblem(await harness.get("/cluster"), 409, "not-clustered", "admin");
+  assertProblem(await harness.send("POST", "/cluster/hand-over", {}), 409, "not-clustered", "admin");
 });

@@ -5,20 +5,20 @@ import { after, before, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { gzipSync } from "node:zlib";
 
-import type { Answer } from "../ingress/testing/ingress-rig.ts";
+import type { Answer } from "../ingress/testing/ingress-harness.ts";
 import { pageAnswer, readPage } from "./console-page.ts";
-import { AdminRig } from "./testing/admin-rig.ts";
+import { AdminHarness } from "./testing/admin-harness.ts";
 
 const BROWSER = { accept: "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8" };
-let rig: AdminRig;
+let harness: AdminHarness;
 
 before(async () => {
-  rig = await AdminRig.start({ token: "s3cret" });
+  harness = await AdminHarness.start({ token: "s3cret" });
 });
-after(() => rig.close());
+after(() => harness.close());
 
 function open(path: string, headers: Readonly<Record<string, string>> = {}): Promise<Answer> {
-  return rig.get(path, { headers: { ...BROWSER, ...headers } });
+  return harness.get(path, { headers: { ...BROWSER, ...headers } });
 }
 
 test("a browser gets the page without a token, and nothing else", async () => {
@@ -34,8 +34,8 @@ test("a browser gets the page without a token, and nothing else", async () => {
 test("programs get what they get of every path that does not exist", async () => {
   for (const accept of ["*/*", "application/json"]) {
     const headers = { accept, authorization: "Bearer s3cret" };
-    assert.equal((await rig.get("/", { headers })).json.error, "not-found");
-    assert.equal((await rig.get("/", { headers: { accept } })).json.error, "unauthorized");
+    assert.equal((await harness.get("/", { headers })).json.error, "not-found");
+    assert.equal((await harness.get("/", { headers: { accept } })).json.error, "unauthorized");
   }
 });
 

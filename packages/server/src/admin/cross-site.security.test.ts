@@ -5,20 +5,20 @@ import { after, before, beforeEach, describe, it } from "node:test";
 
 import { answersIn, exchangeRaw } from "../http/testing/raw-http.ts";
 import { adminRoutes } from "./admin.ts";
-import { AdminRig } from "./testing/admin-rig.ts";
+import { AdminHarness } from "./testing/admin-harness.ts";
 
-let rig: AdminRig;
+let harness: AdminHarness;
 let victim: string;
 
 before(async () => {
-  rig = await AdminRig.start();
+  harness = await AdminHarness.start();
 });
-after(() => rig.close());
+after(() => harness.close());
 /** To be called in each suite: hooks outside of one would serve the tests of every file. */
 function freshForEachTest(): void {
   beforeEach(async () => {
-    victim = await rig.invoke({ service: "Greeter", handler: "hang" });
-    rig.engine.proposed.length = 0;
+    victim = await harness.invoke({ service: "Greeter", handler: "hang" });
+    harness.engine.proposed.length = 0;
   });
 }
 
@@ -75,12 +75,12 @@ describe("a POST that a page can send unasked", () => {
               `Content-Length: ${body.length}`,
             ];
             const [answer] = answersIn(
-              await exchangeRaw(rig.server.port, `${lines.join("\r\n")}\r\n\r\n${body}`),
+              await exchangeRaw(harness.server.port, `${lines.join("\r\n")}\r\n\r\n${body}`),
             );
             assert.ok(answer?.status === 403 || answer?.status === 415, `${what}: ${answer?.status}`);
           }
         }
-        assert.deepEqual(rig.engine.proposed, []);
+        assert.deepEqual(harness.engine.proposed, []);
       });
     }
   }
@@ -104,17 +104,17 @@ describe("what a browser asks first for", () => {
         ...headers,
       ];
       const received = await exchangeRaw(
-        rig.server.port,
+        harness.server.port,
         `${lines.join("\r\n")}\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
       );
       assert.equal(answersIn(received)[0]?.status, status);
       assert.doesNotMatch(received, /access-control/i);
-      assert.deepEqual(rig.engine.proposed, []);
+      assert.deepEqual(harness.engine.proposed, []);
     });
   }
 
   it("is not allowed to pages of the server's own origin by CORS either: they do not need it", async () => {
-    const answer = await rig.get("/version", { headers: { origin: rig.server.url } });
+    const answer = await harness.get("/version", { headers: { origin: harness.server.url } });
     assert.equal(answer.status, 200);
     assert.equal(answer.headers.get("access-control-allow-origin"), null);
   });
@@ -134,22 +134,22 @@ describe("GET", () => {
       .filter((route) => route.startsWith("GET ") && route !== "GET /changes")
       .map((route) => route.slice(4).replace(/\{\w+\}/g, (name) => given[name] ?? "x"));
     assert.ok(paths.length > 10);
-    for (const path of paths) await rig.get(path);
-    assert.deepEqual(rig.engine.proposed, []);
+    for (const path of paths) await harness.get(path);
+    assert.deepEqual(harness.engine.proposed, []);
   });
 
   it("is refused for a page that navigates to it, shows it as an image or loads it as a script", async () => {
     for (const mode of ["navigate", "no-cors", "cors"]) {
       const headers = { "sec-fetch-site": "cross-site", "sec-fetch-mode": mode };
-      assert.equal((await rig.get("/invocations", { headers })).status, 403);
+      assert.equal((await harness.get("/invocations", { headers })).status, 403);
     }
   });
 
   it("does not stand for another method, whatever a header or the query says", async () => {
     const headers = { "x-http-method-override": "DELETE", "x-method-override": "POST" };
-    const answer = await rig.get(`${kill()}?_method=POST`, { headers });
+    const answer = await harness.get(`${kill()}?_method=POST`, { headers });
     assert.equal(answer.status, 405);
-    assert.deepEqual(rig.engine.proposed, []);
+    assert.deepEqual(harness.engine.proposed, []);
   });
 });
 
@@ -157,12 +157,12 @@ describe("an operator without a browser", () => {
   freshForEachTest();
   it("acts with JSON, with an empty body that says so, or with a token", async () => {
     const json = { "content-type": "application/json" };
-    assert.equal((await rig.send("POST", kill(), undefined, { headers: json })).status, 200);
-    victim = await rig.invoke({ service: "Greeter", handler: "hang" });
-    assert.equal((await rig.send("PATCH", kill())).status, 200);
-    victim = await rig.invoke({ service: "Greeter", handler: "hang" });
-    assert.equal((await rig.send("POST", kill(), {})).status, 200);
-    const other = await AdminRig.start({ token: "t" });
+    assert.equal((await harness.send("POST", kill(), undefined, { headers: json })).status, 200);
+    victim = await harness.invoke({ service: "Greeter", handler: "hang" });
+    assert.equal((await harness.send("PATCH", kill())).status, 200);
+    victim = await harness.invoke({ service: "Greeter", handler: "hang" });
+    assert.equal((await harness.send("POST", kill(), {})).status, 200);
+    const other = await AdminHarness.start({ token: "t" });
     const id = await other.invoke({ service: "Greeter", handler: "hang" });
     const headers = { authorization: "Bearer t" };
     assert.equal((await other.send("POST", `/invocations/${id}/kill`, undefined, { headers })).status, 200);
@@ -170,7 +170,7 @@ describe("an operator without a browser", () => {
   });
 
   it("is told what to send", async () => {
-    const answer = await rig.send("POST", kill());
+    const answer = await harness.send("POST", kill());
     assert.equal(answer.status, 415);
     assert.match(answer.json.hint, /content-type: application\/json/);
   });

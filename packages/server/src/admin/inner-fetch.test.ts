@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { startEngine } from "../ingress/testing/ingress-rig.ts";
+import { startEngine } from "../ingress/testing/ingress-harness.ts";
 import { createAdmin } from "./admin.ts";
 import { innerFetch } from "./inner-fetch.ts";
-import { adminSettings } from "./testing/admin-rig.ts";
+import { adminSettings } from "./testing/admin-harness.ts";
 
 test("a request of the server's own process is checked and answered like any other", async () => {
   const handler = createAdmin(await startEngine(), {

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { AdminRig } from "./testing/admin-rig.ts";
+import { AdminHarness } from "./testing/admin-harness.ts";
 
 it("rejects a user's value with an integer that it would round", async (t) => {
-  const rig = await AdminRig.start();
-  t.after(() => rig.close());
-  const id = await rig.invoke({ service: "Greeter", handler: "echo" });
+  const harness = await AdminHarness.start();
+  t.after(() => harness.close());
+  const id = await harness.invoke({ service: "Greeter", handler: "echo" });
   const value = '{"id":9007199254740993}';
   for (const [method, path, body] of [
     ["POST", "/schedules", `{"name":"n","service":"Greeter","handler":"echo","every":"1h","input":${value}}`],
@@ -17,7 +17,7 @@ it("rejects a user's value with an integer that it would round", async (t) => {
     ["POST", "/invocations/bulk", `{"action":"restart","filter":{"service":"Greeter"},"patch":${value}}`],
     ["POST", "/query", '{"query":"SELECT ?","parameters":[9007199254740993]}'],
   ]) {
-    const response = await rig.send(method, path, undefined, {
+    const response = await harness.send(method, path, undefined, {
       body,
       headers: { "content-type": "application/json" },
     });

@@ -7,7 +7,7 @@ import { LIMIT_RULES_MAX } from "@holdfast/engine";
 import { service } from "@holdfast/sdk";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { assertProblem, send, type Answer } from "../ingress/testing/ingress-rig.ts";
+import { assertProblem, send, type Answer } from "../ingress/testing/ingress-harness.ts";
 import { loadConfig } from "../server/config.ts";
 import { startServer, type RunningServer } from "../server/server.ts";
 

@@ -8,11 +8,11 @@ import { MessageType, type BlockedBy, type KeyQueue, type ObjectList } from "@ho
 import { object, service } from "@holdfast/sdk";
 
 import { createTestEngine } from "../embedded/test-engine.ts";
-import { rowOf } from "../embedded/testing/semantics-rig.ts";
+import { rowOf } from "../embedded/testing/semantics-harness.ts";
 import { manifestOf } from "../engine/testing/fake-engine.ts";
-import { assertProblem } from "../ingress/testing/ingress-rig.ts";
+import { assertProblem } from "../ingress/testing/ingress-harness.ts";
 import { blockedBy } from "./invocations/blocking-chain.ts";
-import { AdminRig } from "./testing/admin-rig.ts";
+import { AdminHarness } from "./testing/admin-harness.ts";
 
 const bank = service("bank", {
   charge: async (ctx) => ctx.run("ask", () => Promise.reject(new Error("connection refused"))),
@@ -53,17 +53,17 @@ test("a chain leads from the key over its holder to the step that fails", async 
 });
 
 describe("objects over HTTP", () => {
-  let rig: AdminRig;
+  let harness: AdminHarness;
   before(async () => {
-    rig = await AdminRig.start();
-    rig.engine.handlers.delete("Counter/add");
+    harness = await AdminHarness.start();
+    harness.engine.handlers.delete("Counter/add");
   });
-  after(() => rig.close());
+  after(() => harness.close());
 
   const add = (key: string, scope?: string): Promise<string> =>
-    rig.invoke({ service: "Counter", handler: "add", key }, scope === undefined ? {} : { scope });
-  const objects = async (query = ""): Promise<ObjectList> => (await rig.get(`/objects${query}`)).json;
-  const queueOf = async (path: string): Promise<KeyQueue> => (await rig.get(path)).json;
+    harness.invoke({ service: "Counter", handler: "add", key }, scope === undefined ? {} : { scope });
+  const objects = async (query = ""): Promise<ObjectList> => (await harness.get(`/objects${query}`)).json;
+  const queueOf = async (path: string): Promise<KeyQueue> => (await harness.get(path)).json;
 
   it("lists the longest queues first, of the memory and of the store, in every scope", async () => {
     for (const [key, scope, count] of [
@@ -73,7 +73,7 @@ describe("objects over HTTP", () => {
       ["🚀", undefined, 2],
     ] as const)
       for (let each = 0; each < count; each++) await add(key, scope);
-    await rig.engine.checkpoint();
+    await harness.engine.checkpoint();
     for (let each = 0; each < 4; each++) await add("new");
     const shown = ({ items }: ObjectList): unknown =>
       items.map(({ key, scope, queued }) => [key, scope, queued]);
@@ -93,14 +93,14 @@ describe("objects over HTTP", () => {
     ]);
     const [first, ...others] = (await objects("?limit=1")).items;
     assert.deepEqual([first?.key, others.length, (await objects("?limit=1")).hasMore], ["b\u0000", 0, true]);
-    assertProblem(await rig.get("/objects?service=Greeter"), 400, "state-not-allowed", "admin");
-    assertProblem(await rig.get("/objects?service=Contour"), 404, "service-not-found", "admin");
+    assertProblem(await harness.get("/objects?service=Greeter"), 400, "state-not-allowed", "admin");
+    assertProblem(await harness.get("/objects?service=Contour"), 404, "service-not-found", "admin");
   });
 
   it("shows the queue of a key in its order, also behind gaps", async () => {
     const ids: string[] = [];
     for (let each = 0; each < 5; each++) ids.push(await add("line"));
-    await rig.send("POST", `/invocations/${ids[2]}/cancel`, {});
+    await harness.send("POST", `/invocations/${ids[2]}/cancel`, {});
     const { queue, queued, blockedBy: blocked } = await queueOf("/services/Counter/queue/line?limit=2");
     assert.deepEqual([queue.map(({ id }) => id), queued], [[ids[1], ids[3]], 3]);
     assert.deepEqual(
@@ -114,9 +114,9 @@ describe("objects over HTTP", () => {
 
   it("shows a deadlock as a circle", async () => {
     const handlers = [{ name: "run", kind: "exclusive" as const }];
-    await rig.engine.propose({
+    await harness.engine.propose({
       kind: "register-deployment",
-      id: rig.engine.deploymentId(),
+      id: harness.engine.deploymentId(),
       url: "http://localhost:9081",
       manifest: manifestOf([{ name: "Ring", kind: "object", handlers }], {
         wires: ["restate"],
@@ -130,18 +130,18 @@ describe("objects over HTTP", () => {
     });
     const keys = ["a", "b", "c"];
     const ids: string[] = [];
-    for (const key of keys) ids.push(await rig.invoke({ service: "Ring", handler: "run", key }));
+    for (const key of keys) ids.push(await harness.invoke({ service: "Ring", handler: "run", key }));
     for (const [index, id] of ids.entries()) {
       const key = keys[(index + 1) % keys.length] ?? "";
       const callee = { service: "Ring", handler: "run", key, parameter: new Uint8Array(), headers: [] };
-      rig.engine.send(id, 1, [
+      harness.engine.send(id, 1, [
         { type: MessageType.Call, ...callee, invocationIdCompletionId: 1, completionId: 2 },
         { type: MessageType.Suspension, completions: [2], signals: [], namedSignals: [] },
       ]);
     }
-    const waiting = await rig.invoke({ service: "Ring", handler: "run", key: "a" });
+    const waiting = await harness.invoke({ service: "Ring", handler: "run", key: "a" });
     const circle = async (id: string): Promise<BlockedBy> =>
-      (await rig.get(`/invocations/${id}`)).json.blockedBy;
+      (await harness.get(`/invocations/${id}`)).json.blockedBy;
     const { chain, circleFrom, text } = await circle(waiting);
     assert.equal(circleFrom, 0);
     assert.deepEqual(
@@ -153,8 +153,8 @@ describe("objects over HTTP", () => {
       /^`Ring\/a` is held by Ring\/a\/run, which .* which waits for `Ring\/a` again: a deadlock/,
     );
     assert.equal((await circle(ids[1] ?? "")).circleFrom, 0);
-    assert.equal(rig.engine.tables.objects.get(objectKey("Ring", "a"))?.inboxLength, 2);
-    await rig.send("POST", `/invocations/${ids[0]}/kill`, {});
+    assert.equal(harness.engine.tables.objects.get(objectKey("Ring", "a"))?.inboxLength, 2);
+    await harness.send("POST", `/invocations/${ids[0]}/kill`, {});
     assert.equal((await circle(waiting))?.circleFrom, undefined);
   });
 });

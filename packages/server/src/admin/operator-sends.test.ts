@@ -8,26 +8,26 @@ import { service, workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { createTestEngine } from "../embedded/test-engine.ts";
-import { rowOf } from "../embedded/testing/semantics-rig.ts";
+import { rowOf } from "../embedded/testing/semantics-harness.ts";
 import { manifestOf } from "../engine/testing/fake-engine.ts";
-import { assertProblem } from "../ingress/testing/ingress-rig.ts";
+import { assertProblem } from "../ingress/testing/ingress-harness.ts";
 import { openDecisions } from "./invocations/decisions.ts";
 import { waitContextOf } from "./invocations/invocation-view.ts";
-import { AdminRig } from "./testing/admin-rig.ts";
+import { AdminHarness } from "./testing/admin-harness.ts";
 
-let rig: AdminRig;
+let harness: AdminHarness;
 before(async () => {
-  rig = await AdminRig.start({ token: "secret" });
+  harness = await AdminHarness.start({ token: "secret" });
 });
-after(() => rig.close());
+after(() => harness.close());
 
 const authorized = { headers: { authorization: "Bearer secret", "x-own": "1" } };
-const send = (path: string, input?: unknown) => rig.send("POST", path, input, authorized);
+const send = (path: string, input?: unknown) => harness.send("POST", path, input, authorized);
 
 it("a send is checked as on the ingress, also reaches private handlers, and stores no header", async () => {
   const sent = await send("/services/Greeter/handlers/hidden/send", { name: "ada" });
   assert.deepEqual([sent.status, sent.json.status], [202, "Accepted"]);
-  const { json } = await rig.get(`/invocations/${sent.json.invocationId}`, authorized);
+  const { json } = await harness.get(`/invocations/${sent.json.invocationId}`, authorized);
   assert.deepEqual(json.headers, []);
   assert.deepEqual(json.journal[0].value.json, { name: "ada" });
 
@@ -45,14 +45,14 @@ it("a send has a key, a delay and an idempotency key in any writing", async () =
   const query = new URLSearchParams({ key: "a/b שלום", delay: "3d", idempotencyKey: "ключ" });
   const path = `/services/Counter/handlers/add/send?${query}`;
   const first = await send(path);
-  assert.equal(Date.parse(first.json.executionTime), rig.engine.time + 3 * 86_400_000);
-  assert.equal(rig.engine.tables.invocations.get(first.json.invocationId)?.target.key, "a/b שלום");
+  assert.equal(Date.parse(first.json.executionTime), harness.engine.time + 3 * 86_400_000);
+  assert.equal(harness.engine.tables.invocations.get(first.json.invocationId)?.target.key, "a/b שלום");
   const second = await send(path);
   assert.deepEqual(
     [second.json.status, second.json.invocationId],
     ["PreviouslyAccepted", first.json.invocationId],
   );
-  assertProblem(await rig.send("POST", path), 401, "unauthorized", "admin");
+  assertProblem(await harness.send("POST", path), 401, "unauthorized", "admin");
 });
 
 const Approval = z.object({ ok: z.boolean() }).describe("Ship it?");
@@ -82,21 +82,21 @@ it("an earlier deployment gets new calls again, and one that cannot be reached d
   const register = (url: string, rest: object = {}) => send("/deployments", { url, ...rest });
   const [older, newer] = ["http://localhost:7101", "http://localhost:7102"];
   const handlers = ["a", "b"].map((name) => ({ name, kind: "plain" as const }));
-  rig.engine.endpoints.set(
+  harness.engine.endpoints.set(
     older,
     manifestOf([{ name: "Shop", kind: "service", handlers: handlers.slice(0, 1) }]),
   );
-  rig.engine.endpoints.set(newer, manifestOf([{ name: "Shop", kind: "service", handlers }]));
+  harness.engine.endpoints.set(newer, manifestOf([{ name: "Shop", kind: "service", handlers }]));
   const { id } = (await register(older)).json.deployment;
   await register(newer);
   assertProblem(await register(older, { force: true }), 409, "breaking-change", "admin");
   assert.equal((await register(older, { force: true, breaking: true })).status, 200);
-  assert.equal(rig.engine.tables.service("Shop")?.deployment, id);
+  assert.equal(harness.engine.tables.service("Shop")?.deployment, id);
   await register(newer, { force: true });
-  rig.engine.endpoints.delete(older);
+  harness.engine.endpoints.delete(older);
   const unreachable = await register(older, { force: true, breaking: true });
   assert.equal(unreachable.json.error, "deployment-unreachable");
-  assert.notEqual(rig.engine.tables.service("Shop")?.deployment, id);
+  assert.notEqual(harness.engine.tables.service("Shop")?.deployment, id);
 });
 
 it("a deployment moves to an address where the same handlers are served", async () => {
@@ -106,14 +106,14 @@ it("a deployment moves to an address where the same handlers are served", async 
     string,
   ];
   const manifest = manifestOf([{ name: "Post", kind: "service", handlers: [{ name: "a", kind: "plain" }] }]);
-  rig.engine.endpoints.set(present, manifest).set(there, manifest);
-  rig.engine.endpoints.set(other, manifestOf([{ name: "Post", kind: "service", handlers: [] }]));
+  harness.engine.endpoints.set(present, manifest).set(there, manifest);
+  harness.engine.endpoints.set(other, manifestOf([{ name: "Post", kind: "service", handlers: [] }]));
   const { id } = (await send("/deployments", { url: present })).json.deployment;
   const move = (url: string, rest: object = {}) =>
-    rig.send("PATCH", `/deployments/${id}`, { url, ...rest }, authorized);
+    harness.send("PATCH", `/deployments/${id}`, { url, ...rest }, authorized);
   assertProblem(await move(other), 422, "deployment-incompatible", "admin");
   assert.equal((await move(there, { dryRun: true })).json.url, there);
-  assert.equal(rig.engine.tables.deployments.get(id)?.url, present);
+  assert.equal(harness.engine.tables.deployments.get(id)?.url, present);
   assert.equal((await move(`${there}/`)).json.url, there);
-  assert.equal(rig.engine.tables.deployments.get(id)?.url, there);
+  assert.equal(harness.engine.tables.deployments.get(id)?.url, there);
 });

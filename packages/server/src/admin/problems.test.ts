@@ -1,38 +1,38 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
 
-import { DEPLOYMENT } from "../ingress/testing/ingress-rig.ts";
+import { DEPLOYMENT } from "../ingress/testing/ingress-harness.ts";
 import { ProblemLog } from "../server/problem-log.ts";
 import { certificateProblems, problemsOf } from "./problems.ts";
-import { AdminRig } from "./testing/admin-rig.ts";
+import { AdminHarness } from "./testing/admin-harness.ts";
 
 const DAY_MS = 86_400_000;
 
-let rig: AdminRig;
+let harness: AdminHarness;
 before(async () => {
-  rig = await AdminRig.start();
+  harness = await AdminHarness.start();
 });
-after(() => rig.close());
+after(() => harness.close());
 
 async function statusNow(): Promise<string> {
-  return (await rig.get("/health")).json.status;
+  return (await harness.get("/health")).json.status;
 }
 
 describe("problems of a server", () => {
   beforeEach(() => {
-    rig.engine.healthNow = {};
+    harness.engine.healthNow = {};
   });
 
   it("are none while everything is in order", async () => {
-    assert.deepEqual(problemsOf(rig.engine), []);
+    assert.deepEqual(problemsOf(harness.engine), []);
     assert.equal(await statusNow(), "ok");
   });
 
   it("are handlers that an invocation needs and that cannot be reached", async () => {
-    rig.engine.healthNow = { deploymentsUnreachable: [DEPLOYMENT] };
-    assert.deepEqual(problemsOf(rig.engine), []);
-    const id = await rig.invoke({ service: "Greeter", handler: "hang" });
-    const [problem, ...others] = problemsOf(rig.engine);
+    harness.engine.healthNow = { deploymentsUnreachable: [DEPLOYMENT] };
+    assert.deepEqual(problemsOf(harness.engine), []);
+    const id = await harness.invoke({ service: "Greeter", handler: "hang" });
+    const [problem, ...others] = problemsOf(harness.engine);
     assert.deepEqual(others, []);
     assert.equal(problem.deployment, DEPLOYMENT);
     assert.match(
@@ -41,27 +41,27 @@ describe("problems of a server", () => {
     );
     // An orchestrator that restarted the server would only interrupt its other work.
     assert.equal(await statusNow(), "ok");
-    await rig.engine.propose({ kind: "kill", id });
-    assert.deepEqual(problemsOf(rig.engine), []);
+    await harness.engine.propose({ kind: "kill", id });
+    assert.deepEqual(problemsOf(harness.engine), []);
   });
 
   it("are a clock that is ahead, and a time given by a person is of their clock", async () => {
-    rig.engine.healthNow = { clockAheadMs: 10 * DAY_MS };
-    assert.match(problemsOf(rig.engine)[0].message, /clock is 10d ahead/);
-    const startAt = rig.engine.time + DAY_MS;
-    const id = await rig.invoke({ service: "Greeter", handler: "hang" }, { startAt });
-    const { status } = await rig.send("POST", `/invocations/${id}/reschedule`, {
+    harness.engine.healthNow = { clockAheadMs: 10 * DAY_MS };
+    assert.match(problemsOf(harness.engine)[0].message, /clock is 10d ahead/);
+    const startAt = harness.engine.time + DAY_MS;
+    const id = await harness.invoke({ service: "Greeter", handler: "hang" }, { startAt });
+    const { status } = await harness.send("POST", `/invocations/${id}/reschedule`, {
       at: "2031-01-01T00:00:00Z",
     });
     assert.equal(status, 200);
-    const body = rig.engine.proposed.findLast(({ kind }) => kind === "reschedule");
+    const body = harness.engine.proposed.findLast(({ kind }) => kind === "reschedule");
     assert.equal(body?.kind === "reschedule" && body.startAt, Date.parse("2031-01-11T00:00:00Z"));
   });
 });
 
 describe("problems of a certificate", () => {
   beforeEach(() => {
-    rig.engine.healthNow = {};
+    harness.engine.healthNow = {};
   });
 
   const now = Date.parse("2030-06-01T00:00:00Z");
@@ -91,7 +91,7 @@ describe("problems of a certificate", () => {
 
 describe("the log of problems", () => {
   beforeEach(() => {
-    rig.engine.healthNow = {};
+    harness.engine.healthNow = {};
   });
 
   it("has each one once, and its end", () => {

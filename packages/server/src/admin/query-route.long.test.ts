@@ -3,75 +3,75 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { assertProblem } from "../ingress/testing/ingress-rig.ts";
+import { assertProblem } from "../ingress/testing/ingress-harness.ts";
 import { QueryHost } from "../query/query-host.ts";
-import { QueryRig } from "../query/testing/query-rig.ts";
-import { AdminRig } from "./testing/admin-rig.ts";
+import { QueryHarness } from "../query/testing/query-harness.ts";
+import { AdminHarness } from "./testing/admin-harness.ts";
 
 const MIB = 1024 * 1024;
 const limits = { timeMs: 50, rowsMax: 10, resultBytesMax: MIB, memoryBytesMax: 256 * MIB };
 
 /** An admin API whose store is said to be in a file that is not there. */
-async function withoutStore(t, options = {}): Promise<AdminRig> {
+async function withoutStore(t, options = {}): Promise<AdminHarness> {
   const queries = new QueryHost({ limits, runningMax: 1, waitingMax: 1, ...options });
-  const rig = await AdminRig.start({ queries });
-  t.after(() => rig.close());
+  const harness = await AdminHarness.start({ queries });
+  t.after(() => harness.close());
   t.after(() => queries.close());
-  Object.defineProperty(rig.engine.store, "filePath", { value: "/nowhere/checkpoint.db" });
-  return rig;
+  Object.defineProperty(harness.engine.store, "filePath", { value: "/nowhere/checkpoint.db" });
+  return harness;
 }
 
 test("an engine that keeps its data in memory says that it has no queries", async (t) => {
-  const rig = await AdminRig.start();
-  t.after(() => rig.close());
-  const answer = await rig.send("POST", "/query", { query: "SELECT 1" });
+  const harness = await AdminHarness.start();
+  t.after(() => harness.close());
+  const answer = await harness.send("POST", "/query", { query: "SELECT 1" });
   assertProblem(answer, 503, "query-unavailable", "admin");
 });
 
 test("a query whose store cannot be written is refused when its time is over, with the reason", async (t) => {
-  const rig = await withoutStore(t);
-  rig.engine.checkpoint = () => new Promise(() => undefined);
-  const answer = await rig.send("POST", "/query", { query: "SELECT 1" });
+  const harness = await withoutStore(t);
+  harness.engine.checkpoint = () => new Promise(() => undefined);
+  const answer = await harness.send("POST", "/query", { query: "SELECT 1" });
   assertProblem(answer, 503, "query-unavailable", "admin");
   assert.match(answer.json.message, /could not be brought up to date within 50 ms/);
 });
 
 test("a store that cannot be opened fails the query and nothing else", async (t) => {
-  const rig = await withoutStore(t, { limits: { ...limits, timeMs: 60_000 } });
-  assertProblem(await rig.send("POST", "/query", { query: "SELECT 1" }), 500, "query-failed", "admin");
-  assert.equal((await rig.get("/health")).status, 200);
+  const harness = await withoutStore(t, { limits: { ...limits, timeMs: 60_000 } });
+  assertProblem(await harness.send("POST", "/query", { query: "SELECT 1" }), 500, "query-failed", "admin");
+  assert.equal((await harness.get("/health")).status, 200);
 });
 
 test("a program that cannot be started fails the query and nothing else", async (t) => {
   const program = { file: "/nowhere/node", args: [] };
-  const rig = await withoutStore(t, { program });
-  const answer = await rig.send("POST", "/query", { query: "SELECT 1" });
+  const harness = await withoutStore(t, { program });
+  const answer = await harness.send("POST", "/query", { query: "SELECT 1" });
   assertProblem(answer, 500, "query-failed", "admin");
 });
 
 test("who may ask is who may use the admin API, in the ways that are asked of every request", async (t) => {
-  const rig = await QueryRig.start(t, [], { "admin.token": "secret" });
+  const harness = await QueryHarness.start(t, [], { "admin.token": "secret" });
   const body = { query: "SELECT 1" };
   const authorized = { authorization: "Bearer secret" };
-  assert.equal((await rig.post(body)).status, 401);
-  assert.equal((await rig.post(body, { authorization: "Bearer other" })).status, 401);
-  assert.equal((await rig.post(body, authorized)).status, 200);
-  assert.equal((await rig.post(body, { ...authorized, origin: "http://evil.example" })).status, 403);
-  assert.equal((await rig.post(body, { ...authorized, "content-type": "text/plain" })).status, 415);
-  assert.equal((await rig.post({ query: 1 }, authorized)).status, 400);
-  assert.equal((await rig.post({ ...body, limit: 1 }, authorized)).status, 400);
-  assert.equal((await rig.post({ ...body, parameters: [{}] }, authorized)).status, 400);
-  assert.equal((await fetch(`${rig.server.adminUrl}/query`, { headers: authorized })).status, 405);
+  assert.equal((await harness.post(body)).status, 401);
+  assert.equal((await harness.post(body, { authorization: "Bearer other" })).status, 401);
+  assert.equal((await harness.post(body, authorized)).status, 200);
+  assert.equal((await harness.post(body, { ...authorized, origin: "http://evil.example" })).status, 403);
+  assert.equal((await harness.post(body, { ...authorized, "content-type": "text/plain" })).status, 415);
+  assert.equal((await harness.post({ query: 1 }, authorized)).status, 400);
+  assert.equal((await harness.post({ ...body, limit: 1 }, authorized)).status, 400);
+  assert.equal((await harness.post({ ...body, parameters: [{}] }, authorized)).status, 400);
+  assert.equal((await fetch(`${harness.server.adminUrl}/query`, { headers: authorized })).status, 405);
 });
 
 test("what the server closes for ends too", async (t) => {
-  const rig = await QueryRig.start(t, [], { "query.timeLimit": "1h" });
+  const harness = await QueryHarness.start(t, [], { "query.timeLimit": "1h" });
   const endless = "WITH RECURSIVE n(x) AS (SELECT 1 UNION ALL SELECT x FROM n) SELECT count(*) FROM n";
-  const asked = rig.post({ query: endless }).then(
+  const asked = harness.post({ query: endless }).then(
     ({ status }) => status,
     () => "cut off",
   );
-  await rig.rows("SELECT 1");
-  await rig.server.close();
+  await harness.rows("SELECT 1");
+  await harness.server.close();
   assert.ok(["cut off", 500, 503].includes(await asked));
 });

@@ -2,50 +2,55 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 
 import { manifestOf } from "../engine/testing/fake-engine.ts";
-import { assertProblem, DEPLOYMENT, manifest, type RigRequest } from "../ingress/testing/ingress-rig.ts";
-import { AdminRig } from "./testing/admin-rig.ts";
+import {
+  assertProblem,
+  DEPLOYMENT,
+  manifest,
+  type HarnessRequest,
+} from "../ingress/testing/ingress-harness.ts";
+import { AdminHarness } from "./testing/admin-harness.ts";
 
-let rig: AdminRig;
+let harness: AdminHarness;
 /** Completed, running, queued behind the running one, and scheduled. */
 const ids: Record<string, string> = {};
 const UNKNOWN = `inv_1${"0".repeat(33)}`;
 
 before(async () => {
-  rig = await AdminRig.start();
-  ids["completed"] = await rig.invoke({ service: "Greeter", handler: "echo" });
-  rig.engine.handlers.delete("Counter/add");
-  ids["running"] = await rig.invoke({ service: "Counter", handler: "add", key: "k" });
-  ids["queued"] = await rig.invoke({ service: "Counter", handler: "add", key: "k" });
-  ids["scheduled"] = await rig.invoke(
+  harness = await AdminHarness.start();
+  ids["completed"] = await harness.invoke({ service: "Greeter", handler: "echo" });
+  harness.engine.handlers.delete("Counter/add");
+  ids["running"] = await harness.invoke({ service: "Counter", handler: "add", key: "k" });
+  ids["queued"] = await harness.invoke({ service: "Counter", handler: "add", key: "k" });
+  ids["scheduled"] = await harness.invoke(
     { service: "Greeter", handler: "echo" },
-    { startAt: rig.engine.time + 60_000 },
+    { startAt: harness.engine.time + 60_000 },
   );
-  ids["workflow"] = await rig.invoke({ service: "Deploy", handler: "run", key: "w" });
-  await rig.engine.propose({ kind: "kill", id: ids["workflow"] });
-  rig.engine.endpoints.set("http://localhost:9081", manifest);
-  rig.engine.endpoints.set(
+  ids["workflow"] = await harness.invoke({ service: "Deploy", handler: "run", key: "w" });
+  await harness.engine.propose({ kind: "kill", id: ids["workflow"] });
+  harness.engine.endpoints.set("http://localhost:9081", manifest);
+  harness.engine.endpoints.set(
     "http://localhost:9082",
     manifestOf([{ name: "Counter", kind: "service", handlers: [{ name: "add", kind: "plain" }] }]),
   );
-  rig.engine.endpoints.set(
+  harness.engine.endpoints.set(
     "http://localhost:9083",
     manifestOf([{ name: "Counter", kind: "object", handlers: [{ name: "add", kind: "exclusive" }] }]),
   );
-  rig.engine.endpoints.set("http://localhost:9080", manifestOf([]));
+  harness.engine.endpoints.set("http://localhost:9080", manifestOf([]));
 });
-after(() => rig.close());
+after(() => harness.close());
 
 function withIds(path: string): string {
   return path.replace(/\{(\w+)\}/, (_, name: string) => ids[name] ?? UNKNOWN);
 }
 
 describe("admin refuses what operators get wrong, in one format", () => {
-  const text = (body: string, type = "application/json"): RigRequest => ({
+  const text = (body: string, type = "application/json"): HarnessRequest => ({
     body,
     headers: { "content-type": type },
   });
-  const json = (value: unknown): RigRequest => ({ json: value });
-  type Row = readonly [what: string, request: string, init?: RigRequest];
+  const json = (value: unknown): HarnessRequest => ({ json: value });
+  type Row = readonly [what: string, request: string, init?: HarnessRequest];
   const refused: Readonly<Record<string, readonly Row[]>> = {
     "400 body-invalid-json": [["broken JSON", "POST /deployments", text("{")]],
     "400 delay-invalid": [
@@ -240,7 +245,7 @@ describe("admin refuses what operators get wrong, in one format", () => {
     for (const [what, request, init] of rows) {
       it(`${what}: ${problem}`, async () => {
         const [method = "", path = ""] = request.split(" ");
-        const answer = await rig.send(method, withIds(path), undefined, init);
+        const answer = await harness.send(method, withIds(path), undefined, init);
         assertProblem(answer, Number(status), error, "admin");
         if (status === "405") assert.ok(answer.headers.get("allow"));
       });
@@ -248,18 +253,18 @@ describe("admin refuses what operators get wrong, in one format", () => {
   }
 
   it("says what was probably meant", async () => {
-    const field = await rig.send("POST", "/deployments", { urll: "http://h" });
+    const field = await harness.send("POST", "/deployments", { urll: "http://h" });
     assert.match(field.json.message, /"urll" is not a field here; did you mean "url"\?/);
-    const action = await rig.send("PATCH", `/invocations/${ids["running"]}/cancle`);
+    const action = await harness.send("PATCH", `/invocations/${ids["running"]}/cancle`);
     assert.match(action.json.hint, /Did you mean "cancel"\?/);
-    assert.match((await rig.get("/invocations?stauts=x")).json.message, /did you mean "status"\?/);
-    assert.match((await rig.get("/invocations?status=runing")).json.message, /did you mean "running"\?/);
+    assert.match((await harness.get("/invocations?stauts=x")).json.message, /did you mean "status"\?/);
+    assert.match((await harness.get("/invocations?status=runing")).json.message, /did you mean "running"\?/);
   });
 });
 
 describe("admin with a token", () => {
   it("answers nobody without it", async () => {
-    const other = await AdminRig.start({ token: "s3cret" });
+    const other = await AdminHarness.start({ token: "s3cret" });
     assertProblem(await other.get("/version"), 401, "unauthorized", "admin");
     for (const authorization of ["Bearer wrong", "Basic s3cret", "Bearer ", "s3cret"]) {
       const answer = await other.get("/version", { headers: { authorization } });

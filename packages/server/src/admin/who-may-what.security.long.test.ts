@@ -8,7 +8,7 @@ import { actionInfo, type Role } from "@holdfast/protocol";
 import { handler, object, service, TerminalError, workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { QueryRig } from "../query/testing/query-rig.ts";
+import { QueryHarness } from "../query/testing/query-harness.ts";
 import { views } from "../query/views/views.ts";
 import { adminRoutes } from "./admin.ts";
 import { readAdminTokens } from "./operators.ts";
@@ -43,7 +43,7 @@ const approval = workflow(
 
 const TOKENS: Readonly<Record<Role, string>> = { viewer: "see", operator: "act", admin: "all" };
 
-let rig: QueryRig;
+let harness: QueryHarness;
 const cleanups: Array<() => unknown> = [];
 /** What to put into the paths, in every combination that there is. */
 let invocations: readonly string[];
@@ -55,7 +55,7 @@ function hashOf(token: string): string {
 
 function ask(role: Role, operation: string, body?: unknown): Promise<Response> {
   const [method = "", path = ""] = operation.split(" ");
-  return fetch(rig.server.adminUrl + path, {
+  return fetch(harness.server.adminUrl + path, {
     method,
     headers: {
       authorization: `Bearer ${TOKENS[role]}`,
@@ -88,17 +88,17 @@ function holdsCanary(text: string): boolean {
 before(async () => {
   const tokens = Object.entries(TOKENS).map(([role, token]) => `${role}-1:${role}=${hashOf(token)}`);
   const t = { after: (cleanup: unknown) => void cleanups.push(cleanup as () => unknown) };
-  rig = await QueryRig.start(t, [cart, shop, approval], { "admin.tokens": tokens });
-  await rig.call("/shop/order", `${CANARY} tea`, { "x-note": CANARY });
-  await rig.call("/shop/refuse", CANARY);
-  const run = await rig.send("/approval/a1/run");
-  await fetch(`${rig.server.ingressUrl}/restate/promises/approval/a1/decision/resolve`, {
+  harness = await QueryHarness.start(t, [cart, shop, approval], { "admin.tokens": tokens });
+  await harness.call("/shop/order", `${CANARY} tea`, { "x-note": CANARY });
+  await harness.call("/shop/refuse", CANARY);
+  const run = await harness.send("/approval/a1/run");
+  await fetch(`${harness.server.ingressUrl}/restate/promises/approval/a1/decision/resolve`, {
     method: "POST",
     headers: { "content-type": "application/json" },
     body: JSON.stringify(CANARY),
   });
-  await rig.until(run, "completed");
-  const { tables } = rig.server.engine;
+  await harness.until(run, "completed");
+  const { tables } = harness.server.engine;
   invocations = [...tables.invocations.all()].map(([id]) => id);
   deployment = [...tables.deployments.loaded()][0]?.[0] ?? "";
 });
@@ -229,9 +229,11 @@ describe("who one is", () => {
       name: "operator-1",
       role: "operator",
     });
-    const unknown = await fetch(`${rig.server.adminUrl}/whoami`, { headers: { authorization: "Bearer no" } });
+    const unknown = await fetch(`${harness.server.adminUrl}/whoami`, {
+      headers: { authorization: "Bearer no" },
+    });
     assert.equal(unknown.status, 401);
-    const bare = await fetch(`${rig.server.adminUrl}/whoami`, { headers: { authorization: "see" } });
+    const bare = await fetch(`${harness.server.adminUrl}/whoami`, { headers: { authorization: "see" } });
     assert.equal(bare.status, 401, "only bearer tokens");
   });
 

@@ -6,30 +6,33 @@ import { HOUR, type AlertFormat } from "@holdfast/protocol";
 import { freePort, until } from "@holdfast/testkit";
 
 import { signatureHeaders } from "./post-alert.ts";
-import { alertOf, AlertsRig } from "./testing/alerts-rig.ts";
+import { alertOf, AlertsHarness } from "./testing/alerts-harness.ts";
 import { MockReceiver, ROUTING_KEY, type Reply } from "./testing/mock-receiver.ts";
 
 async function failing(t: TestContext, reply: Reply, format: AlertFormat = "webhook") {
   const mock = await MockReceiver.start(t, format);
   mock.reply = () => reply;
-  const rig = await new AlertsRig(t).start(`chat=${mock.url}/hook format=${format}`);
-  rig.update(alertOf("a"), alertOf("b"));
-  return { mock, rig };
+  const harness = await new AlertsHarness(t).start(`chat=${mock.url}/hook format=${format}`);
+  harness.update(alertOf("a"), alertOf("b"));
+  return { mock, harness };
 }
 
 test("failures are retried with backoff, in order, and health reports them until an attempt succeeds", async (t) => {
-  const { mock, rig } = await failing(t, { status: 503, body: "maintenance" });
+  const { mock, harness } = await failing(t, { status: 503, body: "maintenance" });
   const delays = [];
   for (let attempt = 1; attempt <= 7; attempt++) {
-    delays.push((await rig.retryDelay()) / 1_000);
-    assert.equal(rig.alerts.problems().length, attempt < 3 ? 0 : 1);
-    if (attempt < 7) rig.clock.step(Infinity);
+    delays.push((await harness.retryDelay()) / 1_000);
+    assert.equal(harness.alerts.problems().length, attempt < 3 ? 0 : 1);
+    if (attempt < 7) harness.clock.step(Infinity);
   }
   assert.deepEqual(delays, [2, 4, 8, 16, 32, 60, 60]);
-  assert.match(await rig.problem(), /^Alert receiver "chat": 2 alerts are queued.*status 503.*maintenance$/);
+  assert.match(
+    await harness.problem(),
+    /^Alert receiver "chat": 2 alerts are queued.*status 503.*maintenance$/,
+  );
   mock.reply = () => undefined;
-  await rig.retryUntil(() => mock.accepted.length === 2);
-  assert.deepEqual([mock.ids(), rig.alerts.problems()], [["a-began", "b-began"], []]);
+  await harness.retryUntil(() => mock.accepted.length === 2);
+  assert.deepEqual([mock.ids(), harness.alerts.problems()], [["a-began", "b-began"], []]);
 });
 
 test("Retry-After is honored in every spelling, up to an hour", async (t) => {
@@ -43,57 +46,57 @@ test("Retry-After is honored in every spelling, up to an hour", async (t) => {
     [{ status: 429, headers: { "retry-after": "soon" } }, 2_000],
   ];
   for (const [reply, expected] of cases) {
-    const { rig } = await failing(t, reply);
-    assert.equal(await rig.retryDelay(), expected);
-    assert.equal(rig.alerts.problems().length, expected > 60_000 ? 1 : 0);
+    const { harness } = await failing(t, reply);
+    assert.equal(await harness.retryDelay(), expected);
+    assert.equal(harness.alerts.problems().length, expected > 60_000 ? 1 : 0);
   }
 });
 
 test("a rejected alert is discarded, does not block the next one, and stays in the health report", async (t) => {
-  const { mock, rig } = await failing(t, { status: 400 });
+  const { mock, harness } = await failing(t, { status: 400 });
   mock.reply = ({ body }) => (body.incident === "a" ? { status: 400, body: "invalid_payload" } : undefined);
-  rig.update(alertOf("b", "healed"));
-  await until(() => rig.threads().length === 1);
+  harness.update(alertOf("b", "healed"));
+  await until(() => harness.threads().length === 1);
   assert.deepEqual([mock.requests.length, mock.ids()], [3, ["b-began", "b-healed"]]);
-  assert.match(await rig.problem(), /incident a was not delivered.*format "webhook".*invalid_payload/);
-  rig.clock.step(rig.clock.now() + HOUR);
-  assert.deepEqual(rig.alerts.problems(), []);
+  assert.match(await harness.problem(), /incident a was not delivered.*format "webhook".*invalid_payload/);
+  harness.clock.step(harness.clock.now() + HOUR);
+  assert.deepEqual(harness.alerts.problems(), []);
 });
 
 test("alerts that always fail do not block later ones, and are still retried", async (t) => {
-  const { mock, rig } = await failing(t, { status: 403 });
+  const { mock, harness } = await failing(t, { status: 403 });
   mock.reply = ({ body }) => (body.incident === "new" ? undefined : { status: 403 });
-  await rig.retryUntil(() => mock.requests.length > 10);
-  rig.update(alertOf("new"));
-  await rig.retryUntil(() => mock.accepted.length === 1);
-  await rig.retryDelay();
-  assert.match(await rig.problem(), /2 alerts are queued.*status 403/);
+  await harness.retryUntil(() => mock.requests.length > 10);
+  harness.update(alertOf("new"));
+  await harness.retryUntil(() => mock.accepted.length === 1);
+  await harness.retryDelay();
+  assert.match(await harness.problem(), /2 alerts are queued.*status 403/);
   mock.reply = () => undefined;
-  await rig.retryUntil(() => mock.accepted.length === 3);
-  assert.deepEqual([mock.ids(), rig.alerts.problems()], [["new-began", "a-began", "b-began"], []]);
+  await harness.retryUntil(() => mock.accepted.length === 3);
+  assert.deepEqual([mock.ids(), harness.alerts.problems()], [["new-began", "a-began", "b-began"], []]);
 });
 
 test("a receiver that fails on one kind of event gets the resolution, and never the outdated alert after it", async (t) => {
-  const { mock, rig } = await failing(t, { status: 500 });
+  const { mock, harness } = await failing(t, { status: 500 });
   mock.reply = ({ body }) => (body.event === "acknowledged" ? { status: 500 } : undefined);
-  rig.update(alertOf("a", "acknowledged"), alertOf("b", "acknowledged"));
-  rig.update(alertOf("b", "healed"), alertOf("a", "healed"));
-  await rig.retryUntil(() => rig.threads().length === 0);
+  harness.update(alertOf("a", "acknowledged"), alertOf("b", "acknowledged"));
+  harness.update(alertOf("b", "healed"), alertOf("a", "healed"));
+  await harness.retryUntil(() => harness.threads().length === 0);
   assert.deepEqual(mock.ids(), ["a-began", "b-began", "b-healed", "a-healed"]);
-  assert.match(await rig.problem(), /incident a was not delivered.*status 500/);
+  assert.match(await harness.problem(), /incident a was not delivered.*status 500/);
 });
 
 test("an alert is not sent after the rejected resolution that overtook it", async (t) => {
-  const { mock, rig } = await failing(t, { status: 500 });
+  const { mock, harness } = await failing(t, { status: 500 });
   mock.reply = ({ body }) => ({ status: body.event === "healed" ? 400 : 500 });
-  rig.update(alertOf("a", "healed"), alertOf("b", "healed"));
-  await rig.retryUntil(() => rig.threads().length === 0);
+  harness.update(alertOf("a", "healed"), alertOf("b", "healed"));
+  await harness.retryUntil(() => harness.threads().length === 0);
 });
 
 test("no alert overtakes the first while the receiver is unavailable", async (t) => {
   for (const reply of [{ status: 503 }, { status: 429 }, { status: 500, headers: { "retry-after": "5" } }]) {
-    const { mock, rig } = await failing(t, reply);
-    await rig.retryUntil(() => mock.requests.length > 5);
+    const { mock, harness } = await failing(t, reply);
+    await harness.retryUntil(() => mock.requests.length > 5);
     assert.ok(mock.requests.every(({ body }) => body.id === "a-began"));
   }
 });
@@ -104,7 +107,7 @@ test("health says what to check for each kind of failure", async (t) => {
     [410, /webhook or its channel was removed/],
     [429, /limiting the request rate/],
   ] as const)
-    assert.match(await (await failing(t, { status })).rig.problem(), message);
+    assert.match(await (await failing(t, { status })).harness.problem(), message);
   const mock = await MockReceiver.start(t);
   mock.reply = () => "hang";
   for (const [url, message, timeoutMs] of [
@@ -112,28 +115,28 @@ test("health says what to check for each kind of failure", async (t) => {
     [mock.url.replace("http", "https"), /TLS handshake failed/, 10_000],
     [mock.url, /did not respond within/, 20],
   ] as const) {
-    const rig = new AlertsRig(t);
-    rig.timeoutMs = timeoutMs;
-    await rig.start(`chat=${url}`);
-    rig.update(alertOf("a"));
-    assert.match(await rig.problem(), message);
+    const harness = new AlertsHarness(t);
+    harness.timeoutMs = timeoutMs;
+    await harness.start(`chat=${url}`);
+    harness.update(alertOf("a"));
+    assert.match(await harness.problem(), message);
   }
 });
 
 test("a redirect is not followed, and its target is not shown", async (t) => {
   const other = await MockReceiver.start(t);
   const location = `${other.url}/hunter2`;
-  const { rig } = await failing(t, { status: 307, headers: { location }, body: `Moved to ${location}` });
-  assert.match(await rig.problem(), /does not follow\. Configure the final URL$/);
+  const { harness } = await failing(t, { status: 307, headers: { location }, body: `Moved to ${location}` });
+  assert.match(await harness.problem(), /does not follow\. Configure the final URL$/);
   assert.deepEqual(other.requests, []);
 });
 
 test("an error in the body of a Teams connector's 200 response is a failure", async (t) => {
   const body = "Webhook message delivery failed with error: Microsoft Teams endpoint returned HTTP error 429";
-  const { mock, rig } = await failing(t, { status: 200, body }, "teams");
-  assert.match(await rig.problem(), /limiting the request rate/);
+  const { mock, harness } = await failing(t, { status: 200, body }, "teams");
+  assert.match(await harness.problem(), /limiting the request rate/);
   mock.reply = () => undefined;
-  await rig.retryUntil(() => mock.accepted.length === 2);
+  await harness.retryUntil(() => mock.accepted.length === 2);
 });
 
 test("credentials are sent, but are neither stored nor shown when the receiver repeats them", async (t) => {
@@ -144,9 +147,13 @@ test("credentials are sent, but are neither stored nor shown when the receiver r
     return { status: 404, body: `Cannot POST ${JSON.stringify([...echo, login, atob(login)])}` };
   };
   const url = `${mock.url.replace("//", "//ada:p%25ss%3Ahunter2@")}/in/hunter3/x?sig=hunter4%2B%3D&t=hunter5`;
-  const rig = await new AlertsRig(t).start(`oncall=${url} format=pagerduty key=${ROUTING_KEY}`);
-  rig.update(alertOf("a"));
-  const shown = JSON.stringify([await rig.problem(), await rig.alerts.test(["oncall"]), [...rig.documents]]);
+  const harness = await new AlertsHarness(t).start(`oncall=${url} format=pagerduty key=${ROUTING_KEY}`);
+  harness.update(alertOf("a"));
+  const shown = JSON.stringify([
+    await harness.problem(),
+    await harness.alerts.test(["oncall"]),
+    [...harness.documents],
+  ]);
   const login = btoa("ada:p%ss:hunter2");
   assert.equal(mock.requests[0].headers.authorization, `Basic ${login}`);
   assert.match(shown, /Cannot POST/);
@@ -166,9 +173,9 @@ test("the bytes that are sent are signed with every secret, at the time of this 
   const keys = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)];
   const options = keys.map((key) => `secret=whsec_${key.toString("base64")}`).join(" ");
   const mock = await MockReceiver.start(t);
-  const rig = await new AlertsRig(t).start(`own=${mock.url} ${options}`);
+  const harness = await new AlertsHarness(t).start(`own=${mock.url} ${options}`);
   const before = Math.floor(Date.now() / 1_000) * 1_000;
-  rig.update(alertOf("a"));
+  harness.update(alertOf("a"));
   const { text, headers, body } = await until(() => mock.accepted[0]);
   const sentAt = Number(headers["webhook-timestamp"]) * 1_000;
   assert.ok(sentAt >= before && sentAt <= Date.now());

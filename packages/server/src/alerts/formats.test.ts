@@ -6,7 +6,7 @@ import { ALERT_FORMATS } from "@holdfast/protocol";
 import { ALERT_EVENTS, type Alert } from "./alert.ts";
 import { chatText } from "./chat-text.ts";
 import { bodiesOf } from "./formats.ts";
-import { alertOf, receiversOf } from "./testing/alerts-rig.ts";
+import { alertOf, receiversOf } from "./testing/alerts-harness.ts";
 import { ROUTING_KEY, RULES } from "./testing/mock-receiver.ts";
 
 function bodies(format: string, alert: Alert, path = "/workflows/1") {

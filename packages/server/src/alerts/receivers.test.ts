@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { loadConfig } from "../server/config.ts";
 import { detectFormat } from "./detect-format.ts";
 import { readReceivers } from "./receivers.ts";
-import { receiversOf } from "./testing/alerts-rig.ts";
+import { receiversOf } from "./testing/alerts-harness.ts";
 import { ROUTING_KEY } from "./testing/mock-receiver.ts";
 
 test("the format follows from the host, or from a product's path behind a proxy", () => {

@@ -14,7 +14,7 @@ import { systemClock } from "../base/clock.ts";
 import { ReceiveBudget } from "../http/receive-budget.ts";
 import { readBody } from "../http/request-body.ts";
 import { sendError } from "../http/response.ts";
-import { turns } from "../partition/testing/partition-rig.ts";
+import { turns } from "../partition/testing/partition-harness.ts";
 import { forwarding, receiveForwarded } from "./forwarding.ts";
 import { LeaderWatch } from "./leader-watch.ts";
 import { receiveCalls } from "./linked-calls.ts";

@@ -16,7 +16,7 @@ import { Engine } from "../engine/engine.ts";
 import { listen } from "../http/testing/loopback.ts";
 import { endpointsOf } from "../invoker/own-endpoints.ts";
 import { settle } from "../invoker/testing/session-harness.ts";
-import { registration } from "../partition/testing/partition-rig.ts";
+import { registration } from "../partition/testing/partition-harness.ts";
 
 const restate = { minProtocolVersion: 5, maxProtocolVersion: 6, mode: "request-response" };
 const WIRES = {

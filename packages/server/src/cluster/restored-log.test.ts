@@ -10,7 +10,7 @@ import { problemsOf } from "../admin/problems.ts";
 import { systemClock } from "../base/clock.ts";
 import { LocalClient } from "../embedded/local-client.ts";
 import { Engine } from "../engine/engine.ts";
-import { registration } from "../partition/testing/partition-rig.ts";
+import { registration } from "../partition/testing/partition-harness.ts";
 
 it("handlers that have served a later leader than that of a restored log are named in health, with the way out", async (t) => {
   const greeter = service("greeter", { greet: async () => "hello" });

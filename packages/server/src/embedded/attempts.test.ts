@@ -7,7 +7,7 @@ import { MessageType } from "@holdfast/protocol";
 import { service } from "@holdfast/sdk";
 
 import { createTestEngine } from "./test-engine.ts";
-import { eventsOf, Gate, journalOf, request, rowOf, start, statusOf } from "./testing/semantics-rig.ts";
+import { eventsOf, Gate, journalOf, request, rowOf, start, statusOf } from "./testing/semantics-harness.ts";
 
 describe("an attempt that fails", () => {
   it("is tried again after growing intervals with a cap", async () => {

@@ -8,7 +8,7 @@ import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { createTestEngine } from "./test-engine.ts";
-import { Gate, rowOf, statusOf } from "./testing/semantics-rig.ts";
+import { Gate, rowOf, statusOf } from "./testing/semantics-harness.ts";
 
 describe("a caller without types", () => {
   const greeter = service("greeter", { greet: async () => "hello" });

@@ -7,7 +7,7 @@ import { setImmediate } from "node:timers/promises";
 import { handler, object, PauseError, service, workflow, type Context } from "@holdfast/sdk";
 
 import { createTestEngine } from "./test-engine.ts";
-import { CANCELLED, statusOf } from "./testing/semantics-rig.ts";
+import { CANCELLED, statusOf } from "./testing/semantics-harness.ts";
 
 const SLOW_RETRY = { retry: { initial: "10d", max: "10d" } } as const;
 const log = (): void => {};

@@ -7,7 +7,7 @@ import { service } from "@holdfast/sdk";
 
 import { endpointsOf } from "../invoker/own-endpoints.ts";
 import { TestEngine } from "./test-engine.ts";
-import { request, rowOf, statusOf } from "./testing/semantics-rig.ts";
+import { request, rowOf, statusOf } from "./testing/semantics-harness.ts";
 
 /** A service whose handler tells which version of it ran, before and after an hour. */
 function version(name: string) {

@@ -8,7 +8,7 @@ import { z } from "zod";
 import { performAction } from "../admin/actions/invocation-actions.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { Bank, FROM_FAILED, restart, restartFailures } from "./testing/bank.ts";
-import { rowOf, statusOf } from "./testing/semantics-rig.ts";
+import { rowOf, statusOf } from "./testing/semantics-harness.ts";
 
 const ORDER = { account: "ada", address: { zip: "bad", town: "Ulm" } };
 const MENDED = { ...FROM_FAILED, patch: { address: { zip: "89073" } } };

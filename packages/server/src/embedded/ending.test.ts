@@ -9,7 +9,7 @@ import { until } from "@holdfast/testkit";
 
 import { createTestEngine } from "./test-engine.ts";
 import { restart } from "./testing/bank.ts";
-import { CANCELLED, Gate, request, rowOf, start, statusOf } from "./testing/semantics-rig.ts";
+import { CANCELLED, Gate, request, rowOf, start, statusOf } from "./testing/semantics-harness.ts";
 
 describe("cancelling", () => {
   const waits = [

@@ -8,7 +8,7 @@ import { service, TerminalError, workflow } from "@holdfast/sdk";
 import { REPORT_WORDS } from "../admin/restart/cause.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { Bank, restart, restartFailures } from "./testing/bank.ts";
-import { request, rowOf, statusOf } from "./testing/semantics-rig.ts";
+import { request, rowOf, statusOf } from "./testing/semantics-harness.ts";
 
 const PAGE = readFileSync(new URL("../../../../docs/identities.md", import.meta.url), "utf8");
 const ONCE_MORE = { action: "restart" } as const;

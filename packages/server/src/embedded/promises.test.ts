@@ -8,7 +8,7 @@ import { service, TerminalError, workflow, type Peek } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { createTestEngine, type TestEngine } from "./test-engine.ts";
-import { request, rowOf, statusOf } from "./testing/semantics-rig.ts";
+import { request, rowOf, statusOf } from "./testing/semantics-harness.ts";
 
 const bytes = (value: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(value));
 

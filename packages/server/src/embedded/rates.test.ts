@@ -8,10 +8,10 @@ import { object, service } from "@holdfast/sdk";
 import { refuseIfPaused } from "../engine/limit-rule-changes.ts";
 import { reasonFor } from "../engine/waiting-for.ts";
 import { createTestEngine } from "./test-engine.ts";
-import { Gate, rowOf, statusOf } from "./testing/semantics-rig.ts";
+import { Gate, rowOf, statusOf } from "./testing/semantics-harness.ts";
 
 /** An engine with the service `mail`, whose handlers note when they begin and then do what the test says. */
-async function rig(rules, work = async () => {}) {
+async function harness(rules, work = async () => {}) {
   const begun = [];
   const times = [];
   const note = async (ctx, name) => {
@@ -43,7 +43,7 @@ async function rig(rules, work = async () => {}) {
 
 describe("a rate", () => {
   it("lets its burst through, spreads the rest, and says when each will start", async () => {
-    await using r = await rig({ "handler:mail/*": { rate: "1/2s", burst: 2 } });
+    await using r = await harness({ "handler:mail/*": { rate: "1/2s", burst: 2 } });
     const ids = [];
     for (const name of "abcde") ids.push(await r.send(name, {}, name === "b" ? r.mail.list : r.mail.send));
     assert.equal(r.why(ids[4]), "third in the queue of rule `mail/*` (1/2s), about 6s");
@@ -52,7 +52,7 @@ describe("a rate", () => {
   });
 
   it("of a scope holds for each scope by itself, and survives a crash", async () => {
-    await using r = await rig({ "*": { rate: "1/s" } });
+    await using r = await harness({ "*": { rate: "1/s" } });
     for (const scope of "aabb") await r.send(scope, { scope });
     await r.engine.settle();
     await using again = await r.engine.restart();
@@ -62,7 +62,7 @@ describe("a rate", () => {
 
   it("counts retries, those of a step's own policy too, and resumptions", async () => {
     const tries = [];
-    await using r = await rig({ "handler:mail/*": { rate: "1/m" } }, async (ctx) => {
+    await using r = await harness({ "handler:mail/*": { rate: "1/m" } }, async (ctx) => {
       const flaky = () => {
         if (tries.push(r.engine.clock.now()) < 3) throw new Error("later");
       };
@@ -79,7 +79,7 @@ describe("a rate", () => {
 
   it("cuts no back-off short while other steps go on", async () => {
     const tries = [];
-    await using r = await rig({ "handler:mail/*": { rate: "100/1s" } }, async (ctx) => {
+    await using r = await harness({ "handler:mail/*": { rate: "100/1s" } }, async (ctx) => {
       const flaky = () => {
         if (tries.push(r.engine.clock.now()) < 2) throw new Error("later");
       };
@@ -94,7 +94,7 @@ describe("a rate", () => {
 
   it("holds for a step that was retrying before it was set", async () => {
     const tries = [];
-    await using r = await rig({}, (ctx) => {
+    await using r = await harness({}, (ctx) => {
       const failing = () => {
         tries.push(r.engine.clock.now());
         throw new Error("later");
@@ -112,7 +112,7 @@ describe("a rate", () => {
 
 describe("the rule of a handler", () => {
   it("gives scopes their turns by weight, whoever came first", async () => {
-    await using r = await rig({ "handler:mail/*": { rate: "1/s" }, b: { weight: 2 } });
+    await using r = await harness({ "handler:mail/*": { rate: "1/s" }, b: { weight: 2 } });
     const ids = [];
     for (const scope of "aaaabbbbc") ids.push(await r.send(scope, { scope }));
     assert.match(r.why(ids[8]), /^fourth in the queue/);
@@ -121,7 +121,10 @@ describe("the rule of a handler", () => {
   });
 
   it("applies within that of its service", async () => {
-    await using r = await rig({ "handler:mail/*": { rate: "1/s" }, "handler:mail/list": { rate: "1/3s" } });
+    await using r = await harness({
+      "handler:mail/*": { rate: "1/s" },
+      "handler:mail/list": { rate: "1/3s" },
+    });
     for (const name of "llsss") await r.send(name, {}, name === "l" ? r.mail.list : r.mail.send);
     await r.engine.advance("10s");
     assert.deepEqual([r.begun.join(""), r.times], ["lsssl", [0, 1_000, 2_000, 3_000, 4_000]]);
@@ -146,7 +149,7 @@ describe("the rule of a handler", () => {
 
   it("counts what was running before it was set", async () => {
     const gate = new Gate();
-    await using r = await rig({}, (ctx) => ctx.run("wait", () => gate.pass()));
+    await using r = await harness({}, (ctx) => ctx.run("wait", () => gate.pass()));
     for (const name of "ab") await r.send(name);
     await r.engine.setLimitRules({ "handler:mail/*": 2 });
     assert.equal(r.why(await r.send("c")), "first in the queue of rule `mail/*` (2 at once)");
@@ -155,7 +158,7 @@ describe("the rule of a handler", () => {
 
   it("does not starve a scope that is busy with other work whenever its turn comes", async () => {
     const rules = { "handler:mail/*": { rate: "1/s" }, busy: 1 };
-    await using r = await rig(rules, (ctx, name) => (name === "other" ? ctx.sleep("730ms") : undefined));
+    await using r = await harness(rules, (ctx, name) => (name === "other" ? ctx.sleep("730ms") : undefined));
     for (let n = 0; n < 20; n++) await r.send("crowd", { scope: "crowd" });
     await r.send("other", { scope: "busy" }, r.other.go);
     await r.send("mine", { scope: "busy" });
@@ -167,7 +170,7 @@ describe("the rule of a handler", () => {
 
 describe("the options of a call", () => {
   it("priority lets it overtake, but not what has waited longer than it is worth", async () => {
-    await using r = await rig({ "handler:mail/*": 0 });
+    await using r = await harness({ "handler:mail/*": 0 });
     await r.send("old");
     await r.engine.advance("3m");
     for (const [name, priority] of [
@@ -182,7 +185,7 @@ describe("the options of a call", () => {
   });
 
   it("expireAfter ends what has not begun, and with 0 drops what exceeds a rate", async () => {
-    await using r = await rig({ "handler:mail/*": { rate: "1/m", expireAfter: "90s" } });
+    await using r = await harness({ "handler:mail/*": { rate: "1/m", expireAfter: "90s" } });
     const sent = [];
     for (const name of "abc") sent.push(await r.engine.send(r.mail.send, name));
     await assert.rejects(r.engine.call(r.mail.send, "d", { expireAfter: 0 }), {
@@ -195,7 +198,7 @@ describe("the options of a call", () => {
   });
 
   it("debounce runs the newest of each group, at the latest after debounceMax", async () => {
-    await using r = await rig({});
+    await using r = await harness({});
     const options = { debounce: "5s", debounceMax: "10s" };
     const first = await r.engine.send(r.mail.send, "0", options);
     await r.send("apart", { ...options, group: "x" });
@@ -215,7 +218,7 @@ describe("the options of a call", () => {
   });
 
   it("singleton drops a further call, or starts the newest when the first has cleaned up", async () => {
-    await using r = await rig({}, async (ctx, name) => {
+    await using r = await harness({}, async (ctx, name) => {
       try {
         await ctx.sleep("1h");
       } finally {
@@ -264,7 +267,7 @@ describe("the options of a call", () => {
 describe("a pause", () => {
   it("holds what was queued or retrying before it, and gives no second burst afterwards", async () => {
     let tries = 0;
-    await using r = await rig({ "handler:mail/*": { rate: "1/s", burst: 3 }, s: 1 }, async (_, name) => {
+    await using r = await harness({ "handler:mail/*": { rate: "1/s", burst: 3 }, s: 1 }, async (_, name) => {
       if (name === "a" && ++tries === 1) throw new Error("once");
     });
     const ids = [];
@@ -282,7 +285,7 @@ describe("a pause", () => {
 
   it("lets a running handler end its step, and no further one begin", async () => {
     const [gate, steps] = [new Gate(), []];
-    await using r = await rig({}, async (ctx) => {
+    await using r = await harness({}, async (ctx) => {
       for (const name of ["one", "two"])
         await ctx.run(name, () => gate.pass().then(() => void steps.push(name)));
     });
@@ -298,7 +301,7 @@ describe("a pause", () => {
   });
 
   it("of all scopes holds those with a rule of their own too, and a limit of 0 does not", async () => {
-    await using r = await rig({ "*": 0, big: 5, free: { unlimited: true } });
+    await using r = await harness({ "*": 0, big: 5, free: { unlimited: true } });
     for (const scope of ["big", "small"]) await r.send(scope, { scope });
     await r.engine.settle();
     await r.engine.pauseCalls("*", { because: "maintenance" });
@@ -324,7 +327,7 @@ describe("a pause", () => {
   });
 
   it("of a key or a scope holds nothing else, and may refuse callers", async () => {
-    await using r = await rig({});
+    await using r = await harness({});
     await r.engine.pauseCalls("handler:cart/a/d a/*", { because: "fraud" });
     const accepted = { scope: "acme", idempotencyKey: "once", delay: "1h" };
     const id = await r.send("x", accepted);

@@ -8,7 +8,7 @@ import { z } from "zod";
 
 import { createTestEngine } from "./test-engine.ts";
 import { Bank, restart, restartFailures } from "./testing/bank.ts";
-import { Gate, request, statusOf } from "./testing/semantics-rig.ts";
+import { Gate, request, statusOf } from "./testing/semantics-harness.ts";
 
 const ALL = ["a", "b", "c", "d"];
 const undo = () => {};

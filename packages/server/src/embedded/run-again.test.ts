@@ -9,7 +9,7 @@ import { until } from "@holdfast/testkit";
 import type { ActionRequest } from "../admin/actions/action-request.ts";
 import { performAction, previewAction } from "../admin/actions/invocation-actions.ts";
 import { createTestEngine, type TestEngine } from "./test-engine.ts";
-import { Gate, rowOf } from "./testing/semantics-rig.ts";
+import { Gate, rowOf } from "./testing/semantics-harness.ts";
 
 const FAILED: ActionRequest = { action: "restart", fromCommand: "failed" };
 const NO = new TerminalError("no");

@@ -5,7 +5,7 @@ import { TerminalError, workflow, type StandardSchema } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { createTestEngine } from "./test-engine.ts";
-import { CANCELLED, rowOf, statusOf } from "./testing/semantics-rig.ts";
+import { CANCELLED, rowOf, statusOf } from "./testing/semantics-harness.ts";
 
 const log = () => {};
 const byHand = (validate): StandardSchema => ({ "~standard": { validate } });

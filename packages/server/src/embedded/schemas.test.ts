@@ -15,7 +15,7 @@ import {
 import { z } from "zod";
 
 import { createTestEngine, TestEngine } from "./test-engine.ts";
-import { CANCELLED, journalOf, rowOf, statusOf } from "./testing/semantics-rig.ts";
+import { CANCELLED, journalOf, rowOf, statusOf } from "./testing/semantics-harness.ts";
 
 const log = () => {};
 const Ticket = z.object({ seat: z.string(), code: z.string().default(() => randomUUID()) });

@@ -7,7 +7,7 @@ import { object, service, workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { createTestEngine } from "./test-engine.ts";
-import { Gate, rowOf, start, statusOf } from "./testing/semantics-rig.ts";
+import { Gate, rowOf, start, statusOf } from "./testing/semantics-harness.ts";
 
 const who = service("who", { asks: async ({ scope, limitKey }) => [scope ?? "none", limitKey ?? "none"] });
 

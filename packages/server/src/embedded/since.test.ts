@@ -5,7 +5,7 @@ import { service } from "@holdfast/sdk";
 
 import { journalView } from "../admin/invocations/journal-view.ts";
 import { createTestEngine } from "./test-engine.ts";
-import { rowOf, statusOf } from "./testing/semantics-rig.ts";
+import { rowOf, statusOf } from "./testing/semantics-harness.ts";
 
 const log = () => {};
 const shop = (run) => service("shop", { run });

@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import { handler, object, service, TerminalError, type Context } from "@holdfast/sdk";
 
 import { createTestEngine } from "./test-engine.ts";
-import { Gate, request, start, statusOf } from "./testing/semantics-rig.ts";
+import { Gate, request, start, statusOf } from "./testing/semantics-harness.ts";
 
 /** An object whose steps ignore their signals, and write down when they begin and end. */
 function stubborn() {

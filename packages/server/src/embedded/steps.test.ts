@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import { PauseError, RetryableError, service, StepExhaustedError, TerminalError } from "@holdfast/sdk";
 
 import { createTestEngine } from "./test-engine.ts";
-import { request, rowOf, start, statusOf } from "./testing/semantics-rig.ts";
+import { request, rowOf, start, statusOf } from "./testing/semantics-harness.ts";
 
 describe("a step", () => {
   it("runs once; a later attempt gets the recorded result, of any type that can be stored", async () => {

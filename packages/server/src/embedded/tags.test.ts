@@ -7,7 +7,7 @@ import { z } from "zod";
 
 import { createTestEngine } from "./test-engine.ts";
 import { restart } from "./testing/bank.ts";
-import { rowOf } from "./testing/semantics-rig.ts";
+import { rowOf } from "./testing/semantics-harness.ts";
 
 const tagsOf = (engine, { invocationId }) => rowOf(engine, invocationId).extras?.tags;
 const byCustomer = { tags: (order) => ({ customer: order.customer.id }) };

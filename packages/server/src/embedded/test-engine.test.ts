@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { service, TerminalError, workflow } from "@holdfast/sdk";
 
 import { createTestEngine } from "./test-engine.ts";
-import { statusOf } from "./testing/semantics-rig.ts";
+import { statusOf } from "./testing/semantics-harness.ts";
 
 describe("the test engine", () => {
   const trial = workflow("trial", (ctx) => ctx.sleep("1d").then(() => "over"));

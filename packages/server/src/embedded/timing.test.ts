@@ -9,7 +9,7 @@ import { handler, service, workflow, type Context } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { createTestEngine } from "./test-engine.ts";
-import { request, rowOf, statusOf } from "./testing/semantics-rig.ts";
+import { request, rowOf, statusOf } from "./testing/semantics-harness.ts";
 
 const mail = service("mail", {
   send: async (ctx, to: string) => `sent to ${to} by ${ctx.invocationId.slice(0, 4)}`,

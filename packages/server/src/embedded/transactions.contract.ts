@@ -11,7 +11,7 @@ import { sinceNames } from "../admin/versions/since-names.ts";
 import { loadConfig } from "../server/config.ts";
 import { startServer } from "../server/server.ts";
 import { restart } from "./testing/bank.ts";
-import { statusOf } from "./testing/semantics-rig.ts";
+import { statusOf } from "./testing/semantics-harness.ts";
 import { intercepted, openShop } from "./testing/shop-database.ts";
 
 const ignore = () => {};

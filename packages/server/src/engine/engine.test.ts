@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { MemoryLog, MemoryStore } from "@holdfast/storage";
 
 import { systemClock } from "../base/clock.ts";
-import { StagedLog } from "../partition/testing/partition-rig.ts";
+import { StagedLog } from "../partition/testing/partition-harness.ts";
 import { Engine } from "./engine.ts";
 
 test("an effect that cannot be performed ends the engine, and is told to whoever embeds it", async () => {

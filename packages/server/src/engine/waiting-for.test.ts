@@ -11,7 +11,7 @@ import { countInvocations } from "../admin/invocations/invocation-counts.ts";
 import { findPage, withReasons } from "../admin/invocations/invocation-search.ts";
 import { waitContextOf } from "../admin/invocations/invocation-view.ts";
 import { createTestEngine, type TestEngine } from "../embedded/test-engine.ts";
-import { rowOf } from "../embedded/testing/semantics-rig.ts";
+import { rowOf } from "../embedded/testing/semantics-harness.ts";
 import { reasonFor, waitingFor } from "./waiting-for.ts";
 
 const WORDS: Readonly<Record<WaitInfo["kind"], WaitReason>> = {

@@ -3,7 +3,7 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { Server } from "node:net";
 import { it } from "node:test";
 
-import { listenOptions } from "../ingress/testing/ingress-rig.ts";
+import { listenOptions } from "../ingress/testing/ingress-harness.ts";
 import { HttpServer } from "./http-server.ts";
 
 const LISTENING = "tracing:net.server.listen:asyncStart";

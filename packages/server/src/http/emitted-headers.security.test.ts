@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import { HoldfastError } from "@holdfast/protocol";
 import fc from "fast-check";
 
-import { IngressRig } from "../ingress/testing/ingress-rig.ts";
+import { IngressHarness } from "../ingress/testing/ingress-harness.ts";
 import { PlainResponse } from "./plain-response.ts";
 import { rawProblemResponse } from "./response.ts";
 import { answersIn, exchangeRaw } from "./testing/raw-http.ts";
@@ -83,8 +83,8 @@ describe("a header of an answer", () => {
 
 describe("what callers send and get back", () => {
   it("stays in the body, whatever is in it", async (t) => {
-    const rig = await IngressRig.start();
-    t.after(() => rig.close());
+    const harness = await IngressHarness.start();
+    t.after(() => harness.close());
     const tricks = [
       "%0d%0aX-Evil:%201",
       "%0d%0a%0d%0aHTTP/1.1%20200%20OK",
@@ -105,7 +105,7 @@ describe("what callers send and get back", () => {
         `OPTIONS /Greeter/greet HTTP/1.1\r\nHost: localhost\r\nOrigin: ${trick}\r\n\r\n`,
       ];
       for (const request of requests) {
-        const received = await exchangeRaw(rig.server.port, request);
+        const received = await exchangeRaw(harness.server.port, request);
         const answers = answersIn(received);
         assert.equal(answers.length, 1, received);
         assert.doesNotMatch(answers[0]?.head ?? "", /evil/i);
@@ -114,10 +114,10 @@ describe("what callers send and get back", () => {
   });
 
   it("reaches handlers as they sent it, without hop-by-hop headers, credentials and what is the server's to say", async (t) => {
-    const rig = await IngressRig.start(() => ({
+    const harness = await IngressHarness.start(() => ({
       storedHeaders: ["x-*", "connection", "te", "upgrade", "host"],
     }));
-    t.after(() => rig.close());
+    t.after(() => harness.close());
     const lines = [
       "POST /Greeter/echo HTTP/1.1",
       "Host: localhost",
@@ -133,9 +133,9 @@ describe("what callers send and get back", () => {
       "X-Fine: a\tb",
       "Content-Length: 0",
     ];
-    const received = await exchangeRaw(rig.server.port, `${lines.join("\r\n")}\r\n\r\n`);
+    const received = await exchangeRaw(harness.server.port, `${lines.join("\r\n")}\r\n\r\n`);
     assert.equal(answersIn(received)[0]?.status, 200);
-    const record = rig.engine.proposed.findLast(({ kind }) => kind === "invoke");
+    const record = harness.engine.proposed.findLast(({ kind }) => kind === "invoke");
     assert.ok(record?.kind === "invoke");
     const input = Buffer.from(record.input).toString("latin1");
     assert.match(input, /x-fine/);

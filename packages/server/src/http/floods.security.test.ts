@@ -7,8 +7,8 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { AdminRig } from "../admin/testing/admin-rig.ts";
-import { assertProblem, IngressRig, settings } from "../ingress/testing/ingress-rig.ts";
+import { AdminHarness } from "../admin/testing/admin-harness.ts";
+import { assertProblem, IngressHarness, settings } from "../ingress/testing/ingress-harness.ts";
 import { CHUNK_OVERHEAD_BYTES } from "./receive-budget.ts";
 import { answersIn, exchangeRaw } from "./testing/raw-http.ts";
 
@@ -16,25 +16,25 @@ const MIB = 1024 * 1024;
 /** What the process may grow by during an attack that sends many times as much. */
 const GROWTH_MAX = 200 * MIB;
 
-let rig: IngressRig;
+let harness: IngressHarness;
 let sockets: Socket[];
 let residentBefore: number;
 
 /** To be called in each suite: hooks outside of one would serve the tests of every file. */
 function freshForEachTest(): void {
   beforeEach(async () => {
-    rig = await IngressRig.start();
+    harness = await IngressHarness.start();
     sockets = [];
     residentBefore = process.memoryUsage.rss();
   });
   afterEach(async () => {
     for (const socket of sockets) socket.destroy();
-    await rig.close();
+    await harness.close();
   });
 }
 
 async function open(): Promise<Socket> {
-  const socket = connect(rig.server.port, "127.0.0.1");
+  const socket = connect(harness.server.port, "127.0.0.1");
   socket.on("error", () => socket.destroy());
   sockets.push(socket);
   await once(socket, "connect");
@@ -43,7 +43,7 @@ async function open(): Promise<Socket> {
 
 /** Another caller, in the middle of it. */
 async function assertServesOthers(): Promise<void> {
-  const answer = await rig.request("/Greeter/greet", {
+  const answer = await harness.request("/Greeter/greet", {
     json: { name: "Ada" },
     signal: AbortSignal.timeout(60_000),
   });
@@ -120,7 +120,7 @@ describe("a caller that sends", { concurrency: false }, () => {
       await assertRefused(answered, status);
     }
     const long = `GET /Greeter/${"x".repeat(13_000)} HTTP/1.1\r\nHost: localhost\r\n\r\n`;
-    assert.equal(answersIn(await exchangeRaw(rig.server.port, long))[0]?.status, 414);
+    assert.equal(answersIn(await exchangeRaw(harness.server.port, long))[0]?.status, 414);
     await assertServesOthers();
     assertMemoryKept();
   });
@@ -150,9 +150,9 @@ describe("a caller that sends", { concurrency: false }, () => {
     const waiting = "POST /Greeter/hang HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n";
     socket.write(waiting);
     const poured = pour(socket, waiting.repeat(1_000), 1_000);
-    await until(() => rig.engine.proposed.some((record) => record.kind === "invoke"));
+    await until(() => harness.engine.proposed.some((record) => record.kind === "invoke"));
     await assertServesOthers();
-    const hanging = rig.engine.proposed.filter(
+    const hanging = harness.engine.proposed.filter(
       (record) => record.kind === "invoke" && record.target.handler === "hang",
     );
     assert.equal(hanging.length, 1, "one at a time");
@@ -177,17 +177,20 @@ describe("a body", () => {
   it("that is nested a hundred thousand deep is refused, by ingress and admin, without a stack overflow", async () => {
     const deep = "[".repeat(30_000) + "]".repeat(30_000);
     assertProblem(
-      await rig.request("/Greeter/echo", { body: deep, headers: { "content-type": "application/json" } }),
+      await harness.request("/Greeter/echo", { body: deep, headers: { "content-type": "application/json" } }),
       400,
       "body-invalid-json",
     );
     const objects = `${'{"a":'.repeat(9_000)}1${"}".repeat(9_000)}`;
     assertProblem(
-      await rig.request("/Greeter/greet", { body: objects, headers: { "content-type": "application/json" } }),
+      await harness.request("/Greeter/greet", {
+        body: objects,
+        headers: { "content-type": "application/json" },
+      }),
       400,
       "body-invalid-json",
     );
-    const admin = await AdminRig.start();
+    const admin = await AdminHarness.start();
     const answer = await admin.send("POST", "/deployments", undefined, {
       body: deep,
       headers: { "content-type": "application/json" },
@@ -200,12 +203,12 @@ describe("a body", () => {
   it("with very many keys is taken for what it is, in time that grows with its size only", async () => {
     const keys = (count: number): string =>
       `{${Array.from({ length: count }, (_, n) => `"k${n.toString(36)}":0`).join(",")}}`;
-    const answer = await rig.request("/Greeter/echo", {
+    const answer = await harness.request("/Greeter/echo", {
       body: keys(5_000),
       headers: { "content-type": "application/json" },
     });
     assert.equal(answer.status, 200);
-    const admin = await AdminRig.start();
+    const admin = await AdminHarness.start();
     const refused = await admin.send("POST", "/deployments", undefined, {
       body: keys(5_000),
       headers: { "content-type": "application/json" },
@@ -232,19 +235,22 @@ describe("a body", () => {
           ? "Transfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n"
           : "Content-Length: 1\r\n\r\nx";
         const received = await exchangeRaw(
-          rig.server.port,
+          harness.server.port,
           `${HEAD}Content-Encoding: ${encoding}\r\n${framing}`,
         );
         assert.equal(answersIn(received)[0]?.status, 415);
       }
-      assert.ok(!rig.engine.proposed.some(({ kind }) => kind === "invoke"));
+      assert.ok(!harness.engine.proposed.some(({ kind }) => kind === "invoke"));
     });
   }
 
   it("beyond the limit is refused by what it says to be, and by what it is", async () => {
-    const said = await exchangeRaw(rig.server.port, `${HEAD}Content-Length: 70000\r\n\r\n`);
+    const said = await exchangeRaw(harness.server.port, `${HEAD}Content-Length: 70000\r\n\r\n`);
     assert.equal(answersIn(said)[0]?.status, 413);
-    const huge = await exchangeRaw(rig.server.port, `${HEAD}Content-Length: 99999999999999999999\r\n\r\n`);
+    const huge = await exchangeRaw(
+      harness.server.port,
+      `${HEAD}Content-Length: 99999999999999999999\r\n\r\n`,
+    );
     assert.equal(answersIn(huge)[0]?.status, 400);
   });
 });
@@ -293,7 +299,7 @@ describe("bodies that many callers send at a time", () => {
     const many = await Promise.all(Array.from({ length: 30 }, open));
     for (const socket of many) socket.write(`${HEAD}Content-Length: 60000\r\n\r\n`);
     await assertServesOthers();
-    assert.equal((await rig.request("/Greeter/echo", { json: "x".repeat(60_000) })).status, 200);
+    assert.equal((await harness.request("/Greeter/echo", { json: "x".repeat(60_000) })).status, 200);
     assert.equal(settings.budget.bytes, 0);
   });
 });
@@ -328,7 +334,7 @@ describe("a caller that is slow", () => {
     const friend = await open();
     await Promise.all(Array.from({ length: 49 }, open));
     const refused = await exchangeRaw(
-      rig.server.port,
+      harness.server.port,
       "GET /restate/health HTTP/1.1\r\nHost: localhost\r\n\r\n",
     );
     assert.match(refused, /^HTTP\/1\.1 429 .*"overloaded".*"ingress\.connectionsMax"/s);

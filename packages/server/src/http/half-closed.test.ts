@@ -8,12 +8,12 @@ import { after, describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { AdminRig } from "../admin/testing/admin-rig.ts";
-import { IngressRig } from "../ingress/testing/ingress-rig.ts";
+import { AdminHarness } from "../admin/testing/admin-harness.ts";
+import { IngressHarness } from "../ingress/testing/ingress-harness.ts";
 import { answersIn, type RawAnswer } from "./testing/raw-http.ts";
 
-const ingress = await IngressRig.start();
-const admin = await AdminRig.start();
+const ingress = await IngressHarness.start();
+const admin = await AdminHarness.start();
 after(() => Promise.all([ingress.close(), admin.close()]));
 
 function post(path: string, body: string, headers = ""): string {

@@ -6,12 +6,12 @@
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
 
-import { AdminRig } from "../admin/testing/admin-rig.ts";
-import { IngressRig } from "../ingress/testing/ingress-rig.ts";
+import { AdminHarness } from "../admin/testing/admin-harness.ts";
+import { IngressHarness } from "../ingress/testing/ingress-harness.ts";
 import { answersIn, exchangeRaw } from "./testing/raw-http.ts";
 
-const ingress = await IngressRig.start();
-const admin = await AdminRig.start();
+const ingress = await IngressHarness.start();
+const admin = await AdminHarness.start();
 after(() => Promise.all([ingress.close(), admin.close()]));
 
 type Row = readonly [what: string, lines: readonly string[], status: number];

@@ -9,7 +9,7 @@ import { after, before, describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { listenOptions } from "../ingress/testing/ingress-rig.ts";
+import { listenOptions } from "../ingress/testing/ingress-harness.ts";
 import type { HttpHandler } from "./exchange.ts";
 import { HttpServer } from "./http-server.ts";
 import { readBody } from "./request-body.ts";

@@ -12,7 +12,7 @@ import { fileURLToPath } from "node:url";
 
 import { parseSync } from "oxc-parser";
 
-import { AdminRig } from "../admin/testing/admin-rig.ts";
+import { AdminHarness } from "../admin/testing/admin-harness.ts";
 
 const FOLDERS = [
   "../http",
@@ -98,11 +98,11 @@ describe("regular expressions", () => {
 });
 
 it("an address with very many slashes is registered or refused at once", async (t) => {
-  const rig = await AdminRig.start();
-  t.after(() => rig.close());
+  const harness = await AdminHarness.start();
+  t.after(() => harness.close());
   const before = process.threadCpuUsage();
-  await rig.send("POST", "/deployments", { url: `http://h${"/".repeat(60_000)}x` });
-  await rig.send("POST", "/deployments", { url: `http://h${"/".repeat(60_000)}` });
+  await harness.send("POST", "/deployments", { url: `http://h${"/".repeat(60_000)}x` });
+  await harness.send("POST", "/deployments", { url: `http://h${"/".repeat(60_000)}` });
   // With the regular expression that was there it took twelve seconds.
   assert.ok(process.threadCpuUsage(before).user < 3_000_000);
 });

@@ -5,8 +5,8 @@ import { after, before, describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { listenOptions } from "../ingress/testing/ingress-rig.ts";
-import { turns } from "../partition/testing/partition-rig.ts";
+import { listenOptions } from "../ingress/testing/ingress-harness.ts";
+import { turns } from "../partition/testing/partition-harness.ts";
 import type { HttpHandler } from "./exchange.ts";
 import { HttpServer } from "./http-server.ts";
 import { ReceiveBudget } from "./receive-budget.ts";

@@ -5,7 +5,7 @@ import { describe, it, type TestContext } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { listenOptions, send } from "../ingress/testing/ingress-rig.ts";
+import { listenOptions, send } from "../ingress/testing/ingress-harness.ts";
 import { HttpServer } from "./http-server.ts";
 import { Reception } from "./reception.ts";
 import { sendJson } from "./response.ts";

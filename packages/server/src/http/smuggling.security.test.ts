@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
 
-import { listenOptions, settings } from "../ingress/testing/ingress-rig.ts";
+import { listenOptions, settings } from "../ingress/testing/ingress-harness.ts";
 import { HttpServer } from "./http-server.ts";
 import { readBody } from "./request-body.ts";
 import { sendError, sendJson } from "./response.ts";

@@ -12,7 +12,7 @@ import { connect as connectTls, type TLSSocket } from "node:tls";
 
 import { makeCertificate, until } from "@holdfast/testkit";
 
-import { listenOptions } from "../ingress/testing/ingress-rig.ts";
+import { listenOptions } from "../ingress/testing/ingress-harness.ts";
 import type { HttpHandler, HttpRequest } from "./exchange.ts";
 import { HttpServer } from "./http-server.ts";
 import { readBody } from "./request-body.ts";

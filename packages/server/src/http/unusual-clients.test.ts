@@ -8,11 +8,11 @@ import { after, describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { AdminRig } from "../admin/testing/admin-rig.ts";
-import { IngressRig } from "../ingress/testing/ingress-rig.ts";
+import { AdminHarness } from "../admin/testing/admin-harness.ts";
+import { IngressHarness } from "../ingress/testing/ingress-harness.ts";
 
-const ingress = await IngressRig.start();
-const admin = await AdminRig.start();
+const ingress = await IngressHarness.start();
+const admin = await AdminHarness.start();
 after(() => Promise.all([ingress.close(), admin.close()]));
 
 describe("HEAD, with which monitors ask,", () => {

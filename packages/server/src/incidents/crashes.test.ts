@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { handler, serve, service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { WatchRig } from "./testing/watch-rig.ts";
+import { WatchHarness } from "./testing/watch-harness.ts";
 
 test("a call that keeps ending its connection is a ticket, which suggests a pause instead of a retry", async (t) => {
   const sockets = new Set<Socket>();
@@ -17,7 +17,7 @@ test("a call that keeps ending its connection is a ticket, which suggests a paus
     return ctx.awakeable().promise;
   });
   const thumbs = service("thumbs", { resize });
-  const rig = await WatchRig.start(t, [thumbs]);
+  const harness = await WatchHarness.start(t, [thumbs]);
   const endpoint = await serve({ services: [thumbs], port: 0, log: () => {}, drainTimeout: 0 });
   t.after(() => endpoint.close());
   const proxy = createServer((socket) => {
@@ -30,11 +30,11 @@ test("a call that keeps ending its connection is a ticket, which suggests a paus
     proxy.close();
     disconnect();
   });
-  await rig.past.moveTo("first", `http://127.0.0.1:${proxy.address().port}`);
+  await harness.past.moveTo("first", `http://127.0.0.1:${proxy.address().port}`);
 
-  const { invocationId } = await rig.past.client.send(thumbs.resize);
+  const { invocationId } = await harness.past.client.send(thumbs.resize);
   const { cause, actions } = await until(
-    async () => (await rig.after(0)).open.find(({ severity }) => severity === "ticket"),
+    async () => (await harness.after(0)).open.find(({ severity }) => severity === "ticket"),
     "the ticket",
   );
   assert.match(cause, /may be crashing the handlers' process/);

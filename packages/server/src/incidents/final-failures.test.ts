@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { MINUTE } from "@holdfast/protocol";
 import { service, TerminalError } from "@holdfast/sdk";
 
-import { WatchRig } from "./testing/watch-rig.ts";
+import { WatchHarness } from "./testing/watch-harness.ts";
 
 const dns = service("dns", {
   update: async (_ctx, fails: boolean) => {
@@ -12,10 +12,10 @@ const dns = service("dns", {
   },
 });
 
-async function runInterval(rig: WatchRig, successes: number, failures: number): Promise<void> {
+async function runInterval(harness: WatchHarness, successes: number, failures: number): Promise<void> {
   const calls = Array.from({ length: successes + failures }, (_, n) => n < failures);
-  await Promise.all(calls.map((fails) => rig.past.client.send(dns.update, fails)));
-  await rig.after(5);
+  await Promise.all(calls.map((fails) => harness.past.client.send(dns.update, fails)));
+  await harness.after(5);
 }
 
 /** Each interval of five minutes has this many successes and failures. */
@@ -40,21 +40,21 @@ for (const [name, intervals, impact] of [
   ],
 ] as const) {
   test(`the first failures of a surge do not count as normal after ${name}`, async (t) => {
-    const rig = await WatchRig.start(t, [dns]);
-    for (const [successes, failures] of intervals) await runInterval(rig, successes, failures);
-    assert.match((await rig.after(0)).open[0]?.impact ?? "no incident", impact);
+    const harness = await WatchHarness.start(t, [dns]);
+    for (const [successes, failures] of intervals) await runInterval(harness, successes, failures);
+    assert.match((await harness.after(0)).open[0]?.impact ?? "no incident", impact);
   });
 }
 
 test("a new surge does not include an earlier one that was resolved", async (t) => {
-  const rig = await WatchRig.start(t, [dns]);
-  await runInterval(rig, 60, 0);
-  await runInterval(rig, 0, 30);
-  await runInterval(rig, 40, 0);
-  assert.deepEqual(await rig.kindsAfter(60), []);
-  const began = rig.past.clock.now();
-  await runInterval(rig, 0, 10);
-  const [{ impact, since }] = (await rig.after(0)).open;
+  const harness = await WatchHarness.start(t, [dns]);
+  await runInterval(harness, 60, 0);
+  await runInterval(harness, 0, 30);
+  await runInterval(harness, 40, 0);
+  assert.deepEqual(await harness.kindsAfter(60), []);
+  const began = harness.past.clock.now();
+  await runInterval(harness, 0, 10);
+  const [{ impact, since }] = (await harness.after(0)).open;
   assert.match(impact, /^10 calls failed permanently/);
   assert.ok(Date.parse(since) > began - 5 * MINUTE, since);
 });

@@ -5,7 +5,7 @@ import { handler, object, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { sample } from "../metrics/sample.ts";
-import { START, WatchRig } from "./testing/watch-rig.ts";
+import { START, WatchHarness } from "./testing/watch-harness.ts";
 
 const tags = (customer: string) => ({ customer });
 const kinds = ({ open }) => open.map(({ kind, severity }) => `${kind} ${severity}`);
@@ -24,9 +24,9 @@ function shop(failure: (customer: string) => Error | undefined) {
   return [billing, orders] as const;
 }
 
-async function order(rig: WatchRig, customers: string): Promise<void> {
+async function order(harness: WatchHarness, customers: string): Promise<void> {
   const [, orders] = shop(() => undefined);
-  await Promise.all(customers.split(" ").map((customer) => rig.past.client.send(orders.place, customer)));
+  await Promise.all(customers.split(" ").map((customer) => harness.past.client.send(orders.place, customer)));
 }
 
 const times = (count: number, name: string) => Array.from({ length: count }, (_, n) => name + n).join(" ");
@@ -34,20 +34,20 @@ const times = (count: number, name: string) => Array.from({ length: count }, (_,
 test("a release that fails for everybody pages once, across a restart and an absent receiver, and again when it has healed", async (t) => {
   let isDown = true;
   const broken = shop((customer) => (isDown ? new Error(`<!channel> 401 for ${customer}`) : undefined));
-  const rig = await WatchRig.start(
+  const harness = await WatchHarness.start(
     t,
     shop(() => undefined),
   );
-  await order(rig, "ada bo");
-  assert.equal((await rig.after(1)).headline, "No incident");
-  await rig.release("second", broken);
-  rig.status = 503;
-  await order(rig, "ada ada bo cy");
-  const early = await rig.after(0);
+  await order(harness, "ada bo");
+  assert.equal((await harness.after(1)).headline, "No incident");
+  await harness.release("second", broken);
+  harness.status = 503;
+  await order(harness, "ada ada bo cy");
+  const early = await harness.after(0);
   assert.deepEqual(kinds(early), ["poisoned note"]);
   assert.match(early.headline, /^4 calls to billing\/charge have been failing/);
 
-  const { open, healed } = await rig.after(1);
+  const { open, healed } = await harness.after(1);
   assert.deepEqual([kinds({ open }), healed], [["failing page"], []]);
   const [incident] = open;
   assert.equal(incident.title, "billing/charge has been failing since the release of 2030-01-07T09:01Z");
@@ -60,47 +60,47 @@ test("a release that fails for everybody pages once, across a restart and an abs
   // The earlier release ran in the engine's process, so a rollback is not possible.
   assert.equal(incident.actions[0].kind, "pause");
 
-  await rig.after(1);
-  await until(async () => kinds(await rig.after(0)).includes("server ticket"), "the webhook's problem");
-  assert.doesNotMatch(JSON.stringify(await rig.watch.report()), /secret-path/);
-  await rig.release("second", broken);
-  rig.status = 200;
-  assert.deepEqual(await rig.sent(1), ["began failing page"]);
+  await harness.after(1);
+  await until(async () => kinds(await harness.after(0)).includes("server ticket"), "the webhook's problem");
+  assert.doesNotMatch(JSON.stringify(await harness.watch.report()), /secret-path/);
+  await harness.release("second", broken);
+  harness.status = 200;
+  assert.deepEqual(await harness.sent(1), ["began failing page"]);
   const url = `https://ops.example/holdfast/#/incidents/${incident.id}`;
-  assert.deepEqual([rig.taken[0].service, rig.taken[0].url], ["billing", url]);
+  assert.deepEqual([harness.taken[0].service, harness.taken[0].url], ["billing", url]);
   assert.match(
-    rig.taken[0].text,
+    harness.taken[0].text,
     /^Urgent: billing\/charge has been failing since the release of 2030-01-07 09:01 UTC\n4 calls/,
   );
-  assert.doesNotMatch(rig.taken[0].text, /<!channel>/);
-  assert.equal((await rig.after(0)).open[0].id, incident.id);
-  assert.deepEqual(rig.watch.measure()[0].labels, ["failing", "page", "billing", "charge", "", url]);
+  assert.doesNotMatch(harness.taken[0].text, /<!channel>/);
+  assert.equal((await harness.after(0)).open[0].id, incident.id);
+  assert.deepEqual(harness.watch.measure()[0].labels, ["failing", "page", "billing", "charge", "", url]);
 
   isDown = false;
-  assert.deepEqual(kinds(await rig.after(3)), []);
-  await rig.after(5);
-  assert.deepEqual(await rig.sent(2), ["began failing page", "healed failing page"]);
-  await rig.release("second", broken);
-  const past = (await rig.after(0)).healed.find(({ id }) => id === incident.id);
+  assert.deepEqual(kinds(await harness.after(3)), []);
+  await harness.after(5);
+  assert.deepEqual(await harness.sent(2), ["began failing page", "healed failing page"]);
+  await harness.release("second", broken);
+  const past = (await harness.after(0)).healed.find(({ id }) => id === incident.id);
   assert.deepEqual([past.impact, past.since], [incident.impact, incident.since]);
-  assert.deepEqual(rig.watch.measure(), [sample("holdfast_incidents", 0)]);
+  assert.deepEqual(harness.watch.measure(), [sample("holdfast_incidents", 0)]);
   assert.ok(past.healedAt > past.since);
 });
 
 test("an old release is not blamed when its successes are no longer kept", async (t) => {
   const working = shop(() => undefined);
-  const rig = await WatchRig.start(t, working);
-  await rig.after(1);
+  const harness = await WatchHarness.start(t, working);
+  await harness.after(1);
   let isDown = false;
-  await rig.release(
+  await harness.release(
     "second",
     shop(() => (isDown ? new Error("down") : undefined)),
   );
-  await order(rig, "ada bo");
-  await rig.after(2 * 24 * 60);
+  await order(harness, "ada bo");
+  await harness.after(2 * 24 * 60);
   isDown = true;
-  await order(rig, "ada bo cy");
-  const [{ title, actions }] = (await rig.after(1)).open;
+  await order(harness, "ada bo cy");
+  const [{ title, actions }] = (await harness.after(1)).open;
   assert.match(title, /^billing\/charge has been failing since 2030-01-09/);
   assert.equal(actions[0].kind, "pause");
 });
@@ -108,61 +108,61 @@ test("an old release is not blamed when its successes are no longer kept", async
 test("an old incident that is mended as soon as it is seen stays among the healed, and is not sent", async (t) => {
   let error = new Error("down");
   const services = shop(() => error);
-  const rig = await WatchRig.start(t, services);
-  rig.watch.close();
-  await order(rig, "ada bo cy");
+  const harness = await WatchHarness.start(t, services);
+  harness.watch.close();
+  await order(harness, "ada bo cy");
   // Their second tries come 120 to 160 seconds after the first.
-  await rig.past.advanceTo(START + 105_000);
-  await rig.release("first", services);
-  const [{ id }] = (await rig.after(0)).open;
+  await harness.past.advanceTo(START + 105_000);
+  await harness.release("first", services);
+  const [{ id }] = (await harness.after(0)).open;
   error = undefined;
-  const { open, healed } = await rig.after(1);
+  const { open, healed } = await harness.after(1);
   assert.deepEqual([open, healed.map((one) => [one.id, one.severity])], [[], [[id, "page"]]]);
-  assert.deepEqual([(await rig.after(6)).healed.length, rig.asked], [1, 0]);
+  assert.deepEqual([(await harness.after(6)).healed.length, harness.asked], [1, 0]);
 });
 
 test("poisoned orders among good ones are a note while they are retried, and a ticket when they are paused", async (t) => {
-  const rig = await WatchRig.start(
+  const harness = await WatchHarness.start(
     t,
     shop((customer) => (customer.startsWith("z") ? new Error("no postcode") : undefined)),
   );
   for (const poisoned of ["zoe", "zed", "zia"]) {
-    await order(rig, poisoned);
-    await rig.after(0);
-    await order(rig, times(4, "good"));
-    await rig.after(0);
+    await order(harness, poisoned);
+    await harness.after(0);
+    await order(harness, times(4, "good"));
+    await harness.after(0);
   }
-  assert.deepEqual(kinds(await rig.after(3)), ["poisoned note"]);
-  assert.equal(rig.asked, 0);
-  const paused = await rig.after(25);
+  assert.deepEqual(kinds(await harness.after(3)), ["poisoned note"]);
+  assert.equal(harness.asked, 0);
+  const paused = await harness.after(25);
   assert.deepEqual(kinds(paused), ["poisoned ticket"]);
   assert.match(paused.open[0].outlook, /^A paused call is not retried/);
-  await rig.after(1);
-  assert.deepEqual(await rig.sent(1), ["began poisoned ticket"]);
+  await harness.after(1);
+  assert.deepEqual(await harness.sent(1), ["began poisoned ticket"]);
 });
 
 test("refusals at their usual rate and cancels are no incident; final failures for all are one, without their callers", async (t) => {
   const refuse = (customer: string) =>
     customer.startsWith("no") ? new TerminalError("declined") : undefined;
   const naps = service("naps", { take: (ctx) => ctx.sleep("1h") });
-  const rig = await WatchRig.start(t, [...shop(refuse), naps]);
+  const harness = await WatchHarness.start(t, [...shop(refuse), naps]);
   for (let round = 0; round < 2; round++) {
-    await order(rig, `${times(6, "no")} ${times(14, "yes")}`);
-    const sleepers = await Promise.all(Array.from({ length: 6 }, () => rig.past.client.send(naps.take)));
-    await rig.past.advanceTo(rig.past.clock.now());
+    await order(harness, `${times(6, "no")} ${times(14, "yes")}`);
+    const sleepers = await Promise.all(Array.from({ length: 6 }, () => harness.past.client.send(naps.take)));
+    await harness.past.advanceTo(harness.past.clock.now());
     await Promise.all(sleepers.map((one) => one.cancel()));
-    assert.deepEqual(kinds(await rig.after(5)), []);
+    assert.deepEqual(kinds(await harness.after(5)), []);
   }
-  await order(rig, times(20, "no"));
-  const { open } = await rig.after(1);
+  await order(harness, times(20, "no"));
+  const { open } = await harness.after(1);
   assert.deepEqual(kinds({ open }), ["failing page"]);
   assert.equal(
     open[0].impact,
     "20 calls from 20 customers failed permanently (recent failure rate 100%, normally 30%)",
   );
-  await rig.after(5);
-  await order(rig, times(20, "yes"));
-  assert.deepEqual(kinds(await rig.after(1)), []);
+  await harness.after(5);
+  await order(harness, times(20, "yes"));
+  assert.deepEqual(kinds(await harness.after(1)), []);
 });
 
 test("a queue behind a decision and a step that hangs are found, and a queue behind that step is a part of it", async (t) => {
@@ -170,16 +170,16 @@ test("a queue behind a decision and a step that hangs are found, and a queue beh
     raise: (ctx) => ctx.awakeable().promise,
     note: handler({ tags }, async (_ctx, _customer: string) => {}),
     load: (ctx, ms: number) =>
-      ctx.run("download", () => new Promise<void>((done) => void rig.past.clock.after(ms, done))),
+      ctx.run("download", () => new Promise<void>((done) => void harness.past.clock.after(ms, done))),
   });
-  const rig = await WatchRig.start(t, [accounts]);
-  const { client } = rig.past;
+  const harness = await WatchHarness.start(t, [accounts]);
+  const { client } = harness.past;
   for (let n = 0; n < 5; n++) await client.send(accounts.load, `file-${n}`, 4_000);
   await client.send(accounts.raise, "ada");
   await client.send(accounts.load, "bo", 86_400_000);
   for (const key of ["ada", "ada", "bo"]) await client.send(accounts.note, key, key);
-  assert.deepEqual(kinds(await rig.after(2)), []);
-  const { open } = await rig.after(15);
+  assert.deepEqual(kinds(await harness.after(2)), []);
+  const { open } = await harness.after(15);
   assert.deepEqual(
     open.map(({ title, impact }) => `${title.replace(/17m.*,/, "17m,")}: ${impact}`).toSorted(),
     [
@@ -187,32 +187,32 @@ test("a queue behind a decision and a step that hangs are found, and a queue beh
       'Step "download" of accounts/load has been running for 17m, normally 4s: 1 call; 1 call to accounts is blocked by it',
     ],
   );
-  await rig.after(1);
-  await rig.sent(2);
-  assert.equal(rig.taken.find(({ kind }) => kind === "queue").key, "ada");
+  await harness.after(1);
+  await harness.sent(2);
+  assert.equal(harness.taken.find(({ kind }) => kind === "queue").key, "ada");
 });
 
 test("a problem that comes and goes is sent once, a short absence of handlers and a pause never, and a disk that fills is found", async (t) => {
   const naps = service("naps", { take: (ctx) => ctx.sleep("30d") });
-  const rig = await WatchRig.start(t, [naps]);
-  rig.freeBytes = () => 3 * 86_400_000 - (rig.past.clock.now() - START);
-  const nap = await rig.past.client.send(naps.take);
-  rig.away.add(rig.past.engine.tables.service("naps").deployment);
-  assert.deepEqual(kinds(await rig.after(1)), ["unserved note"]);
-  rig.away.clear();
-  assert.deepEqual((await rig.after(0)).healed, []);
+  const harness = await WatchHarness.start(t, [naps]);
+  harness.freeBytes = () => 3 * 86_400_000 - (harness.past.clock.now() - START);
+  const nap = await harness.past.client.send(naps.take);
+  harness.away.add(harness.past.engine.tables.service("naps").deployment);
+  assert.deepEqual(kinds(await harness.after(1)), ["unserved note"]);
+  harness.away.clear();
+  assert.deepEqual((await harness.after(0)).healed, []);
   const rule = { concurrency: 0, description: "gateway is down", disabled: false };
   const changes = [{ pattern: "handler:naps/*", rule, expectedVersion: -1 }];
-  await rig.past.engine.propose({ kind: "change-limit-rules", changes });
-  assert.match((await rig.after(0)).headline, /^naps has been paused since /);
+  await harness.past.engine.propose({ kind: "change-limit-rules", changes });
+  assert.match((await harness.after(0)).headline, /^naps has been paused since /);
   for (let round = 0; round < 6; round++) {
-    rig.problems = round % 2 === 0 ? [{ code: "backup-failed", message: `try ${round}` }] : [];
-    await rig.after(1.5);
+    harness.problems = round % 2 === 0 ? [{ code: "backup-failed", message: `try ${round}` }] : [];
+    await harness.after(1.5);
   }
-  await rig.after(5);
-  assert.deepEqual(await rig.sent(2), ["began server ticket", "healed server ticket"]);
-  await rig.past.engine.propose({ kind: "pause", id: nap.invocationId });
-  const { open } = await rig.after(8 * 60);
+  await harness.after(5);
+  assert.deepEqual(await harness.sent(2), ["began server ticket", "healed server ticket"]);
+  await harness.past.engine.propose({ kind: "pause", id: nap.invocationId });
+  const { open } = await harness.after(8 * 60);
   assert.deepEqual(kinds({ open }), ["disk ticket", "paused-runs note", "pause note"]);
   assert.equal(open[0].title, "The disk will be full in about 2d");
 });
@@ -220,18 +220,21 @@ test("a problem that comes and goes is sent once, a short absence of handlers an
 test("an incident whose calls become part of an outage is closed with a reference to it, and is not called resolved", async (t) => {
   const sync = handler({ retry: { attempts: 1 } }, () => Promise.reject(new Error("down")));
   const crm = service("crm", { sync });
-  const rig = await WatchRig.start(t, [crm]);
-  await rig.past.client.send(crm.sync);
-  await rig.after(0);
-  assert.deepEqual(await rig.kindsAfter(0.1), ["poisoned ticket"]);
-  await Promise.all([1, 2, 3].map(() => rig.past.client.send(crm.sync)));
-  await rig.after(2);
-  await rig.release("first", [crm]);
-  const { open, healed } = await rig.after(6);
+  const harness = await WatchHarness.start(t, [crm]);
+  await harness.past.client.send(crm.sync);
+  await harness.after(0);
+  assert.deepEqual(await harness.kindsAfter(0.1), ["poisoned ticket"]);
+  await Promise.all([1, 2, 3].map(() => harness.past.client.send(crm.sync)));
+  await harness.after(2);
+  await harness.release("first", [crm]);
+  const { open, healed } = await harness.after(6);
   assert.deepEqual([kinds({ open }), healed.map((one) => one.continuedIn)], [["failing page"], [open[0].id]]);
   assert.doesNotMatch(JSON.stringify(open), /callIds/);
   // A restart may repeat an alert.
-  const { text } = await until(() => rig.taken.find(({ event }) => event === "healed"), "the closing alert");
+  const { text } = await until(
+    () => harness.taken.find(({ event }) => event === "healed"),
+    "the closing alert",
+  );
   assert.match(
     text,
     new RegExp(`^Closed: .*\\nSome of its calls are still affected. See incident ${open[0].id}`),
@@ -243,12 +246,13 @@ test("during a pause, incidents do not suggest a pause, and say which calls its 
     sync: handler({ retry: { attempts: 1 } }, () => Promise.reject(new Error("down"))),
     push: () => Promise.reject(new TerminalError("down")),
   });
-  const rig = await WatchRig.start(t, [crm]);
-  for (let n = 0; n < 6; n++) await Promise.all([crm.sync, crm.push].map((one) => rig.past.client.send(one)));
+  const harness = await WatchHarness.start(t, [crm]);
+  for (let n = 0; n < 6; n++)
+    await Promise.all([crm.sync, crm.push].map((one) => harness.past.client.send(one)));
   const pauses = ({ open }) => open.flatMap(({ actions }) => actions).filter(({ kind }) => kind === "pause");
-  assert.equal(pauses(await rig.after(2)).length, 2);
-  await rig.setRule("handler:crm/*", { concurrency: 0 });
-  const report = await rig.after(0);
+  assert.equal(pauses(await harness.after(2)).length, 2);
+  await harness.setRule("handler:crm/*", { concurrency: 0 });
+  const report = await harness.after(0);
   assert.deepEqual(pauses(report), []);
   assert.equal(
     report.open.find((one) => one.handler === "sync").outlook,
@@ -257,22 +261,22 @@ test("during a pause, incidents do not suggest a pause, and say which calls its 
 });
 
 test("a release that fails every call permanently pages, although the service has only a minute of history", async (t) => {
-  const rig = await WatchRig.start(
+  const harness = await WatchHarness.start(
     t,
     shop(() => undefined),
   );
-  await order(rig, times(25, "early"));
-  await rig.after(1);
+  await order(harness, times(25, "early"));
+  await harness.after(1);
   let error = new TerminalError("no such column");
-  await rig.release(
+  await harness.release(
     "second",
     shop(() => error),
   );
-  await order(rig, times(12, "late"));
-  const { open } = await rig.after(1);
+  await order(harness, times(12, "late"));
+  const { open } = await harness.after(1);
   assert.deepEqual(kinds({ open }), ["failing page"]);
   assert.match(open[0].impact, /^12 calls from 12 customers failed permanently .*100%, normally 0%/);
   error = undefined;
-  await order(rig, "ada");
-  assert.deepEqual(await rig.kindsAfter(1), []);
+  await order(harness, "ada");
+  assert.deepEqual(await harness.kindsAfter(1), []);
 });

@@ -9,7 +9,7 @@ import { seededRandom } from "@holdfast/testkit";
 import { documentText } from "../engine/documents.ts";
 import { mergeFindings, rank, type Finding } from "./finding.ts";
 import { Ledger } from "./ledger.ts";
-import { START, WatchRig } from "./testing/watch-rig.ts";
+import { START, WatchHarness } from "./testing/watch-harness.ts";
 
 const SERVICES = [service("idle", { go: async () => {} })];
 const emptyLedger = () => new Ledger({ documents: { scan: () => [] } }, 0);
@@ -97,15 +97,15 @@ test("an acknowledged incident needs attention again when its severity rises or 
 test("incidents that release 0.1.0 stored are read, and an unreadable one is reported and left unchanged", async (t) => {
   const stored = JSON.parse(readFileSync(new URL("fixtures/ledger-1.json", import.meta.url), "utf8"));
   const newer = '{"version":2}';
-  const rig = await WatchRig.start(t, SERVICES);
-  await rig.past.advanceTo(START + 40 * MINUTE);
+  const harness = await WatchHarness.start(t, SERVICES);
+  await harness.past.advanceTo(START + 40 * MINUTE);
   const documents = Object.entries({ ...stored, "incidents/inc_newer": newer }).map(([key, text]) => ({
     key,
     text,
   }));
-  await rig.past.engine.propose({ kind: "keep-documents" }, documents);
+  await harness.past.engine.propose({ kind: "keep-documents" }, documents);
 
-  const ledger = new Ledger(rig.past.engine.tables, rig.past.clock.now());
+  const ledger = new Ledger(harness.past.engine.tables, harness.past.clock.now());
   const summary = ({ kind, severity, calls, actions }) => [kind, severity, calls, actions.length];
   assert.deepEqual(ledger.open().map(summary), [
     ["failing", "page", 3, 3],
@@ -113,14 +113,14 @@ test("incidents that release 0.1.0 stored are read, and an unreadable one is rep
   ]);
   assert.deepEqual(ledger.healed().map(summary), [["server", "ticket", 0, 0]]);
 
-  await rig.release("first", SERVICES);
-  await rig.after(0);
-  const { open, healed } = await rig.after(6);
+  await harness.release("first", SERVICES);
+  await harness.after(0);
+  const { open, healed } = await harness.after(6);
   assert.match(open[0].cause, /inc_newer.*version 2/);
   assert.deepEqual(healed.map(({ id }) => `incidents/${id}`).toSorted(), Object.keys(stored));
-  assert.equal(documentText(rig.past.engine.tables, "incidents/inc_newer"), newer);
+  assert.equal(documentText(harness.past.engine.tables, "incidents/inc_newer"), newer);
   for (const { id } of ledger.open())
-    assert.equal(JSON.parse(documentText(rig.past.engine.tables, `incidents/${id}`)).version, 1);
+    assert.equal(JSON.parse(documentText(harness.past.engine.tables, `incidents/${id}`)).version, 1);
 });
 
 test("an acknowledgement given before a higher severity is announced is repeated after that announcement", () => {

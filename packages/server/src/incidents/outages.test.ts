@@ -6,7 +6,7 @@ import { handler, object, RetryableError, service, TerminalError } from "@holdfa
 import { findUnserved } from "../admin/versions/unserved.ts";
 import { findStoppedCalls } from "./stopped-calls.ts";
 import { Survey } from "./survey.ts";
-import { WatchRig } from "./testing/watch-rig.ts";
+import { WatchHarness } from "./testing/watch-harness.ts";
 import { UnservedCalls } from "./unserved-calls.ts";
 
 const retry = { attempts: 100, initial: "1h", max: "1h" } as const;
@@ -15,19 +15,19 @@ const repeat = <Sent>(count: number, send: (n: number) => Promise<Sent>) =>
 
 test("an object that fails for every key pages, although its newest calls are queued", async (t) => {
   const cart = object("cart", { add: handler({ retry }, () => Promise.reject(new Error("no price"))) });
-  const rig = await WatchRig.start(t, [cart]);
-  await repeat(3, (n) => rig.past.client.send(cart.add, `key${n}`));
-  await rig.after(0);
-  await repeat(30, (n) => rig.past.client.send(cart.add, `key${n % 3}`));
-  assert.deepEqual(await rig.kindsAfter(2), ["failing page"]);
+  const harness = await WatchHarness.start(t, [cart]);
+  await repeat(3, (n) => harness.past.client.send(cart.add, `key${n}`));
+  await harness.after(0);
+  await repeat(30, (n) => harness.past.client.send(cart.add, `key${n % 3}`));
+  assert.deepEqual(await harness.kindsAfter(2), ["failing page"]);
 });
 
 test("the incidents of a pause and of the calls that expire during it agree", async (t) => {
   const otp = service("otp", { send: async () => {} });
-  const rig = await WatchRig.start(t, [otp]);
-  await rig.setRule("handler:otp/*", { concurrency: 0 });
-  await repeat(6, () => rig.past.client.send(otp.send, undefined, { expireAfter: "1m" }));
-  const [expiring, pause] = (await rig.after(2)).open;
+  const harness = await WatchHarness.start(t, [otp]);
+  await harness.setRule("handler:otp/*", { concurrency: 0 });
+  await repeat(6, () => harness.past.client.send(otp.send, undefined, { expireAfter: "1m" }));
+  const [expiring, pause] = (await harness.after(2)).open;
   assert.match(expiring.cause, /^The handler is paused\. /);
   assert.match(pause.outlook, /or until they expire/);
 });
@@ -35,14 +35,14 @@ test("the incidents of a pause and of the calls that expire during it agree", as
 test("calls that fail after the last search for unserved calls are not a second incident", async (t) => {
   const gone = new Error('this endpoint serves no handler "geo/find" any more');
   const geo = service("geo", { find: handler({ retry }, () => Promise.reject(gone)) });
-  const rig = await WatchRig.start(t, [geo]);
-  const { engine, client } = rig.past;
+  const harness = await WatchHarness.start(t, [geo]);
+  const { engine, client } = harness.past;
   const away = new Set<string>();
   await client.send(geo.find);
-  await rig.after(0);
+  await harness.after(0);
   const report = await findUnserved(engine, { places: [], unfit: new Map(), away, listsAway: false });
   await repeat(3, () => client.send(geo.find));
-  await rig.after(2);
+  await harness.after(2);
   const survey = new Survey(engine, new Map());
   const [{ outlook }] = await new UnservedCalls().find(survey, { away, report });
   assert.match(outlook, /uses up its retries/);
@@ -51,15 +51,15 @@ test("calls that fail after the last search for unserved calls are not a second 
 
 test("the list of unserved calls suggests a move only if there is a later deployment", async (t) => {
   const geo = service("geo", { find: (ctx) => ctx.sleep("1d") });
-  const rig = await WatchRig.start(t, [geo]);
-  await rig.past.client.send(geo.find);
-  await rig.after(0);
-  const away = new Set([rig.past.engine.tables.service("geo").deployment]);
+  const harness = await WatchHarness.start(t, [geo]);
+  await harness.past.client.send(geo.find);
+  await harness.after(0);
+  const away = new Set([harness.past.engine.tables.service("geo").deployment]);
   const advice = async () =>
-    (await findUnserved(rig.past.engine, { places: [], unfit: new Map(), away, listsAway: true })).groups[0]
-      .edit;
+    (await findUnserved(harness.past.engine, { places: [], unfit: new Map(), away, listsAway: true }))
+      .groups[0].edit;
   assert.doesNotMatch(await advice(), /invocations move/);
-  await rig.release("second", [geo]);
+  await harness.release("second", [geo]);
   assert.match(await advice(), /invocations move --deployment/);
 });
 
@@ -69,10 +69,10 @@ for (const [ending, error] of [
 ] as const) {
   test(`a pause is not suggested if calls with an expiry ${ending}`, async (t) => {
     const otp = service("otp", { send: handler({ retry }, () => Promise.reject(error)) });
-    const rig = await WatchRig.start(t, [otp]);
-    await rig.setRule("handler:otp/send", { queueing: { expireAfterMs: 300_000 } });
-    await repeat(6, () => rig.past.client.send(otp.send));
-    const [{ severity, actions }] = (await rig.after(2)).open;
+    const harness = await WatchHarness.start(t, [otp]);
+    await harness.setRule("handler:otp/send", { queueing: { expireAfterMs: 300_000 } });
+    await repeat(6, () => harness.past.client.send(otp.send));
+    const [{ severity, actions }] = (await harness.after(2)).open;
     assert.equal(severity, "page");
     assert.ok(actions.every(({ kind }) => kind !== "pause"));
   });
@@ -80,24 +80,24 @@ for (const [ending, error] of [
 
 test("an incident whose failing calls are killed is closed, and is not called resolved", async (t) => {
   const points = service("points", { add: handler({ retry }, () => Promise.reject(new Error("502"))) });
-  const rig = await WatchRig.start(t, [points]);
-  const sent = await repeat(3, () => rig.past.client.send(points.add));
-  await rig.after(2);
-  await rig.after(2);
-  for (const { invocationId: id } of sent) await rig.past.engine.propose({ kind: "kill", id });
-  await rig.after(0);
-  assert.equal((await rig.after(6)).healed[0].wasCancelled, true);
-  assert.deepEqual(await rig.sent(2), ["began failing page", "healed failing page"]);
-  assert.match(rig.taken[1].text, /^Closed: .*\nIts calls were cancelled or killed/);
+  const harness = await WatchHarness.start(t, [points]);
+  const sent = await repeat(3, () => harness.past.client.send(points.add));
+  await harness.after(2);
+  await harness.after(2);
+  for (const { invocationId: id } of sent) await harness.past.engine.propose({ kind: "kill", id });
+  await harness.after(0);
+  assert.equal((await harness.after(6)).healed[0].wasCancelled, true);
+  assert.deepEqual(await harness.sent(2), ["began failing page", "healed failing page"]);
+  assert.match(harness.taken[1].text, /^Closed: .*\nIts calls were cancelled or killed/);
 });
 
 test("a retry does not reset the time since which a call has been failing", async (t) => {
   const points = service("points", { add: handler({ retry }, () => Promise.reject(new Error("502"))) });
-  const rig = await WatchRig.start(t, [points]);
-  const { invocationId: id } = await rig.past.client.send(points.add);
-  const [{ title }] = (await rig.after(10)).open;
-  await rig.past.engine.propose({ kind: "resume", id });
-  assert.equal((await rig.after(1)).open[0].title, title);
+  const harness = await WatchHarness.start(t, [points]);
+  const { invocationId: id } = await harness.past.client.send(points.add);
+  const [{ title }] = (await harness.after(10)).open;
+  await harness.past.engine.propose({ kind: "resume", id });
+  assert.equal((await harness.after(1)).open[0].title, title);
 });
 
 test("a pause is not suggested while other calls of the handler succeed", async (t) => {
@@ -105,13 +105,13 @@ test("a pause is not suggested while other calls of the handler succeed", async 
     isBad ? Promise.reject(new Error("502")) : Promise.resolve(),
   );
   const points = service("points", { add });
-  const rig = await WatchRig.start(t, [points]);
-  await repeat(12, () => rig.past.client.send(points.add, true));
-  const kinds = async () => (await rig.after(2)).open[0].actions.map(({ kind }) => kind);
+  const harness = await WatchHarness.start(t, [points]);
+  await repeat(12, () => harness.past.client.send(points.add, true));
+  const kinds = async () => (await harness.after(2)).open[0].actions.map(({ kind }) => kind);
   assert.deepEqual(await kinds(), ["pause", "retry"]);
-  await repeat(5, () => rig.past.client.send(points.add, false));
-  await rig.after(0);
-  await rig.past.client.send(points.add, true);
+  await repeat(5, () => harness.past.client.send(points.add, false));
+  await harness.after(0);
+  await harness.past.client.send(points.add, true);
   assert.deepEqual(await kinds(), ["retry"]);
 });
 
@@ -120,9 +120,9 @@ test("a retry is not suggested for a step that has its own limit of attempts", a
   const points = service("points", {
     add: (ctx) => ctx.run("add", () => Promise.reject(new Error("502")), options),
   });
-  const rig = await WatchRig.start(t, [points]);
-  await repeat(3, () => rig.past.client.send(points.add));
-  const [{ actions }] = (await rig.after(2)).open;
+  const harness = await WatchHarness.start(t, [points]);
+  await repeat(3, () => harness.past.client.send(points.add));
+  const [{ actions }] = (await harness.after(2)).open;
   assert.deepEqual(
     actions.map(({ kind }) => kind),
     ["pause"],
@@ -136,11 +136,11 @@ test("a step's own limit of attempts also applies after an earlier failure of th
   });
   let isConfigured = false;
   const points = service("points", { add });
-  const rig = await WatchRig.start(t, [points]);
-  await repeat(3, () => rig.past.client.send(points.add));
-  await rig.after(0);
+  const harness = await WatchHarness.start(t, [points]);
+  await repeat(3, () => harness.past.client.send(points.add));
+  await harness.after(0);
   isConfigured = true;
-  const [{ actions, outlook }] = (await rig.after(2)).open;
+  const [{ actions, outlook }] = (await harness.after(2)).open;
   assert.match(
     outlook,
     /^Retries continue as the step's retry policy or .*\. The next one is at 2030-01-07T10:/,
@@ -153,12 +153,12 @@ test("a retry does not select an error that a call with a requested delay also h
     Promise.reject(new RetryableError("busy", retryAfter ? { retryAfter } : {})),
   );
   const points = service("points", { add });
-  const rig = await WatchRig.start(t, [points]);
+  const harness = await WatchHarness.start(t, [points]);
   const isRetrySuggested = async () =>
-    (await rig.after(2)).open[0].actions.some(({ kind }) => kind === "retry");
-  await repeat(6, () => rig.past.client.send(points.add));
+    (await harness.after(2)).open[0].actions.some(({ kind }) => kind === "retry");
+  await repeat(6, () => harness.past.client.send(points.add));
   assert.equal(await isRetrySuggested(), true);
-  await rig.past.client.send(points.add, "1h");
+  await harness.past.client.send(points.add, "1h");
   assert.equal(await isRetrySuggested(), false);
 });
 
@@ -167,26 +167,26 @@ test("a call that is paused by another error is sent, although its handler's inc
     Promise.reject(new Error(message)),
   );
   const points = service("points", { add });
-  const rig = await WatchRig.start(t, [points]);
-  await rig.past.client.send(points.add, "no card");
-  await rig.after(0);
-  await rig.acknowledge((await rig.after(2)).open[0].id);
-  await rig.sent(2);
-  await rig.past.client.send(points.add, "no account");
-  await rig.after(0);
-  assert.equal((await rig.after(2)).open[0].acknowledged, undefined);
-  await rig.sent(3);
-  assert.match(rig.taken[2].text, /^Can wait: .*\nNew error in 1 call: no account\n/);
-  await rig.release("first", [points]);
-  await rig.after(20);
+  const harness = await WatchHarness.start(t, [points]);
+  await harness.past.client.send(points.add, "no card");
+  await harness.after(0);
+  await harness.acknowledge((await harness.after(2)).open[0].id);
+  await harness.sent(2);
+  await harness.past.client.send(points.add, "no account");
+  await harness.after(0);
+  assert.equal((await harness.after(2)).open[0].acknowledged, undefined);
+  await harness.sent(3);
+  assert.match(harness.taken[2].text, /^Can wait: .*\nNew error in 1 call: no account\n/);
+  await harness.release("first", [points]);
+  await harness.after(20);
   assert.deepEqual(
-    await rig.sent(3),
+    await harness.sent(3),
     ["began", "acknowledged", "worsened"].map((event) => `${event} poisoned ticket`),
   );
 });
 
-const actionsOf = async (rig: WatchRig, minutes: number) =>
-  (await rig.after(minutes)).open[0].actions.map(({ kind }) => kind);
+const actionsOf = async (harness: WatchHarness, minutes: number) =>
+  (await harness.after(minutes)).open[0].actions.map(({ kind }) => kind);
 
 for (const hasFallback of [true, false]) {
   test(`a pause is ${hasFallback ? "not " : ""}suggested if the callers ${hasFallback ? "succeed" : "fail too"}`, async (t) => {
@@ -194,41 +194,44 @@ for (const hasFallback of [true, false]) {
     const code = (ctx) =>
       ctx.call(sms.send).catch((error) => (hasFallback ? "by mail" : Promise.reject(error)));
     const login = service("login", { code });
-    const rig = await WatchRig.start(t, [sms, login]);
-    await repeat(6, () => rig.past.client.send(login.code));
-    assert.equal((await actionsOf(rig, 2)).includes("pause"), !hasFallback);
+    const harness = await WatchHarness.start(t, [sms, login]);
+    await repeat(6, () => harness.past.client.send(login.code));
+    assert.equal((await actionsOf(harness, 2)).includes("pause"), !hasFallback);
   });
 }
 
 test("a pause that would block other handlers of a key is not suggested, and reports the calls that it blocks", async (t) => {
   const cart = object("cart", { pay: () => Promise.reject(new TerminalError("502")), add: async () => {} });
-  const rig = await WatchRig.start(t, [cart]);
-  const { client } = rig.past;
+  const harness = await WatchHarness.start(t, [cart]);
+  const { client } = harness.past;
   await repeat(6, () => client.send(cart.pay, "ada"));
-  assert.deepEqual(await actionsOf(rig, 2), ["open"]);
-  await rig.setRule("handler:cart/pay", { concurrency: 0 });
+  assert.deepEqual(await actionsOf(harness, 2), ["open"]);
+  await harness.setRule("handler:cart/pay", { concurrency: 0 });
   await client.send(cart.pay, "ada");
   await repeat(4, () => client.send(cart.add, "ada"));
-  const { impact, calls } = (await rig.after(2)).open.find(({ kind }) => kind === "pause");
+  const { impact, calls } = (await harness.after(2)).open.find(({ kind }) => kind === "pause");
   assert.deepEqual([impact, calls], ["1 call is waiting; 4 calls to cart are blocked by it", 5]);
 });
 
 test("a failing singleton that drops calls needs attention, and counts them", async (t) => {
   const exports = service("exports", { run: handler({ retry }, () => Promise.reject(new Error("502"))) });
-  const rig = await WatchRig.start(t, [exports]);
-  await rig.setRule("handler:exports/run", { queueing: { singleton: "drop" } });
-  const { invocationId: id } = await rig.past.client.send(exports.run);
-  assert.deepEqual(await rig.kindsAfter(20), ["poisoned note"]);
-  await repeat(7, () => rig.past.client.send(exports.run));
-  const [{ severity, impact, outlook }] = (await rig.after(1)).open;
+  const harness = await WatchHarness.start(t, [exports]);
+  await harness.setRule("handler:exports/run", { queueing: { singleton: "drop" } });
+  const { invocationId: id } = await harness.past.client.send(exports.run);
+  assert.deepEqual(await harness.kindsAfter(20), ["poisoned note"]);
+  await repeat(7, () => harness.past.client.send(exports.run));
+  const [{ severity, impact, outlook }] = (await harness.after(1)).open;
   assert.deepEqual(
     [severity, impact],
     ["ticket", "1 call; 7 later calls were dropped by the singleton option"],
   );
   assert.match(outlook, /is then paused\. New calls are dropped/);
-  await rig.past.engine.propose({ kind: "kill", id });
-  const { invocationId: next } = await rig.past.client.send(exports.run);
-  assert.equal(rig.past.engine.meters.dropped.causedBy(rig.past.engine.tables.invocations.get(next)), 0);
+  await harness.past.engine.propose({ kind: "kill", id });
+  const { invocationId: next } = await harness.past.client.send(exports.run);
+  assert.equal(
+    harness.past.engine.meters.dropped.causedBy(harness.past.engine.tables.invocations.get(next)),
+    0,
+  );
 });
 
 test("calls that were killed when their retries ran out are said to have skipped their undo steps", async (t) => {
@@ -237,9 +240,9 @@ test("calls that were killed when their retries ran out are said to have skipped
     hold: handler(options, () => Promise.reject(new Error("503"))),
     sell: handler(options, () => Promise.reject(new TerminalError("sold out"))),
   });
-  const rig = await WatchRig.start(t, [seats]);
-  for (const each of [seats.hold, seats.sell]) await repeat(6, () => rig.past.client.send(each));
-  const { open } = await rig.after(2);
+  const harness = await WatchHarness.start(t, [seats]);
+  for (const each of [seats.hold, seats.sell]) await repeat(6, () => harness.past.client.send(each));
+  const { open } = await harness.after(2);
   const warned = Object.fromEntries(
     open.map((one) => [one.handler, one.outlook.includes("no undo step ran")]),
   );
@@ -248,11 +251,11 @@ test("calls that were killed when their retries ran out are said to have skipped
 
 test("a paused handler gets no retry and no forecast of its retries", async (t) => {
   const points = service("points", { add: handler({ retry }, () => Promise.reject(new Error("502"))) });
-  const rig = await WatchRig.start(t, [points]);
-  await rig.past.client.send(points.add);
-  assert.deepEqual(await actionsOf(rig, 2), ["open", "retry"]);
-  await rig.setRule("handler:points/add", { concurrency: 0 });
-  const { actions, outlook } = (await rig.after(1)).open.find(({ kind }) => kind === "poisoned");
+  const harness = await WatchHarness.start(t, [points]);
+  await harness.past.client.send(points.add);
+  assert.deepEqual(await actionsOf(harness, 2), ["open", "retry"]);
+  await harness.setRule("handler:points/add", { concurrency: 0 });
+  const { actions, outlook } = (await harness.after(1)).open.find(({ kind }) => kind === "poisoned");
   assert.deepEqual(
     [actions.length, outlook],
     [1, "The handler is paused. Retries continue when the pause ends"],

@@ -6,8 +6,8 @@ import { z } from "zod";
 
 import { HttpServer } from "../http/http-server.ts";
 import { createIngress } from "../ingress/ingress.ts";
-import { listenOptions, send, settings } from "../ingress/testing/ingress-rig.ts";
-import { WatchRig } from "./testing/watch-rig.ts";
+import { listenOptions, send, settings } from "../ingress/testing/ingress-harness.ts";
+import { WatchHarness } from "./testing/watch-harness.ts";
 
 const ignore = async () => {};
 const signup = (input) => service("signup", { create: handler({ input }, ignore) });
@@ -17,66 +17,67 @@ const OLD_BODY = { email: "a" };
 const NEW_BODY = { email: "a", phone: "1" };
 
 /** Sends real requests, and lets two minutes pass. */
-async function post(rig: WatchRig, count: number, json: object, path = "signup/create") {
+async function post(harness: WatchHarness, count: number, json: object, path = "signup/create") {
   const server = await HttpServer.listen(
-    listenOptions(createIngress(rig.past.engine, settings, assert.ifError)),
+    listenOptions(createIngress(harness.past.engine, settings, assert.ifError)),
   );
   try {
     for (let n = 0; n < count; n++) await send(`${server.url}/${path}/send`, { method: "POST", json });
   } finally {
     await server.close();
   }
-  return (await rig.after(2)).open;
+  return (await harness.after(2)).open;
 }
 
 test("a stricter schema pages, survives a restart, and is resolved when requests succeed", async (t) => {
-  const rig = await WatchRig.start(t, [LENIENT]);
-  assert.deepEqual(await post(rig, 20, OLD_BODY), []);
-  await rig.release("second", [STRICT]);
-  const [{ id, kind, severity, title, calls, cause, actions }] = await post(rig, 8, OLD_BODY);
+  const harness = await WatchHarness.start(t, [LENIENT]);
+  assert.deepEqual(await post(harness, 20, OLD_BODY), []);
+  await harness.release("second", [STRICT]);
+  const [{ id, kind, severity, title, calls, cause, actions }] = await post(harness, 8, OLD_BODY);
   assert.deepEqual([kind, severity, calls], ["rejected", "page", 8]);
   assert.match(title, /^Requests to signup\/create have been rejected since .*, after release release-2$/);
   assert.match(cause, /phone/);
   assert.equal(actions[0].command, "holdfast services rollback signup --to release-1 --dry-run");
-  assert.deepEqual(await rig.sent(1), ["began rejected page"]);
+  assert.deepEqual(await harness.sent(1), ["began rejected page"]);
 
-  await rig.release("second", [STRICT]);
-  assert.equal((await rig.after(10)).open[0]?.id, id);
-  assert.deepEqual(await post(rig, 10, NEW_BODY), []);
+  await harness.release("second", [STRICT]);
+  assert.equal((await harness.after(10)).open[0]?.id, id);
+  assert.deepEqual(await post(harness, 10, NEW_BODY), []);
 });
 
 test("requests to a removed handler are an incident until they stop, and those to an unknown name are none", async (t) => {
-  const rig = await WatchRig.start(t, [service("hooks", { paid: ignore, refunded: ignore })]);
-  await post(rig, 1, {}, "hooks/paid");
-  for (const path of ["hooks/admin", "wp-admin/login"]) assert.deepEqual(await post(rig, 8, {}, path), []);
-  await rig.release("second", [service("hooks", { refunded: ignore })]);
-  const [{ handler: name, severity }] = await post(rig, 8, {}, "hooks/paid");
+  const harness = await WatchHarness.start(t, [service("hooks", { paid: ignore, refunded: ignore })]);
+  await post(harness, 1, {}, "hooks/paid");
+  for (const path of ["hooks/admin", "wp-admin/login"])
+    assert.deepEqual(await post(harness, 8, {}, path), []);
+  await harness.release("second", [service("hooks", { refunded: ignore })]);
+  const [{ handler: name, severity }] = await post(harness, 8, {}, "hooks/paid");
   assert.deepEqual([name, severity], ["paid", "page"]);
-  assert.deepEqual(await rig.kindsAfter(30), ["rejected page"]);
-  assert.deepEqual(await rig.kindsAfter(40), []);
+  assert.deepEqual(await harness.kindsAfter(30), ["rejected page"]);
+  assert.deepEqual(await harness.kindsAfter(40), []);
 });
 
 test("the incident of a removed service is resolved when the service is registered again", async (t) => {
-  const rig = await WatchRig.start(t, [LENIENT]);
-  await post(rig, 1, OLD_BODY);
-  const { engine } = rig.past;
+  const harness = await WatchHarness.start(t, [LENIENT]);
+  await post(harness, 1, OLD_BODY);
+  const { engine } = harness.past;
   const { id, url, manifest } = engine.tables.deployments.get(engine.tables.service("signup").deployment);
   await engine.propose({ kind: "remove-deployment", id, force: true });
-  const [{ kind, service: name }] = await post(rig, 8, OLD_BODY);
+  const [{ kind, service: name }] = await post(harness, 8, OLD_BODY);
   assert.deepEqual([kind, name], ["rejected", "signup"]);
   const options = { metadata: {}, headers: {}, force: false, breaking: false, dryRun: false };
   await engine.propose({ kind: "register-deployment", id, url, manifest, ...options });
-  await post(rig, 10, OLD_BODY);
-  assert.deepEqual(await rig.kindsAfter(10), []);
+  await post(harness, 10, OLD_BODY);
+  assert.deepEqual(await harness.kindsAfter(10), []);
 });
 
 test("rejections at their normal rate are no incident, and a surge without a change of the schema is a ticket", async (t) => {
-  const rig = await WatchRig.start(t, [STRICT]);
-  await rig.release("second", [STRICT]);
+  const harness = await WatchHarness.start(t, [STRICT]);
+  await harness.release("second", [STRICT]);
   for (let round = 0; round < 4; round++) {
-    await post(rig, 8, NEW_BODY);
-    assert.deepEqual(await post(rig, 3, OLD_BODY), []);
+    await post(harness, 8, NEW_BODY);
+    assert.deepEqual(await post(harness, 3, OLD_BODY), []);
   }
-  const [{ severity, title, actions }] = await post(rig, 30, OLD_BODY);
+  const [{ severity, title, actions }] = await post(harness, 30, OLD_BODY);
   assert.deepEqual([severity, title.includes("after release"), actions.length], ["ticket", false, 1]);
 });

@@ -6,8 +6,8 @@ import { handler, object, serve, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { judgeMoves } from "../admin/actions/judge-moves.ts";
-import { serveAdmin } from "./testing/rig-admin.ts";
-import { WatchRig } from "./testing/watch-rig.ts";
+import { serveAdmin } from "./testing/harness-admin.ts";
+import { WatchHarness } from "./testing/watch-harness.ts";
 
 const retry = { attempts: 100, initial: "1h", max: "1h" } as const;
 const stalls = new Error("no zone");
@@ -22,28 +22,28 @@ function code(error?: Error, step = "route") {
 /** Starts with a healthy release that is served at an address, so that a rollback to it is possible. */
 async function start(t: TestContext) {
   const { plain, keyed } = code();
-  const rig = await WatchRig.start(t, [plain, keyed]);
+  const harness = await WatchHarness.start(t, [plain, keyed]);
   const send = async (count: number, key?: string): Promise<void> => {
-    const { client } = rig.past;
+    const { client } = harness.past;
     const one = (n: number) =>
       key === undefined ? client.send(plain.go) : client.send(keyed.go, key + (n % 4));
     await Promise.all(Array.from({ length: count }, (_, n) => one(n)));
-    await rig.after(0);
+    await harness.after(0);
   };
   await send(25);
   await send(8, "key");
   const serveAt = async (name: string, services: Servable[] = [plain, keyed]): Promise<void> => {
     const served = await serve({ services, port: 0, log: () => {}, drainTimeout: 0 });
     t.after(() => served.close());
-    await rig.past.moveTo(name, served.url);
+    await harness.past.moveTo(name, served.url);
   };
   await serveAt("first");
   const release = async (name: string, error?: Error, step?: string): Promise<void> => {
-    await rig.after(1);
-    await rig.release(name, Object.values(code(error, step)));
+    await harness.after(1);
+    await harness.release(name, Object.values(code(error, step)));
   };
   const post = async (path: string, request: object) => {
-    const { url, token } = await serveAdmin(t, rig);
+    const { url, token } = await serveAdmin(t, harness);
     const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
     const response = await fetch(url + path, { method: "POST", headers, body: JSON.stringify(request) });
     return { status: response.status, body: await response.json() };
@@ -54,10 +54,10 @@ async function start(t: TestContext) {
     return body;
   };
   const incident = async () => {
-    const [found] = (await rig.after(2)).open;
+    const [found] = (await harness.after(2)).open;
     return { ...found, kinds: found.actions.map(({ kind }) => kind) };
   };
-  return { rig, send, release, post, rollBack, serveAt, incident };
+  return { harness, send, release, post, rollBack, serveAt, incident };
 }
 
 test("calls are not moved to a hotfix that is failing", async (t) => {
@@ -93,7 +93,7 @@ for (const count of [1, 6]) {
 }
 
 test("a rollback is not said to have left behind the calls of a release before its target", async (t) => {
-  const { rig, send, release, rollBack, serveAt, incident } = await start(t);
+  const { harness, send, release, rollBack, serveAt, incident } = await start(t);
   await release("broken", stalls, "scan");
   await send(6);
   await rollBack();
@@ -102,14 +102,14 @@ test("a rollback is not said to have left behind the calls of a release before i
   await serveAt("fixed");
   await release("next");
   await rollBack();
-  await rig.after(0);
+  await harness.after(0);
   assert.doesNotMatch((await incident()).outlook, /rollback/);
 });
 
 test("after a rollback, permanent failures point to --restart-failed instead of a pause", async (t) => {
-  const { rig, send, release, rollBack, incident } = await start(t);
+  const { harness, send, release, rollBack, incident } = await start(t);
   // The failures need their own interval of the history.
-  await rig.after(5);
+  await harness.after(5);
   await release("broken", rejects);
   await send(10);
   assert.deepEqual((await incident()).kinds, ["roll-back", "pause", "open"]);
@@ -121,32 +121,32 @@ test("after a rollback, permanent failures point to --restart-failed instead of 
 });
 
 test("failures that begin after a rollback name it, and suggest a dry run of its undo", async (t) => {
-  const { rig, send, release, rollBack, serveAt, incident } = await start(t);
+  const { harness, send, release, rollBack, serveAt, incident } = await start(t);
   let isMigrated = false;
   const go = handler({ retry }, () => (isMigrated ? Promise.reject(stalls) : Promise.resolve()));
   await release("old");
   await serveAt("old", [service("plain", { go }), code().keyed]);
   await send(25);
-  await until(() => rig.past.engine.meters.count("completed") === 58, "the calls succeed");
+  await until(() => harness.past.engine.meters.count("completed") === 58, "the calls succeed");
   await release("new");
   await send(25);
   await serveAt("new");
   isMigrated = true;
   const { to, from } = (await rollBack()).releases;
   await send(6);
-  await until(() => rig.past.engine.meters.count("backing-off") === 6, "the calls fail");
+  await until(() => harness.past.engine.meters.count("backing-off") === 6, "the calls fail");
   const { title, actions } = await incident();
   assert.match(title, new RegExp(`failing since \\S+, after the rollback to ${to.name}$`));
   assert.equal(actions[0].command, `holdfast services rollback plain --to ${from.name} --dry-run`);
 });
 
 test("a rollback that removes a handler warns of its delayed calls and its schedule", async (t) => {
-  const { rig, rollBack } = await start(t);
+  const { harness, rollBack } = await start(t);
   const go = async () => {};
   const plain = service("plain", { go, remind: go, sweep: handler({ schedule: { cron: "@daily" } }, go) });
-  await rig.release("second", [plain, code().keyed]);
-  await rig.past.client.send(plain.remind, undefined, { delay: "1d" });
-  await rig.after(0);
+  await harness.release("second", [plain, code().keyed]);
+  await harness.past.client.send(plain.remind, undefined, { delay: "1d" });
+  await harness.after(0);
   const { warnings } = await rollBack({ dryRun: true });
   assert.deepEqual(warnings, [
     "1 delayed or queued call to plain/remind will have no handler. Such a call still starts when it is due, fails, and is paused when its retries run out. It continues automatically when a release has that handler again.",
@@ -155,32 +155,32 @@ test("a rollback that removes a handler warns of its delayed calls and its sched
 });
 
 test("a new error after a rollback is shown before the permanent failures of the release that was left", async (t) => {
-  const { rig, send, release, rollBack, serveAt, incident } = await start(t);
+  const { harness, send, release, rollBack, serveAt, incident } = await start(t);
   let isMigrated = false;
   const go = handler({ retry }, () => (isMigrated ? Promise.reject(stalls) : Promise.resolve()));
   await release("old");
   await serveAt("old", [service("plain", { go }), code().keyed]);
   await send(25);
-  await until(() => rig.past.engine.meters.count("completed") === 58, "the calls succeed");
-  await rig.after(5);
+  await until(() => harness.past.engine.meters.count("completed") === 58, "the calls succeed");
+  await harness.after(5);
   await release("broken", rejects);
   await send(20);
   await incident();
   isMigrated = true;
   await rollBack();
   await send(6);
-  await until(() => rig.past.engine.meters.count("backing-off") === 6, "the calls fail");
+  await until(() => harness.past.engine.meters.count("backing-off") === 6, "the calls fail");
   const { title, cause, outlook } = await incident();
   assert.match(title, /, and also after the rollback to release-\d$/);
   assert.match(cause, /^no zone; also: .*invalid manifest$/);
   assert.match(outlook, /^Retries run out .*The failed calls are not retried/);
-  await rig.after(2);
-  assert.deepEqual(await rig.sent(2), ["began failing page", "worsened failing page"]);
-  assert.match(rig.taken[1].text, /^Urgent: .*\nCalls also fail after the rollback to release-\d\n/);
+  await harness.after(2);
+  assert.deepEqual(await harness.sent(2), ["began failing page", "worsened failing page"]);
+  assert.match(harness.taken[1].text, /^Urgent: .*\nCalls also fail after the rollback to release-\d\n/);
 });
 
 test("a move that has rejected the calls is not suggested again until there is a new release", async (t) => {
-  const { rig, send, release, post, incident } = await start(t);
+  const { harness, send, release, post, incident } = await start(t);
   await release("broken", stalls, "scan");
   await send(3);
   await release("incompatible");
@@ -195,23 +195,23 @@ test("a move that has rejected the calls is not suggested again until there is a
   assert.deepEqual(kinds, ["open", "retry"]);
   assert.match(actions[0].command, /^holdfast invocations move inv_.* --dry-run$/);
   assert.match(outlook, /3 calls did not pass the check for a move/);
-  assert.deepEqual(await rig.sent(1), ["began failing page"]);
+  assert.deepEqual(await harness.sent(1), ["began failing page"]);
   await release("compatible", undefined, "scan");
   assert.equal((await incident()).kinds[0], "move");
 });
 
 test("a move is suggested again when the calls pass a later check of the same release", async (t) => {
-  const { rig, incident } = await start(t);
+  const { harness, incident } = await start(t);
   let step = "route";
   const go = handler({ retry }, (ctx) => ctx.run(step, () => Promise.reject(stalls)));
   const services = [service("plain", { go }), code().keyed];
-  await rig.release("broken", services);
-  const sent = await Promise.all([1, 2, 3].map(() => rig.past.client.send(services[0].go)));
-  await rig.after(1);
-  await rig.release("next", [...services, service("other", { go })]);
+  await harness.release("broken", services);
+  const sent = await Promise.all([1, 2, 3].map(() => harness.past.client.send(services[0].go)));
+  await harness.after(1);
+  await harness.release("next", [...services, service("other", { go })]);
   const check = async () => {
     const ids = sent.map(({ invocationId }) => invocationId);
-    await judgeMoves(rig.past.engine, { action: "move" }, ids, new Map());
+    await judgeMoves(harness.past.engine, { action: "move" }, ids, new Map());
     return await incident();
   };
   step = "scan";
@@ -223,8 +223,8 @@ test("a move is suggested again when the calls pass a later check of the same re
 });
 
 test("a rollback names the other services that it affects, and a hotfix is neither paused nor rolled back", async (t) => {
-  const { rig, send, release, incident } = await start(t);
-  await rig.after(5);
+  const { harness, send, release, incident } = await start(t);
+  await harness.after(5);
   await release("broken", rejects);
   await send(10);
   assert.match(
@@ -236,25 +236,25 @@ test("a rollback names the other services that it affects, and a hotfix is neith
 });
 
 test("the actions of permanent failures are withdrawn when the failures leave the recent history", async (t) => {
-  const { rig, send, release, incident } = await start(t);
-  await rig.after(5);
+  const { harness, send, release, incident } = await start(t);
+  await harness.after(5);
   await release("broken", rejects);
   await send(10);
   await incident();
-  await rig.after(7 * 60);
+  await harness.after(7 * 60);
   assert.deepEqual((await incident()).kinds, ["open"]);
 });
 
 test("a rollback warns of a schedule that stops, although its handler keeps another one", async (t) => {
-  const { rig, rollBack, serveAt } = await start(t);
+  const { harness, rollBack, serveAt } = await start(t);
   const withSchedules = (...names: string[]) => {
     const schedule = names.map((name) => ({ name, cron: "@daily" }));
     return [service("plain", { go: handler({ schedule }, async () => {}) }), code().keyed];
   };
-  await rig.release("one", withSchedules("eu"));
+  await harness.release("one", withSchedules("eu"));
   await serveAt("one", withSchedules("eu"));
-  const to = rig.past.engine.tables.service("plain").deployment;
-  await rig.release("two", withSchedules("eu", "us"));
+  const to = harness.past.engine.tables.service("plain").deployment;
+  await harness.release("two", withSchedules("eu", "us"));
   const { warnings } = await rollBack({ dryRun: true, to });
   assert.deepEqual(
     warnings.filter((text) => text.includes("schedule")),

@@ -5,36 +5,36 @@ import { DAY } from "@holdfast/protocol";
 import { handler, service, TerminalError } from "@holdfast/sdk";
 
 import { ScheduleOperations } from "../admin/schedules/schedule-operations.ts";
-import { WatchRig } from "./testing/watch-rig.ts";
+import { WatchHarness } from "./testing/watch-harness.ts";
 
 /** The test clock starts at 09:00. */
 const DAILY = { cron: "5 9 * * *" };
 const ok = async () => {};
 const jobs = (schedule, run = ok, name = "payout") =>
   service("jobs", { [name]: handler(schedule === undefined ? {} : { schedule }, run) });
-const operations = (rig: WatchRig) => new ScheduleOperations(rig.past.engine);
-const titlesAfter = async (rig: WatchRig, minutes: number) =>
-  (await rig.after(minutes)).open.map(({ severity, title }) => `${severity}: ${title}`);
+const operations = (harness: WatchHarness) => new ScheduleOperations(harness.past.engine);
+const titlesAfter = async (harness: WatchHarness, minutes: number) =>
+  (await harness.after(minutes)).open.map(({ severity, title }) => `${severity}: ${title}`);
 const failsIf = (isBroken: () => boolean) => async () => {
   if (isBroken()) throw new TerminalError("the bank rejects the file");
 };
 
 test("one failed run of a daily schedule is a ticket until a run succeeds", async (t) => {
   let isBroken = true;
-  const rig = await WatchRig.start(t, [
+  const harness = await WatchHarness.start(t, [
     jobs(
       DAILY,
       failsIf(() => isBroken),
     ),
   ]);
-  const [{ title, cause }] = (await rig.after(6)).open;
+  const [{ title, cause }] = (await harness.after(6)).open;
   assert.deepEqual(
     [title, cause],
     ["Schedule jobs/payout failed in its last run", "The last run failed: the bank rejects the file"],
   );
   isBroken = false;
-  assert.deepEqual(await rig.kindsAfter(12 * 60), ["schedule ticket"]);
-  assert.deepEqual(await rig.kindsAfter(12 * 60), []);
+  assert.deepEqual(await harness.kindsAfter(12 * 60), ["schedule ticket"]);
+  assert.deepEqual(await harness.kindsAfter(12 * 60), []);
 });
 
 test("a frequent schedule may fail once, skip behind a run of normal length, and miss a short outage", async (t) => {
@@ -47,33 +47,33 @@ test("a frequent schedule may fail once, skip behind a run of normal length, and
     );
   };
   const services = [jobs({ every: "1m" }, run)];
-  const rig = await WatchRig.start(t, services);
-  for (let round = 0; round < 10; round++) assert.deepEqual(await rig.kindsAfter(1), []);
-  await rig.outage(300_000, "first", services);
-  await rig.after(4);
-  const { skipped, missed } = (await operations(rig).get("jobs/payout")).counts;
+  const harness = await WatchHarness.start(t, services);
+  for (let round = 0; round < 10; round++) assert.deepEqual(await harness.kindsAfter(1), []);
+  await harness.outage(300_000, "first", services);
+  await harness.after(4);
+  const { skipped, missed } = (await operations(harness).get("jobs/payout")).counts;
   assert.ok(skipped > 0 && missed > 0);
-  assert.deepEqual(await rig.kindsAfter(1), []);
+  assert.deepEqual(await harness.kindsAfter(1), []);
 });
 
 test("a pause after a failure is a ticket, and an operator's pause becomes one only after a day", async (t) => {
   let isBroken = true;
-  const rig = await WatchRig.start(t, [
+  const harness = await WatchHarness.start(t, [
     jobs(
       { ...DAILY, pauseOnFailure: true },
       failsIf(() => isBroken),
     ),
   ]);
-  assert.deepEqual(await titlesAfter(rig, 6), [
+  assert.deepEqual(await titlesAfter(harness, 6), [
     "ticket: Schedule jobs/payout was paused because a run failed",
   ]);
   isBroken = false;
-  await operations(rig).resume("jobs/payout", {});
-  await operations(rig).run("jobs/payout", {});
-  assert.deepEqual(await rig.kindsAfter(1), []);
-  await operations(rig).pause("jobs/payout", { reason: "audit" });
-  assert.deepEqual(await rig.kindsAfter(60), ["schedule note"]);
-  assert.deepEqual(await rig.kindsAfter(24 * 60), ["schedule ticket"]);
+  await operations(harness).resume("jobs/payout", {});
+  await operations(harness).run("jobs/payout", {});
+  assert.deepEqual(await harness.kindsAfter(1), []);
+  await operations(harness).pause("jobs/payout", { reason: "audit" });
+  assert.deepEqual(await harness.kindsAfter(60), ["schedule note"]);
+  assert.deepEqual(await harness.kindsAfter(24 * 60), ["schedule ticket"]);
 });
 
 for (const [overlap, title] of [
@@ -82,71 +82,73 @@ for (const [overlap, title] of [
   ["kill", "ends each run before it finishes"],
 ]) {
   test(`a run that never finishes stops a schedule with overlap "${overlap}"`, async (t) => {
-    const rig = await WatchRig.start(t, [jobs({ every: "1m", overlap }, (ctx) => ctx.awakeable().promise)]);
-    assert.deepEqual(await titlesAfter(rig, 8), [`ticket: Schedule jobs/payout ${title}`]);
+    const harness = await WatchHarness.start(t, [
+      jobs({ every: "1m", overlap }, (ctx) => ctx.awakeable().promise),
+    ]);
+    assert.deepEqual(await titlesAfter(harness, 8), [`ticket: Schedule jobs/payout ${title}`]);
   });
 }
 
 test("schedules whose handler is gone are one incident before their next occurrence, among many others", async (t) => {
-  const rig = await WatchRig.start(t, [service("jobs", { payout: ok, other: ok })]);
+  const harness = await WatchHarness.start(t, [service("jobs", { payout: ok, other: ok })]);
   const create = (name: string, target: string) =>
-    operations(rig).create({ name, service: "jobs", handler: target, cron: "0 2 * * *" });
+    operations(harness).create({ name, service: "jobs", handler: target, cron: "0 2 * * *" });
   await Promise.all(Array.from({ length: 1_050 }, (_, n) => create(`a${n}`, "other")));
   await Promise.all([create("y", "payout"), create("z", "payout")]);
-  await rig.release("second", [service("jobs", { other: ok })]);
+  await harness.release("second", [service("jobs", { other: ok })]);
   const expected = [
     "ticket: At least 2 schedules of jobs/payout cannot run: their handler is not registered",
   ];
-  assert.deepEqual(await titlesAfter(rig, 0), expected);
-  assert.deepEqual(await titlesAfter(rig, 0), expected);
+  assert.deepEqual(await titlesAfter(harness, 0), expected);
+  assert.deepEqual(await titlesAfter(harness, 0), expected);
 });
 
 test("a declared schedule that a release drops is a ticket, and a renamed one is not", async (t) => {
-  const rig = await WatchRig.start(t, [jobs(DAILY)]);
-  await rig.after(6);
-  await rig.release("second", [jobs(DAILY, ok, "renamed")]);
-  assert.deepEqual(await rig.kindsAfter(24 * 60), []);
-  await rig.release("third", [jobs(undefined, ok, "renamed")]);
-  assert.deepEqual(await titlesAfter(rig, 1), [
+  const harness = await WatchHarness.start(t, [jobs(DAILY)]);
+  await harness.after(6);
+  await harness.release("second", [jobs(DAILY, ok, "renamed")]);
+  assert.deepEqual(await harness.kindsAfter(24 * 60), []);
+  await harness.release("third", [jobs(undefined, ok, "renamed")]);
+  assert.deepEqual(await titlesAfter(harness, 1), [
     "ticket: Schedule jobs/renamed has stopped: the code no longer declares it",
   ]);
-  await operations(rig).delete("jobs/renamed");
-  assert.deepEqual(await rig.kindsAfter(0), []);
+  await operations(harness).delete("jobs/renamed");
+  assert.deepEqual(await harness.kindsAfter(0), []);
 });
 
 for (const ending of ["backfilled", "acknowledged"]) {
   test(`missed occurrences stay an incident until they are ${ending}`, async (t) => {
     const services = [jobs({ cron: "@monthly" })];
-    const rig = await WatchRig.start(t, services);
-    await rig.outage(85 * DAY, "first", services);
-    await rig.after(0);
-    await rig.outage(12 * DAY, "first", services);
-    const [{ id, impact }] = (await rig.after(0)).open;
+    const harness = await WatchHarness.start(t, services);
+    await harness.outage(85 * DAY, "first", services);
+    await harness.after(0);
+    await harness.outage(12 * DAY, "first", services);
+    const [{ id, impact }] = (await harness.after(0)).open;
     assert.equal(impact, "2 occurrences did not run");
-    if (ending === "acknowledged") await rig.acknowledge(id);
-    else await operations(rig).backfill("jobs/payout", { from: "2030-02-01", to: "2030-03-01" });
-    assert.deepEqual(await rig.kindsAfter(1), []);
+    if (ending === "acknowledged") await harness.acknowledge(id);
+    else await operations(harness).backfill("jobs/payout", { from: "2030-02-01", to: "2030-03-01" });
+    assert.deepEqual(await harness.kindsAfter(1), []);
   });
 }
 
 test("a count of failed runs that is limited by the entries read is shown as a lower bound", async (t) => {
-  const rig = await WatchRig.start(t, [
+  const harness = await WatchHarness.start(t, [
     jobs(
       { every: "1h" },
       failsIf(() => true),
     ),
   ]);
-  assert.match((await rig.after(3 * 60)).open[0].cause, /^The last 3 runs failed/);
-  await rig.after(60);
-  rig.watch.close();
-  await rig.past.advanceTo(rig.past.clock.now() + DAY / 2);
-  await rig.release("first", [
+  assert.match((await harness.after(3 * 60)).open[0].cause, /^The last 3 runs failed/);
+  await harness.after(60);
+  harness.watch.close();
+  await harness.past.advanceTo(harness.past.clock.now() + DAY / 2);
+  await harness.release("first", [
     jobs(
       { every: "1h" },
       failsIf(() => true),
     ),
   ]);
-  const { cause, impact } = (await rig.after(0)).open.find(({ kind }) => kind === "schedule");
+  const { cause, impact } = (await harness.after(0)).open.find(({ kind }) => kind === "schedule");
   assert.match(`${cause}. ${impact}`, /^At least the last 10 runs failed.*\. At least 10 occurrences/);
 });
 
@@ -154,33 +156,34 @@ test("a schedule may be renamed twice and back, but one new name does not hide t
   const daily = (...names: string[]) => [
     service("jobs", Object.fromEntries(names.map((name) => [name, handler({ schedule: DAILY }, ok)]))),
   ];
-  const rig = await WatchRig.start(t, daily("payout", "report"));
-  await rig.after(6);
+  const harness = await WatchHarness.start(t, daily("payout", "report"));
+  await harness.after(6);
   for (const [n, name] of ["summary", "digest", "report"].entries()) {
-    await rig.release(`rename ${n}`, daily("payout", name));
-    assert.deepEqual(await rig.kindsAfter(24 * 60), []);
+    await harness.release(`rename ${n}`, daily("payout", name));
+    assert.deepEqual(await harness.kindsAfter(24 * 60), []);
   }
-  await rig.release("last", daily("overview"));
-  const stopped = async () => (await rig.after(1)).open.map(({ schedules }) => String(schedules)).toSorted();
+  await harness.release("last", daily("overview"));
+  const stopped = async () =>
+    (await harness.after(1)).open.map(({ schedules }) => String(schedules)).toSorted();
   assert.deepEqual(await stopped(), ["jobs/payout", "jobs/report"]);
-  await operations(rig).delete("jobs/report");
+  await operations(harness).delete("jobs/report");
   assert.deepEqual(await stopped(), ["jobs/payout"]);
 });
 
 test("pausing a schedule whose run failed closes its incident, and does not call it resolved", async (t) => {
-  const rig = await WatchRig.start(t, [
+  const harness = await WatchHarness.start(t, [
     jobs(
       DAILY,
       failsIf(() => true),
     ),
   ]);
-  await rig.after(6);
-  await rig.after(1);
-  await operations(rig).pause("jobs/payout", { reason: "later" });
-  await rig.after(0);
-  const { open } = await rig.after(6);
-  assert.deepEqual(await rig.sent(2), ["began schedule ticket", "healed schedule ticket"]);
-  assert.match(rig.taken[1].text, new RegExp(`^Closed: .* failed in its last run\\n.*${open[0].id}`));
-  await operations(rig).resume("jobs/payout", {});
-  assert.deepEqual(await titlesAfter(rig, 0), ["ticket: Schedule jobs/payout failed in its last run"]);
+  await harness.after(6);
+  await harness.after(1);
+  await operations(harness).pause("jobs/payout", { reason: "later" });
+  await harness.after(0);
+  const { open } = await harness.after(6);
+  assert.deepEqual(await harness.sent(2), ["began schedule ticket", "healed schedule ticket"]);
+  assert.match(harness.taken[1].text, new RegExp(`^Closed: .* failed in its last run\\n.*${open[0].id}`));
+  await operations(harness).resume("jobs/payout", {});
+  assert.deepEqual(await titlesAfter(harness, 0), ["ticket: Schedule jobs/payout failed in its last run"]);
 });

@@ -13,7 +13,7 @@ import { systemClock } from "../base/clock.ts";
 import { InvocationIds } from "../partition/invocation-ids.ts";
 import { authenticationOf } from "../server/authentication-settings.ts";
 import { loadConfig } from "../server/config.ts";
-import { assertProblem, IngressRig } from "./testing/ingress-rig.ts";
+import { assertProblem, IngressHarness } from "./testing/ingress-harness.ts";
 
 const SAMPLES = 4_000;
 const plain = { service: "S", handler: "h", key: "", isRun: false };
@@ -82,32 +82,36 @@ describe("completing an awakeable", () => {
   it("needs a caller with a name where callers have names: the id alone is not enough", async (t) => {
     const tokens = [`ada=${createHash("sha256").update("of-ada").digest("hex")}`];
     const { values } = loadConfig({ arguments: { "ingress.auth": "token", "ingress.tokens": tokens } });
-    const rig = await IngressRig.start(() => ({
+    const harness = await IngressHarness.start(() => ({
       authenticate: authenticationOf(values, systemClock, () => {}),
     }));
-    t.after(() => rig.close());
+    t.after(() => harness.close());
     for (const verb of ["resolve", "reject"]) {
-      assertProblem(await rig.request(`/restate/awakeables/${id}/${verb}`, { json: 1 }), 401, "unauthorized");
+      assertProblem(
+        await harness.request(`/restate/awakeables/${id}/${verb}`, { json: 1 }),
+        401,
+        "unauthorized",
+      );
     }
     assert.deepEqual(
-      rig.engine.proposed.filter(({ kind }) => kind === "signal"),
+      harness.engine.proposed.filter(({ kind }) => kind === "signal"),
       [],
     );
     const headers = { authorization: "Bearer of-ada" };
-    const answer = await rig.request(`/restate/awakeables/${id}/resolve`, { json: 1, headers });
+    const answer = await harness.request(`/restate/awakeables/${id}/resolve`, { json: 1, headers });
     assert.deepEqual([answer.status, answer.json], [202, { status: "ignored" }]);
   });
 
   it("cannot be used to send the engine's own signals, cancel among them", async (t) => {
-    const rig = await IngressRig.start();
-    t.after(() => rig.close());
+    const harness = await IngressHarness.start();
+    t.after(() => harness.close());
     const invocation = new InvocationIds(Date.now).forInvocation(plain);
     for (let index = 0; index < FIRST_AWAKEABLE_SIGNAL; index++) {
       const path = `/restate/awakeables/${formatAwakeableId(invocation, index)}/resolve`;
-      assertProblem(await rig.request(path, { json: 1 }), 400, "awakeable-id-invalid");
+      assertProblem(await harness.request(path, { json: 1 }), 400, "awakeable-id-invalid");
     }
     assert.deepEqual(
-      rig.engine.proposed.filter(({ kind }) => kind === "signal"),
+      harness.engine.proposed.filter(({ kind }) => kind === "signal"),
       [],
     );
   });
@@ -117,10 +121,10 @@ describe("completing an awakeable", () => {
     for (const method of ["log", "info", "warn", "error", "debug"] as const) {
       t.mock.method(console, method, (...words: unknown[]) => void printed.push(words));
     }
-    const rig = await IngressRig.start();
-    t.after(() => rig.close());
+    const harness = await IngressHarness.start();
+    t.after(() => harness.close());
     for (const text of [id, `${id}x`, "sign_1"]) {
-      const answer = await rig.request(`/restate/awakeables/${text}/resolve`, {
+      const answer = await harness.request(`/restate/awakeables/${text}/resolve`, {
         body: "{",
         headers: { "content-type": "application/json" },
       });

@@ -7,14 +7,14 @@ import { until } from "@holdfast/testkit";
 import { value } from "../engine/testing/fake-engine.ts";
 import { HttpServer } from "../http/http-server.ts";
 import { createIngress } from "./ingress.ts";
-import { assertProblem, IngressRig, listenOptions, settings } from "./testing/ingress-rig.ts";
+import { assertProblem, IngressHarness, listenOptions, settings } from "./testing/ingress-harness.ts";
 
-const rig = await IngressRig.start();
-after(() => rig.close());
+const harness = await IngressHarness.start();
+after(() => harness.close());
 
 describe("ingress calls", () => {
   it("answers with the handler's output and the invocation's id", async () => {
-    const answer = await rig.request("/Greeter/greet", { json: { name: "Ada" } });
+    const answer = await harness.request("/Greeter/greet", { json: { name: "Ada" } });
     assert.equal(answer.status, 200);
     assert.equal(answer.json, "hello Ada");
     assert.match(answer.headers.get("x-restate-id") ?? "", /^inv_1\w{33}$/);
@@ -23,7 +23,7 @@ describe("ingress calls", () => {
 
   it("gives no content type to an empty output, and takes GET and empty bodies", async () => {
     for (const init of [{ method: "GET" }, {}, { headers: { "content-type": "application/json" } }]) {
-      const answer = await rig.request("/Greeter/echo", init);
+      const answer = await harness.request("/Greeter/echo", init);
       assert.deepEqual([answer.status, answer.text, answer.headers.get("content-type")], [200, "", null]);
     }
   });
@@ -35,14 +35,14 @@ describe("ingress calls", () => {
       [`/Counter/${"k".repeat(5_000)}/get`, "k".repeat(5_000)],
       ["/restate/call/Counter/k%20k/get", "k k"],
     ] as const) {
-      assert.equal((await rig.request(path)).json, key);
+      assert.equal((await harness.request(path)).json, key);
     }
   });
 
   it("puts a call under the scope of its path and the limit key of its header or query", async () => {
     const flowOfLast = async (path: string, init = {}): Promise<unknown[]> => {
-      assert.ok((await rig.request(path, init)).status < 300, path);
-      const record = rig.engine.proposed.findLast(({ kind }) => kind === "invoke");
+      assert.ok((await harness.request(path, init)).status < 300, path);
+      const record = harness.engine.proposed.findLast(({ kind }) => kind === "invoke");
       return record?.kind === "invoke" ? [record.target.scope, record.target.limitKey] : [];
     };
     const headers = { "x-restate-limit-key": "a/b" };
@@ -69,20 +69,20 @@ describe("ingress calls", () => {
           ...within,
         },
       ];
-      const answers = targets.map((json) => rig.request("/restate/lookup", { json }));
+      const answers = targets.map((json) => harness.request("/restate/lookup", { json }));
       return (await Promise.all(answers)).map(({ json }) => json["invocationId"]);
     };
     const ids = [await lookup(), await lookup("s"), await lookup("t")].flat();
     assert.equal(new Set(ids).size, 6);
     const headers = { "idempotency-key": "k" };
-    const sent = await rig.request("/restate/scope/s/send/Greeter/echo?limit-key=a", { headers });
+    const sent = await harness.request("/restate/scope/s/send/Greeter/echo?limit-key=a", { headers });
     assert.equal(sent.json["invocationId"], ids[3], "the limit key takes no part in it");
   });
 
   it("gives a workflow's run the id that was looked up before it began, and the next run another", async () => {
     const json = { target: "workflow", workflowName: "Deploy", workflowKey: "monthly" };
-    const lookup = async () => (await rig.request("/restate/lookup", { json })).json.invocationId;
-    const start = async () => (await rig.request("/Deploy/monthly/run/send", { json: 1 })).json;
+    const lookup = async () => (await harness.request("/restate/lookup", { json })).json.invocationId;
+    const start = async () => (await harness.request("/Deploy/monthly/run/send", { json: 1 })).json;
     const ids = [];
     for (const isLookedUp of [true, true, false, false]) {
       const before = isLookedUp ? await Promise.all([lookup(), lookup()]) : [];
@@ -91,14 +91,14 @@ describe("ingress calls", () => {
       assert.deepEqual(new Set([...before, ...answers.map((each) => each.invocationId)]), new Set([id]));
       assert.equal(answers.filter((each) => each.status === "Accepted").length, 1);
       ids.push(id);
-      await rig.engine.propose({ kind: "kill", id });
-      await rig.engine.propose({ kind: "purge", id, journalOnly: false });
+      await harness.engine.propose({ kind: "kill", id });
+      await harness.engine.propose({ kind: "purge", id, journalOnly: false });
     }
     assert.equal(new Set(ids).size, 4);
   });
 
   it("stores headers by allow-list only", async () => {
-    const { json } = await rig.request("/Greeter/echo", {
+    const { json } = await harness.request("/Greeter/echo", {
       json: 1,
       headers: {
         authorization: "Bearer canary",
@@ -114,7 +114,7 @@ describe("ingress calls", () => {
       "traceparent",
       "x-request-id",
     ]);
-    assert.doesNotMatch(JSON.stringify(rig.engine.proposed.at(-1)), /canary/);
+    assert.doesNotMatch(JSON.stringify(harness.engine.proposed.at(-1)), /canary/);
   });
 
   it("answers a handler's failure with its code, and says that it is the handler's", async () => {
@@ -125,7 +125,7 @@ describe("ingress calls", () => {
       ["holdfast.data", '{"cups":2}'],
       ["holdfast.stack", "Error: x\n    at brew (pot.ts:1:1)"],
     ];
-    const answer = await rig.request("/Greeter/fail", {
+    const answer = await harness.request("/Greeter/fail", {
       json: { code: 418, message: "short and stout", metadata },
     });
     const problem = assertProblem(answer, 418, "teapot", "invocation");
@@ -138,7 +138,7 @@ describe("ingress calls", () => {
   it("answers 500 for a failure whose code is no HTTP error", async () => {
     for (const code of [7, 200, 600, 70_000]) {
       assertProblem(
-        await rig.request("/Greeter/fail", { json: { code, message: "m" } }),
+        await harness.request("/Greeter/fail", { json: { code, message: "m" } }),
         500,
         "invocation-failed",
         "invocation",
@@ -147,39 +147,44 @@ describe("ingress calls", () => {
   });
 
   it("keeps running when the caller hangs up, and frees the waiter", async () => {
-    const waiting = rig.engine.listenerCount;
+    const waiting = harness.engine.listenerCount;
     const controller = new AbortController();
-    const pending = fetch(`${rig.server.url}/Greeter/hang`, { method: "POST", signal: controller.signal });
-    await until(() => rig.engine.listenerCount === waiting + 1);
+    const pending = fetch(`${harness.server.url}/Greeter/hang`, {
+      method: "POST",
+      signal: controller.signal,
+    });
+    await until(() => harness.engine.listenerCount === waiting + 1);
     controller.abort();
     await assert.rejects(pending);
-    await until(() => rig.engine.listenerCount === waiting);
-    const id = rig.lastInvoked();
-    assert.equal(rig.engine.tables.invocations.get(id)?.status, "running");
-    await rig.engine.propose({ kind: "kill", id });
+    await until(() => harness.engine.listenerCount === waiting);
+    const id = harness.lastInvoked();
+    assert.equal(harness.engine.tables.invocations.get(id)?.status, "running");
+    await harness.engine.propose({ kind: "kill", id });
   });
 
   it("refuses more waiting calls than the limit, with Retry-After, and starts none of them", async () => {
     const controller = new AbortController();
-    const waiting = rig.engine.listenerCount;
+    const waiting = harness.engine.listenerCount;
     const pending = [1, 2, 3].map(() =>
-      fetch(`${rig.server.url}/Greeter/hang`, { method: "POST", signal: controller.signal }).catch(() => {}),
+      fetch(`${harness.server.url}/Greeter/hang`, { method: "POST", signal: controller.signal }).catch(
+        () => {},
+      ),
     );
-    await until(() => rig.engine.listenerCount === waiting + 3);
-    const answer = await rig.request("/Greeter/hang");
+    await until(() => harness.engine.listenerCount === waiting + 3);
+    const answer = await harness.request("/Greeter/hang");
     assertProblem(answer, 429, "overloaded");
     assert.equal(answer.json.details.name, "ingress.waitingCallsMax");
     assert.equal(answer.headers.get("retry-after"), "1");
-    assert.equal((await rig.request("/Greeter/echo/send")).status, 202);
+    assert.equal((await harness.request("/Greeter/echo/send")).status, 202);
     controller.abort();
     await Promise.all(pending);
-    await until(() => rig.engine.listenerCount === waiting);
+    await until(() => harness.engine.listenerCount === waiting);
   });
 });
 
 describe("ingress sends", () => {
   it("accepts at once", async () => {
-    const answer = await rig.request("/Greeter/hang/send");
+    const answer = await harness.request("/Greeter/hang/send");
     assert.equal(answer.status, 202);
     assert.deepEqual(answer.json, { invocationId: answer.headers.get("x-restate-id"), status: "Accepted" });
   });
@@ -187,10 +192,10 @@ describe("ingress sends", () => {
   it("delays, and says until when", async () => {
     for (const delay of ["60s", "PT1M", "1m", "60 sec", "60000ms"]) {
       for (const path of ["/Greeter/echo/send", "/restate/send/Greeter/echo"]) {
-        const { status, json } = await rig.request(`${path}?delay=${encodeURIComponent(delay)}`);
+        const { status, json } = await harness.request(`${path}?delay=${encodeURIComponent(delay)}`);
         assert.equal(status, 202);
         assert.equal(json.executionTime, "2030-01-01T00:01:00.000Z");
-        assert.equal(rig.engine.tables.invocations.get(json.invocationId)?.status, "scheduled");
+        assert.equal(harness.engine.tables.invocations.get(json.invocationId)?.status, "scheduled");
       }
     }
   });
@@ -199,8 +204,8 @@ describe("ingress sends", () => {
 describe("idempotency keys", () => {
   it("repeat the first result, from a stored completion with its expiry", async () => {
     const init = { json: { name: "Ada" }, headers: { "idempotency-key": "k1" } };
-    const first = await rig.request("/Greeter/greet", init);
-    const second = await rig.request("/Greeter/greet", init);
+    const first = await harness.request("/Greeter/greet", init);
+    const second = await harness.request("/Greeter/greet", init);
     assert.deepEqual(
       [first.text, first.headers.get("x-restate-id")],
       [second.text, second.headers.get("x-restate-id")],
@@ -210,15 +215,15 @@ describe("idempotency keys", () => {
   });
 
   it("refuse another body, while the first still runs as well", async () => {
-    await rig.request("/Greeter/greet", { json: { name: "A" }, headers: { "idempotency-key": "k2" } });
-    const answer = await rig.request("/Greeter/greet", {
+    await harness.request("/Greeter/greet", { json: { name: "A" }, headers: { "idempotency-key": "k2" } });
+    const answer = await harness.request("/Greeter/greet", {
       json: { name: "B" },
       headers: { "idempotency-key": "k2" },
     });
     assertProblem(answer, 409, "idempotency-conflict");
-    await rig.request("/Greeter/hang/send", { json: 1, headers: { "idempotency-key": "k3" } });
+    await harness.request("/Greeter/hang/send", { json: 1, headers: { "idempotency-key": "k3" } });
     assertProblem(
-      await rig.request("/Greeter/hang", { json: 2, headers: { "idempotency-key": "k3" } }),
+      await harness.request("/Greeter/hang", { json: 2, headers: { "idempotency-key": "k3" } }),
       409,
       "idempotency-conflict",
     );
@@ -226,7 +231,7 @@ describe("idempotency keys", () => {
 
   it("take the same JSON in another spelling for the same body, but not another large number", async () => {
     const headers = { "idempotency-key": "spelt", "content-type": "application/json" };
-    const send = (body) => rig.request("/Greeter/hang/send", { body, headers });
+    const send = (body) => harness.request("/Greeter/hang/send", { body, headers });
     await send('{"name":"é","order":9007199254740993}');
     const again = await send('{ "order": 9007199254740993, "name": "\\u00e9" }\n');
     assert.equal(again.json.status, "PreviouslyAccepted");
@@ -235,38 +240,38 @@ describe("idempotency keys", () => {
 
   it("let a second send know that it is the second, and a call join the first", async () => {
     const init = { headers: { "idempotency-key": "k4" } };
-    const first = await rig.request("/Greeter/hang/send", init);
-    assert.equal((await rig.request("/Greeter/hang/send", init)).json.status, "PreviouslyAccepted");
-    const waiting = rig.engine.listenerCount;
-    const joined = rig.request("/Greeter/hang", init);
-    await until(() => rig.engine.listenerCount === waiting + 1);
-    await rig.engine.propose({ kind: "kill", id: first.json.invocationId });
+    const first = await harness.request("/Greeter/hang/send", init);
+    assert.equal((await harness.request("/Greeter/hang/send", init)).json.status, "PreviouslyAccepted");
+    const waiting = harness.engine.listenerCount;
+    const joined = harness.request("/Greeter/hang", init);
+    await until(() => harness.engine.listenerCount === waiting + 1);
+    await harness.engine.propose({ kind: "kill", id: first.json.invocationId });
     const { docs, hint } = assertProblem(await joined, 409, "killed", "invocation");
     assert.equal(docs, "docs/errors.md#killed");
     assert.doesNotMatch(hint, /The handler ended/);
   });
 
   it("wait for the call that is made anew, where the end of the one before it is only now told", async (t) => {
-    const { engine } = rig;
+    const { engine } = harness;
     const init = { json: { name: "Ada" }, headers: { "idempotency-key": "taken-back" } };
-    const { invocationId: id } = (await rig.request("/Greeter/greet/send?delay=1h", init)).json;
+    const { invocationId: id } = (await harness.request("/Greeter/greet/send?delay=1h", init)).json;
     const submit = engine.submit.bind(engine);
     const { mock } = t.mock.method(engine, "submit", (...proposal: Parameters<typeof submit>) => {
       mock.restore();
       submit({ kind: "cancel", id }, () => {});
       submit(...proposal);
     });
-    assert.equal((await rig.request("/Greeter/greet", init)).json, "hello Ada");
+    assert.equal((await harness.request("/Greeter/greet", init)).json, "hello Ada");
   });
 
   it("lead back to the invocation", async () => {
-    const { headers } = await rig.request("/Greeter/greet", {
+    const { headers } = await harness.request("/Greeter/greet", {
       json: { name: "Ada" },
       headers: { "idempotency-key": "k5" },
     });
     const path = "/restate/invocation/Greeter/greet/k5";
     for (const verb of ["attach", "output"]) {
-      const answer = await rig.get(`${path}/${verb}`);
+      const answer = await harness.get(`${path}/${verb}`);
       assert.deepEqual([answer.status, answer.json], [200, "hello Ada"]);
       assert.equal(answer.headers.get("x-restate-id"), headers.get("x-restate-id"));
     }
@@ -276,55 +281,58 @@ describe("idempotency keys", () => {
       handler: "greet",
       idempotencyKey: "k5",
     };
-    assert.equal((await rig.request("/restate/output", { json: target })).json, "hello Ada");
+    assert.equal((await harness.request("/restate/output", { json: target })).json, "hello Ada");
     assert.equal(
-      (await rig.request("/restate/lookup", { json: target })).json.invocationId,
+      (await harness.request("/restate/lookup", { json: target })).json.invocationId,
       headers.get("x-restate-id"),
     );
-    await rig.request("/Counter/c/get", { headers: { "idempotency-key": "k6" } });
-    assert.equal((await rig.get("/restate/invocation/Counter/c/get/k6/attach")).json, "c");
+    await harness.request("/Counter/c/get", { headers: { "idempotency-key": "k6" } });
+    assert.equal((await harness.get("/restate/invocation/Counter/c/get/k6/attach")).json, "c");
   });
 });
 
 describe("workflows", () => {
   it("run once per key; attach and output lead to the result", async () => {
-    const first = await rig.request("/Deploy/w1/run/send");
+    const first = await harness.request("/Deploy/w1/run/send");
     const id = first.json.invocationId;
-    assertProblem(await rig.get("/restate/workflow/Deploy/w1/output"), 470, "output-not-ready");
-    assert.equal((await rig.request("/Deploy/w1/run/send")).json.status, "PreviouslyAccepted");
-    const again = await rig.request("/Deploy/w1/run");
+    assertProblem(await harness.get("/restate/workflow/Deploy/w1/output"), 470, "output-not-ready");
+    assert.equal((await harness.request("/Deploy/w1/run/send")).json.status, "PreviouslyAccepted");
+    const again = await harness.request("/Deploy/w1/run");
     assertProblem(again, 409, "workflow-already-started");
     assert.equal(again.headers.get("x-restate-id"), id);
-    const attached = rig.get("/restate/workflow/Deploy/w1/attach");
-    await until(() => rig.engine.listenerCount === 1);
-    rig.engine.send(id, 1, [{ type: MessageType.Output, result: value("live") }, { type: MessageType.End }]);
+    const attached = harness.get("/restate/workflow/Deploy/w1/attach");
+    await until(() => harness.engine.listenerCount === 1);
+    harness.engine.send(id, 1, [
+      { type: MessageType.Output, result: value("live") },
+      { type: MessageType.End },
+    ]);
     assert.equal((await attached).json, "live");
     const json = { target: "workflow", workflowName: "Deploy", workflowKey: "w1" };
-    assert.equal((await rig.request("/restate/attach", { json })).json, "live");
-    assert.equal((await rig.get(`/restate/output/${id}`)).json, "live");
-    assert.equal((await rig.get(`/restate/invocation/${id}/output`)).json, "live");
-    assertProblem(await rig.request("/Deploy/w1/run"), 409, "workflow-already-started");
+    assert.equal((await harness.request("/restate/attach", { json })).json, "live");
+    assert.equal((await harness.get(`/restate/output/${id}`)).json, "live");
+    assert.equal((await harness.get(`/restate/invocation/${id}/output`)).json, "live");
+    assertProblem(await harness.request("/Deploy/w1/run"), 409, "workflow-already-started");
   });
 
   it("say how far they are, by their id and by their key", async () => {
     const status = async (path: string, json?: unknown): Promise<unknown> => {
-      const answer = await rig.request(
+      const answer = await harness.request(
         `/restate/status${path}`,
         json === undefined ? { method: "GET" } : { json },
       );
       assert.equal(answer.status, 200, answer.text);
       return answer.json;
     };
-    const later = await rig.request("/Greeter/greet/send?delay=1h", { json: { name: "Ada" } });
+    const later = await harness.request("/Greeter/greet/send?delay=1h", { json: { name: "Ada" } });
     assert.deepEqual(await status(`/${later.json.invocationId}`), { stage: "created" });
-    const id = (await rig.request("/Deploy/w0/run/send")).json.invocationId;
+    const id = (await harness.request("/Deploy/w0/run/send")).json.invocationId;
     const target = { target: "workflow", workflowName: "Deploy", workflowKey: "w0" };
     assert.deepEqual(await status("", target), { stage: "started" });
     const metadata = [
       ["region", "eu"],
       ["holdfast.stack", "at home"],
     ] as const;
-    rig.engine.send(id, 1, [
+    harness.engine.send(id, 1, [
       {
         type: MessageType.Output,
         result: { kind: "failure", failure: { code: 418, message: "no", metadata } },
@@ -334,43 +342,43 @@ describe("workflows", () => {
     const error = { code: 418, message: "no", metadata: { region: "eu" } };
     assert.deepEqual(await status(`/${id}`), { stage: "completed", error });
     const unknown = { ...target, workflowKey: "nobody" };
-    assertProblem(await rig.request("/restate/status", { json: unknown }), 404, "invocation-not-found");
+    assertProblem(await harness.request("/restate/status", { json: unknown }), 404, "invocation-not-found");
   });
 
   it("have promises that are settled once", async () => {
-    await rig.request("/Deploy/w2/run/send");
+    await harness.request("/Deploy/w2/run/send");
     const path = "/restate/promises/Deploy/w2/approval";
-    assert.deepEqual((await rig.get(path)).json, { status: "pending" });
-    const now = await rig.request(`${path}/resolve`, { json: { by: "ada", at: 1 } });
+    assert.deepEqual((await harness.get(path)).json, { status: "pending" });
+    const now = await harness.request(`${path}/resolve`, { json: { by: "ada", at: 1 } });
     assert.deepEqual(
       [now.status, now.json],
       [200, { settled: "now", status: "resolved", value: { by: "ada", at: 1 } }],
     );
-    assert.deepEqual((await rig.get(path)).json, {
+    assert.deepEqual((await harness.get(path)).json, {
       status: "resolved",
       value: { by: "ada", at: 1 },
     });
-    const same = await rig.request(`${path}/resolve`, { json: { at: 1, by: "ada" } });
+    const same = await harness.request(`${path}/resolve`, { json: { at: 1, by: "ada" } });
     assert.deepEqual([same.status, same.json.settled], [200, "already"]);
-    const other = await rig.request(`${path}/resolve`, { json: { by: "bob" } });
+    const other = await harness.request(`${path}/resolve`, { json: { by: "bob" } });
     const problem = assertProblem(other, 409, "promise-already-completed");
     assert.deepEqual(problem.details?.["existing"], { status: "resolved", value: { by: "ada", at: 1 } });
-    assertProblem(await rig.request(`${path}/reject`, { body: "no" }), 409, "promise-already-completed");
+    assertProblem(await harness.request(`${path}/reject`, { body: "no" }), 409, "promise-already-completed");
   });
 
   it("have promises that are settled, and looked at, before they begin", async () => {
     const path = "/restate/promises/Deploy/early/approval";
-    assert.deepEqual((await rig.get(path)).json, { status: "pending" });
-    assert.equal((await rig.request(`${path}/resolve`, { json: { by: "ada" } })).json.settled, "now");
+    assert.deepEqual((await harness.get(path)).json, { status: "pending" });
+    assert.equal((await harness.request(`${path}/resolve`, { json: { by: "ada" } })).json.settled, "now");
     const there = { status: "resolved", value: { by: "ada" } };
-    assert.deepEqual((await rig.get(path)).json, there);
-    await rig.request("/Deploy/early/run/send");
-    assert.deepEqual((await rig.get(path)).json, there);
+    assert.deepEqual((await harness.get(path)).json, there);
+    await harness.request("/Deploy/early/run/send");
+    assert.deepEqual((await harness.get(path)).json, there);
   });
 
   it("have promises that can be rejected, and that close with the workflow", async () => {
-    const { json } = await rig.request("/Foreign/w3/run/send");
-    const rejected = await rig.request("/restate/promises/Foreign/w3/free/reject", {
+    const { json } = await harness.request("/Foreign/w3/run/send");
+    const rejected = await harness.request("/restate/promises/Foreign/w3/free/reject", {
       json: { message: "no", code: 403 },
     });
     assert.deepEqual(rejected.json, {
@@ -378,33 +386,37 @@ describe("workflows", () => {
       status: "rejected",
       failure: { code: 403, message: "no" },
     });
-    await rig.engine.propose({ kind: "kill", id: json.invocationId });
-    assertProblem(await rig.request("/restate/promises/Foreign/w3/late/resolve"), 409, "workflow-completed");
+    await harness.engine.propose({ kind: "kill", id: json.invocationId });
+    assertProblem(
+      await harness.request("/restate/promises/Foreign/w3/late/resolve"),
+      409,
+      "workflow-completed",
+    );
   });
 });
 
 describe("awakeables", () => {
   it("are completed once, by whoever knows the id", async () => {
-    const { json } = await rig.request("/Greeter/hang/send");
+    const { json } = await harness.request("/Greeter/hang/send");
     const id = formatAwakeableId(json.invocationId, 17);
-    const first = await rig.request(`/restate/awakeables/${id}/resolve`, { json: { ok: true } });
+    const first = await harness.request(`/restate/awakeables/${id}/resolve`, { json: { ok: true } });
     assert.deepEqual([first.status, first.json], [202, { status: "accepted" }]);
-    assert.deepEqual((await rig.request(`/restate/a/${id}/reject`, { body: "late" })).json, {
+    assert.deepEqual((await harness.request(`/restate/a/${id}/reject`, { body: "late" })).json, {
       status: "ignored",
     });
-    await rig.engine.propose({ kind: "kill", id: json.invocationId });
-    assert.deepEqual((await rig.request(`/restate/a/${id}/resolve`, { json: 1 })).json, {
+    await harness.engine.propose({ kind: "kill", id: json.invocationId });
+    assert.deepEqual((await harness.request(`/restate/a/${id}/resolve`, { json: 1 })).json, {
       status: "ignored",
     });
     const other = formatAwakeableId(json.invocationId, 18);
-    const late = await rig.request(`/restate/a/${other}/resolve`, { json: 1 });
+    const late = await harness.request(`/restate/a/${other}/resolve`, { json: 1 });
     assert.deepEqual([late.status, late.json], [202, { status: "ignored" }]);
   });
 
   it("are ignored where there is no such invocation, so that a webhook is not sent again and again", async () => {
-    const unknown = rig.engine.invocationIdFor({ service: "", handler: "", key: "", isRun: false });
+    const unknown = harness.engine.invocationIdFor({ service: "", handler: "", key: "", isRun: false });
     for (const verb of ["resolve", "reject"]) {
-      const answer = await rig.request(`/restate/a/${formatAwakeableId(unknown, 17)}/${verb}`, {
+      const answer = await harness.request(`/restate/a/${formatAwakeableId(unknown, 17)}/${verb}`, {
         json: "late",
       });
       assert.deepEqual([answer.status, answer.json], [202, { status: "ignored" }]);
@@ -412,7 +424,7 @@ describe("awakeables", () => {
   });
 
   it("refuse what the handler could not read, and signals that are no awakeables", async () => {
-    const { json } = await rig.request("/Greeter/hang/send");
+    const { json } = await harness.request("/Greeter/hang/send");
     const id = formatAwakeableId(json.invocationId, 17);
     for (const [body, type] of [
       ["{", "application/json"],
@@ -420,78 +432,78 @@ describe("awakeables", () => {
       ["paid", "text/plain"],
     ] as const) {
       const malformed = { body, headers: { "content-type": type } };
-      assertProblem(await rig.request(`/restate/a/${id}/resolve`, malformed), 400, "body-invalid-json");
+      assertProblem(await harness.request(`/restate/a/${id}/resolve`, malformed), 400, "body-invalid-json");
     }
     // As curl sends what it is not told about.
     const form = { body: '{"paid":true}', headers: { "content-type": "application/x-www-form-urlencoded" } };
-    assert.equal((await rig.request(`/restate/a/${id}/resolve`, form)).status, 202);
+    assert.equal((await harness.request(`/restate/a/${id}/resolve`, form)).status, 202);
     const cancel = formatAwakeableId(json.invocationId, 1);
-    assertProblem(await rig.request(`/restate/a/${cancel}/resolve`), 400, "awakeable-id-invalid");
+    assertProblem(await harness.request(`/restate/a/${cancel}/resolve`), 400, "awakeable-id-invalid");
   });
 });
 
 describe("ingress as a whole", () => {
   it("is healthy while the engine is, and says which services there are", async () => {
-    const answer = await rig.get("/restate/health");
+    const answer = await harness.get("/restate/health");
     assert.deepEqual(answer.json, { services: ["Counter", "Deploy", "Foreign", "Greeter", "Secret"] });
-    rig.engine.healthNow = { status: "failed", reason: "the disk is gone" };
-    assertProblem(await rig.get("/restate/health"), 503, "shutting-down");
-    rig.engine.healthNow = {};
+    harness.engine.healthNow = { status: "failed", reason: "the disk is gone" };
+    assertProblem(await harness.get("/restate/health"), 503, "shutting-down");
+    harness.engine.healthNow = {};
   });
 
   it("says when the engine accepts nothing, whatever was asked for, and starts nothing", async () => {
-    const before = rig.engine.proposed.length;
-    const { json } = await rig.request("/Deploy/refusing/run/send");
+    const before = harness.engine.proposed.length;
+    const { json } = await harness.request("/Deploy/refusing/run/send");
     for (const [code, status] of [
       ["overloaded", 429],
       ["disk-full", 507],
       ["shutting-down", 503],
     ] as const) {
-      rig.engine.refusal = new HoldfastError(code, { reason: "test" });
+      harness.engine.refusal = new HoldfastError(code, { reason: "test" });
       for (const path of [
         "/Greeter/echo",
         "/Greeter/echo/send",
         `/restate/a/${formatAwakeableId(json.invocationId, 17)}/resolve`,
         "/restate/promises/Deploy/refusing/anything/resolve",
       ]) {
-        assertProblem(await rig.request(path), status, code);
+        assertProblem(await harness.request(path), status, code);
       }
-      rig.engine.isBehind = true;
+      harness.engine.isBehind = true;
       const path = "/restate/promises/Deploy/refusing/anything";
-      assertProblem(await rig.get(path), status, code);
-      rig.engine.isBehind = false;
+      assertProblem(await harness.get(path), status, code);
+      harness.engine.isBehind = false;
     }
-    rig.engine.refusal = undefined;
-    assert.equal(rig.engine.proposed.length, before + 1);
-    assert.equal(rig.engine.listenerCount, 0);
+    harness.engine.refusal = undefined;
+    assert.equal(harness.engine.proposed.length, before + 1);
+    assert.equal(harness.engine.listenerCount, 0);
   });
 
   it("answers an attach only with what is durable", async () => {
-    const { json } = await rig.request("/Greeter/echo/send");
-    await until(() => rig.engine.tables.invocations.get(json.invocationId)?.status === "completed");
-    rig.engine.isBehind = true;
-    const before = rig.engine.waited;
-    assert.equal((await rig.get(`/restate/attach/${json.invocationId}`)).status, 200);
-    assert.equal(rig.engine.waited, before + 1);
-    rig.engine.isBehind = false;
+    const { json } = await harness.request("/Greeter/echo/send");
+    await until(() => harness.engine.tables.invocations.get(json.invocationId)?.status === "completed");
+    harness.engine.isBehind = true;
+    const before = harness.engine.waited;
+    assert.equal((await harness.get(`/restate/attach/${json.invocationId}`)).status, 200);
+    assert.equal(harness.engine.waited, before + 1);
+    harness.engine.isBehind = false;
   });
 
   it("says that an invocation is not there only when that is durable: its end may keep nothing", async () => {
-    const { json } = await rig.request("/Greeter/echo/send");
-    await until(() => rig.engine.tables.invocations.get(json.invocationId)?.status === "completed");
-    await rig.engine.propose({ kind: "purge", id: json.invocationId, journalOnly: false });
+    const { json } = await harness.request("/Greeter/echo/send");
+    await until(() => harness.engine.tables.invocations.get(json.invocationId)?.status === "completed");
+    await harness.engine.propose({ kind: "purge", id: json.invocationId, journalOnly: false });
     for (const verb of ["attach", "output"]) {
-      rig.engine.isBehind = true;
-      const before = rig.engine.waited;
-      const gone = await rig.get(`/restate/${verb}/${json.invocationId}`);
+      harness.engine.isBehind = true;
+      const before = harness.engine.waited;
+      const gone = await harness.get(`/restate/${verb}/${json.invocationId}`);
       assertProblem(gone, 404, "invocation-not-found");
-      assert.equal(rig.engine.waited, before + 1);
-      rig.engine.isBehind = false;
+      assert.equal(harness.engine.waited, before + 1);
+      harness.engine.isBehind = false;
     }
   });
 
   it("lets pages of configured origins call and read, and no others", async () => {
-    const open = createIngress(rig.engine, { ...settings, corsOrigins: ["http://app.example"] });
+    const open = createIngress(harness.engine, { ...settings, corsOrigins: ["http://app.example"] });
     const other = await HttpServer.listen(listenOptions(open));
     const headers = { origin: "http://app.example", "sec-fetch-site": "cross-site" };
     const preflight = await fetch(`${other.url}/Greeter/echo`, {

@@ -6,8 +6,8 @@ import { after, describe, it } from "node:test";
 import { handler, service, workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { QueryRig } from "../query/testing/query-rig.ts";
-import { assertProblem, send, type Answer, type RigRequest } from "./testing/ingress-rig.ts";
+import { QueryHarness } from "../query/testing/query-harness.ts";
+import { assertProblem, send, type Answer, type HarnessRequest } from "./testing/ingress-harness.ts";
 
 /** As a library other than zod has it: what it says in JSON Schema is less than what it takes. */
 function foreign<Output>(take: (value: unknown) => Output | undefined, jsonSchema: object) {
@@ -80,9 +80,10 @@ const approval = workflow(
   async (ctx, { days }) => `${(await ctx.promise("by")).name} for ${days}`,
 );
 
-const { server } = await QueryRig.start({ after }, [checks, approval]);
+const { server } = await QueryHarness.start({ after }, [checks, approval]);
 
-const call = (path: string, init: RigRequest = {}): Promise<Answer> => send(server.ingressUrl + path, init);
+const call = (path: string, init: HarnessRequest = {}): Promise<Answer> =>
+  send(server.ingressUrl + path, init);
 
 describe("an input that the schema takes", () => {
   for (const [name, [, given, taken]] of Object.entries(samples)) {

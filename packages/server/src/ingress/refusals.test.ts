@@ -5,17 +5,20 @@ import type { ProblemJson } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import { answersIn, exchangeRaw } from "../http/testing/raw-http.ts";
-import { assertProblem, IngressRig, type RigRequest } from "./testing/ingress-rig.ts";
+import { assertProblem, IngressHarness, type HarnessRequest } from "./testing/ingress-harness.ts";
 
-const rig = await IngressRig.start();
-after(() => rig.close());
+const harness = await IngressHarness.start();
+after(() => harness.close());
 
 describe("ingress refuses what callers get wrong, in one format", () => {
   const GET = { method: "GET" };
-  const asJson = (body: BodyInit): RigRequest => ({ body, headers: { "content-type": "application/json" } });
+  const asJson = (body: BodyInit): HarnessRequest => ({
+    body,
+    headers: { "content-type": "application/json" },
+  });
   const longKey = "k".repeat(8 * 1024 + 1);
   /** By status and code of the answer. */
-  const refused: Record<string, ReadonlyArray<[what: string, path: string, init?: RigRequest]>> = {
+  const refused: Record<string, ReadonlyArray<[what: string, path: string, init?: HarnessRequest]>> = {
     "404 service-not-found": [
       ["unknown service", "/Nobody/greet"],
       [
@@ -160,20 +163,20 @@ describe("ingress refuses what callers get wrong, in one format", () => {
     const [status, error] = expected.split(" ");
     for (const [what, path, init] of rows) {
       it(`${what}: ${expected}`, async () => {
-        const proposed = rig.engine.proposed.length;
-        const answer = await rig.request(path, init);
+        const proposed = harness.engine.proposed.length;
+        const answer = await harness.request(path, init);
         assertProblem(answer, Number(status), error);
-        assert.equal(rig.engine.proposed.length, proposed, "nothing was proposed");
+        assert.equal(harness.engine.proposed.length, proposed, "nothing was proposed");
         if (answer.status === 405) assert.ok(answer.headers.get("allow"));
       });
     }
   }
 
   it("says what was probably meant", async () => {
-    assert.match((await rig.request("/Greter/greet")).json.hint, /Did you mean "Greeter"\?/);
-    assert.match((await rig.request("/Greeter/gret")).json.hint, /Did you mean "greet"\?/);
-    assert.match((await rig.request("/Greeter/shout")).json.hint, /It has: .*greet.* register .* again/);
-    const promise = await rig.get("/restate/promises/Deploy/k/aproval");
+    assert.match((await harness.request("/Greter/greet")).json.hint, /Did you mean "Greeter"\?/);
+    assert.match((await harness.request("/Greeter/gret")).json.hint, /Did you mean "greet"\?/);
+    assert.match((await harness.request("/Greeter/shout")).json.hint, /It has: .*greet.* register .* again/);
+    const promise = await harness.get("/restate/promises/Deploy/k/aproval");
     assert.match(promise.json.hint, /Did you mean "approval"\?/);
   });
 
@@ -185,19 +188,19 @@ describe("ingress refuses what callers get wrong, in one format", () => {
     ];
     for (const [path, message] of rows) {
       for (const verb of ["attach", "output", "status"]) {
-        const answer = await rig.get(`/restate/${path}/${verb}`);
+        const answer = await harness.get(`/restate/${path}/${verb}`);
         assert.equal(assertProblem(answer, 404, "invocation-not-found").message, message);
       }
     }
   });
 
   it("names the promise whose value does not match", async () => {
-    const { json } = await rig.request("/restate/promises/Deploy/never/approval/resolve", { json: {} });
+    const { json } = await harness.request("/restate/promises/Deploy/never/approval/resolve", { json: {} });
     assert.match(json.message, /^The value for promise "approval" of "Deploy" does not match/);
   });
 
   it("lists every place where the input does not match", async () => {
-    const { json } = await rig.request("/Greeter/greet", { json: { name: 1, friends: ["a", 2] } });
+    const { json } = await harness.request("/Greeter/greet", { json: { name: 1, friends: ["a", 2] } });
     assert.deepEqual(
       json.details.problems.map(({ at }: { at: string }) => at),
       ["/name", "/friends/1"],
@@ -237,7 +240,7 @@ describe("ingress refuses what the parser refuses, in the same format", { concur
   ];
   for (const [what, text, status, error] of rows) {
     it(`${what}: ${status} ${error}`, async () => {
-      const answer = await exchangeRaw(rig.server.port, Buffer.from(text));
+      const answer = await exchangeRaw(harness.server.port, Buffer.from(text));
       const [head = "", body = ""] = answer.split("\r\n\r\n");
       assert.match(head, new RegExp(`^HTTP/1.1 ${status} `));
       assert.match(head, /content-type: application\/json/i);
@@ -250,9 +253,9 @@ describe("ingress refuses what the parser refuses, in the same format", { concur
 
   it("never writes an answer to garbage in place of the answer to a call that waits", async () => {
     const call = "POST /Greeter/hang HTTP/1.1\r\nhost: localhost\r\ncontent-length: 0\r\n\r\n";
-    const received = exchangeRaw(rig.server.port, `${call}\u0001\u0002\r\n\r\n`);
-    await until(() => rig.engine.listenerCount === 1);
-    await rig.engine.propose({ kind: "kill", id: rig.lastInvoked() });
+    const received = exchangeRaw(harness.server.port, `${call}\u0001\u0002\r\n\r\n`);
+    await until(() => harness.engine.listenerCount === 1);
+    await harness.engine.propose({ kind: "kill", id: harness.lastInvoked() });
     assert.equal(answersIn(await received)[0]?.status, 409);
   });
 });

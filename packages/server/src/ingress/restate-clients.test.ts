@@ -8,8 +8,8 @@ import { until } from "@holdfast/testkit";
 import * as clients from "@restatedev/restate-sdk-clients";
 import { z } from "zod";
 
-import { QueryRig } from "../query/testing/query-rig.ts";
-import { send as request } from "./testing/ingress-rig.ts";
+import { QueryHarness } from "../query/testing/query-harness.ts";
+import { send as request } from "./testing/ingress-harness.ts";
 
 type Order = { readonly item: string; readonly count: number };
 
@@ -59,7 +59,7 @@ const release = workflow("Release", { promises: { approval: z.string() } }, asyn
 
 const [SHOP, COUNTER, BOARD, RELEASE] = ["Shop", "Counter", "Board", "Release"].map((name) => ({ name }));
 
-const { server } = await QueryRig.start({ after }, [shop, counter, board, release]);
+const { server } = await QueryHarness.start({ after }, [shop, counter, board, release]);
 const ingress = clients.connect({ url: server.ingressUrl });
 
 async function failureOf(call: PromiseLike<unknown>): Promise<clients.HttpCallError> {

@@ -7,8 +7,8 @@ import { formatAwakeableId, type EndpointManifest, type HandlerManifest } from "
 import { until } from "@holdfast/testkit";
 
 import { manifestOf, type FakeInput } from "../engine/testing/fake-engine.ts";
-import { registration } from "../partition/testing/partition-rig.ts";
-import { assertProblem, IngressRig } from "./testing/ingress-rig.ts";
+import { registration } from "../partition/testing/partition-harness.ts";
+import { assertProblem, IngressHarness } from "./testing/ingress-harness.ts";
 
 const handlers: ReadonlyArray<Pick<HandlerManifest, "name" | "inputRule" | "outputRule">> = [
   { name: "anything" },
@@ -26,15 +26,15 @@ const handlers: ReadonlyArray<Pick<HandlerManifest, "name" | "inputRule" | "outp
 ];
 
 async function register(url: string, manifest: EndpointManifest): Promise<void> {
-  const outcome = await rig.engine.propose(registration(rig.engine.deploymentId(), url, manifest));
+  const outcome = await harness.engine.propose(registration(harness.engine.deploymentId(), url, manifest));
   assert.ok(outcome.ok);
 }
 
-let rig: IngressRig;
+let harness: IngressHarness;
 let given: FakeInput | undefined;
 
 before(async () => {
-  rig = await IngressRig.start();
+  harness = await IngressHarness.start();
   const manifest = manifestOf(
     [
       {
@@ -51,16 +51,16 @@ before(async () => {
   await register("http://localhost:9999", manifest);
   for (const { name } of handlers) {
     if (name === "hang") continue;
-    rig.engine.handlers.set(`Other/${name}`, (input) => {
+    harness.engine.handlers.set(`Other/${name}`, (input) => {
       given = input;
       return input.value.length === 0 ? { kind: "void" } : { kind: "value", value: input.value };
     });
   }
 });
-after(() => rig.close());
+after(() => harness.close());
 
 const call = (handler: string, contentType: string | undefined, body: BodyInit | null) =>
-  rig.request(`/Other/${handler}`, {
+  harness.request(`/Other/${handler}`, {
     body,
     headers: contentType === undefined ? {} : { "content-type": contentType },
   });
@@ -94,7 +94,7 @@ describe("a body", () => {
 
   it("arrives byte for byte, with the path that was called before all other headers", async () => {
     const sent = Uint8Array.from({ length: 100 }, (_, index) => (index * 37) % 256);
-    const answer = await fetch(`${rig.server.url}/Other/raw?a=b`, {
+    const answer = await fetch(`${harness.server.url}/Other/raw?a=b`, {
       method: "POST",
       body: sent,
       headers: { "content-type": "application/octet-stream", "x-my-custom-header": "mine" },
@@ -125,24 +125,24 @@ describe("an output", () => {
   }
 
   it("has it also for those who attach, during and afterwards", async () => {
-    const { json } = await rig.request("/Other/raw/send", {
+    const { json } = await harness.request("/Other/raw/send", {
       body: "r",
       headers: { "content-type": "text/plain", "idempotency-key": "k" },
     });
-    const answer = await rig.request(`/restate/attach/${json.invocationId}`, { method: "GET" });
+    const answer = await harness.request(`/restate/attach/${json.invocationId}`, { method: "GET" });
     assert.deepEqual([answer.headers.get("content-type"), answer.text], ["application/octet-stream", "r"]);
   });
 });
 
 it("an awakeable's value and the reason of its rejection are passed on as they were sent", async () => {
-  const { json } = await rig.request("/Other/hang/send");
-  await until(() => rig.engine.tables.invocations.get(json.invocationId)?.status === "running");
+  const { json } = await harness.request("/Other/hang/send");
+  await until(() => harness.engine.tables.invocations.get(json.invocationId)?.status === "running");
   const resolve = formatAwakeableId(json.invocationId, 17);
   const reject = formatAwakeableId(json.invocationId, 18);
   const odd = { body: "{ no json", headers: { "content-type": "application/json" } };
-  assert.equal((await rig.request(`/restate/a/${resolve}/resolve`, odd)).status, 202);
-  assert.equal((await rig.request(`/restate/a/${reject}/reject`, odd)).status, 202);
-  const results = rig.engine.proposed.flatMap((body) => (body.kind === "signal" ? [body.result] : []));
+  assert.equal((await harness.request(`/restate/a/${resolve}/resolve`, odd)).status, 202);
+  assert.equal((await harness.request(`/restate/a/${reject}/reject`, odd)).status, 202);
+  const results = harness.engine.proposed.flatMap((body) => (body.kind === "signal" ? [body.result] : []));
   assert.deepEqual(results, [
     { kind: "value", value: Buffer.from("{ no json") },
     { kind: "failure", failure: { code: 500, message: "{ no json" } },
@@ -150,17 +150,17 @@ it("an awakeable's value and the reason of its rejection are passed on as they w
 });
 
 it("an awakeable is the handler's that made it, also when another SDK serves its service by now", async () => {
-  const { json } = await rig.request("/Other/hang/send");
-  await until(() => rig.engine.tables.invocations.get(json.invocationId)?.status === "running");
+  const { json } = await harness.request("/Other/hang/send");
+  await until(() => harness.engine.tables.invocations.get(json.invocationId)?.status === "running");
   const services = [
     { name: "Other", kind: "service", handlers: handlers.map(({ name }) => ({ name, kind: "plain" })) },
   ] as const;
   await register("http://localhost:9998", manifestOf([...services]));
   const odd = { body: "{ no json", headers: { "content-type": "application/json" } };
   const awakeable = formatAwakeableId(json.invocationId, 17);
-  assert.equal((await rig.request(`/restate/a/${awakeable}/resolve`, odd)).status, 202);
-  const ours = await rig.request("/Other/hang/send");
-  await until(() => rig.engine.tables.invocations.get(ours.json.invocationId)?.status === "running");
+  assert.equal((await harness.request(`/restate/a/${awakeable}/resolve`, odd)).status, 202);
+  const ours = await harness.request("/Other/hang/send");
+  await until(() => harness.engine.tables.invocations.get(ours.json.invocationId)?.status === "running");
   const checked = formatAwakeableId(ours.json.invocationId, 17);
-  assertProblem(await rig.request(`/restate/a/${checked}/resolve`, odd), 400, "body-invalid-json");
+  assertProblem(await harness.request(`/restate/a/${checked}/resolve`, odd), 400, "body-invalid-json");
 });

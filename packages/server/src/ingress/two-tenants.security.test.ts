@@ -6,16 +6,16 @@ import { after, before, describe, it } from "node:test";
 
 import { authenticationOf } from "../server/authentication-settings.ts";
 import { loadConfig } from "../server/config.ts";
-import { assertProblem, IngressRig, type Answer } from "./testing/ingress-rig.ts";
+import { assertProblem, IngressHarness, type Answer } from "./testing/ingress-harness.ts";
 
-let rig: IngressRig;
+let harness: IngressHarness;
 
 before(async () => {
   const tokens = ["ada", "bob"].map(
     (name) => `${name}=${createHash("sha256").update(`of-${name}`).digest("hex")}`,
   );
   const { values } = loadConfig({ arguments: { "ingress.auth": "token", "ingress.tokens": tokens } });
-  rig = await IngressRig.start((engine) => ({
+  harness = await IngressHarness.start((engine) => ({
     authenticate: authenticationOf(
       values,
       { now: () => engine.now(), elapsed: () => engine.now() },
@@ -23,7 +23,7 @@ before(async () => {
     ),
   }));
 });
-after(() => rig.close());
+after(() => harness.close());
 
 type TenantRequest = {
   readonly method?: string;
@@ -33,13 +33,13 @@ type TenantRequest = {
 
 function caller(name: string) {
   return (path: string, init: TenantRequest = {}): Promise<Answer> =>
-    rig.request(path, { ...init, headers: { authorization: `Bearer of-${name}`, ...init.headers } });
+    harness.request(path, { ...init, headers: { authorization: `Bearer of-${name}`, ...init.headers } });
 }
 
 const ada = caller("ada");
 const bob = caller("bob");
 const newId = (handler = "greet"): string =>
-  rig.engine.invocationIdFor({ service: "Greeter", handler, key: "", isRun: false });
+  harness.engine.invocationIdFor({ service: "Greeter", handler, key: "", isRun: false });
 const idOf = (answer: Answer): string => answer.headers.get("x-restate-id") ?? "";
 /** What a refusal says, without what the request said itself. */
 const said = (answer: Answer, ...given: string[]): string =>
@@ -80,7 +80,7 @@ describe("an idempotency key", () => {
       key: string,
       handler: string,
       idempotencyKey: string,
-    ) => rig.engine.invocationIdFor({ principal, service, key, handler, idempotencyKey, isRun: false });
+    ) => harness.engine.invocationIdFor({ principal, service, key, handler, idempotencyKey, isRun: false });
     const ids = [
       id("a", "S", "k", "h", "x"),
       id("a,S", "k", "h", "x", "x"),
@@ -119,24 +119,24 @@ describe("an invocation's id", () => {
   it("of a call that its own call made is the caller's as well", async () => {
     const parent = (await ada("/Greeter/hang/send", { json: 1 })).json.invocationId as string;
     const child = newId();
-    const record = rig.engine.proposed.findLast(({ kind }) => kind === "invoke");
+    const record = harness.engine.proposed.findLast(({ kind }) => kind === "invoke");
     assert.ok(record?.kind === "invoke");
-    await rig.engine.propose({ ...record, id: child, source: { kind: "invocation", id: parent } });
+    await harness.engine.propose({ ...record, id: child, source: { kind: "invocation", id: parent } });
     assertProblem(await ada(`/restate/output/${child}`, { method: "GET" }), 470, "output-not-ready");
     assertProblem(await bob(`/restate/output/${child}`, { method: "GET" }), 404, "invocation-not-found");
     const orphan = newId();
-    await rig.engine.propose({ ...record, id: orphan, source: { kind: "invocation", id: "inv_gone" } });
+    await harness.engine.propose({ ...record, id: orphan, source: { kind: "invocation", id: "inv_gone" } });
     assertProblem(await ada(`/restate/output/${orphan}`, { method: "GET" }), 404, "invocation-not-found");
   });
 
   it("from before callers had names, or of a private handler, is nobody's", async () => {
-    const record = rig.engine.proposed.findLast(({ kind }) => kind === "invoke");
+    const record = harness.engine.proposed.findLast(({ kind }) => kind === "invoke");
     assert.ok(record?.kind === "invoke");
     const nameless = newId();
-    await rig.engine.propose({ ...record, id: nameless, source: { kind: "ingress", id: "" } });
+    await harness.engine.propose({ ...record, id: nameless, source: { kind: "ingress", id: "" } });
     const hidden = newId("hidden");
     const target = { service: "Greeter", handler: "hidden", key: "", kind: "plain" } as const;
-    await rig.engine.propose({ ...record, id: hidden, target, source: { kind: "ingress", id: "ada" } });
+    await harness.engine.propose({ ...record, id: hidden, target, source: { kind: "ingress", id: "ada" } });
     for (const id of [nameless, hidden]) {
       assertProblem(await ada(`/restate/output/${id}`, { method: "GET" }), 404, "invocation-not-found");
     }

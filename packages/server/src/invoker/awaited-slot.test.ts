@@ -8,7 +8,7 @@ import { service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { createTestEngine } from "../embedded/test-engine.ts";
-import { Gate, rowOf, statusOf } from "../embedded/testing/semantics-rig.ts";
+import { Gate, rowOf, statusOf } from "../embedded/testing/semantics-harness.ts";
 import { frameOf, ScriptedRestate, type ScriptedAttempt } from "./restate/testing/scripted-restate.ts";
 import { script } from "./testing/scripted-endpoint.ts";
 import { inProcess, overSocket, SessionWorld } from "./testing/session-harness.ts";

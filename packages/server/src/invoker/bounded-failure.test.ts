@@ -11,7 +11,7 @@ import {
 import { service, TerminalError } from "@holdfast/sdk";
 
 import { createTestEngine } from "../embedded/test-engine.ts";
-import { rowOf } from "../embedded/testing/semantics-rig.ts";
+import { rowOf } from "../embedded/testing/semantics-harness.ts";
 import { boundFailure } from "./bounded-failure.ts";
 
 const HUGE = "x".repeat(1_000_000);

@@ -5,7 +5,7 @@ import { decodeMessage, encodeMessage, MessageType, type SdkMessage } from "@hol
 import { handler, service, type Context } from "@holdfast/sdk";
 
 import { createTestEngine, type TestEngine } from "../embedded/test-engine.ts";
-import { rowOf } from "../embedded/testing/semantics-rig.ts";
+import { rowOf } from "../embedded/testing/semantics-harness.ts";
 import { inEngineTime } from "./engine-time.ts";
 import { fakeConnection } from "./testing/fake-connection.ts";
 

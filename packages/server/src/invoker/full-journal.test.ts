@@ -6,8 +6,8 @@ import { describe, it } from "node:test";
 import { object, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { Gate } from "../embedded/testing/semantics-rig.ts";
-import { turns } from "../partition/testing/partition-rig.ts";
+import { Gate } from "../embedded/testing/semantics-harness.ts";
+import { turns } from "../partition/testing/partition-harness.ts";
 import { inProcess, overRequests, overSocket, SessionWorld, settle } from "./testing/session-harness.ts";
 
 const WIRES = { "in process": inProcess, "over a socket": overSocket, "by requests": overRequests("2") };

@@ -7,7 +7,7 @@ import { handler, service, type Context } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { createTestEngine } from "../embedded/test-engine.ts";
-import { Gate, request, rowOf, statusOf } from "../embedded/testing/semantics-rig.ts";
+import { Gate, request, rowOf, statusOf } from "../embedded/testing/semantics-harness.ts";
 
 describe("more attempts than attemptsMax", () => {
   it("wait in the order in which they became due", async () => {

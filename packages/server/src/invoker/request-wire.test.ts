@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { fetchHandler, service, TerminalError, toNodeHandler, type Servable } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { Gate } from "../embedded/testing/semantics-rig.ts";
+import { Gate } from "../embedded/testing/semantics-harness.ts";
 import { listen } from "../http/testing/loopback.ts";
 import { sessionContract } from "./session.contract.ts";
 import { overRequests, quickRetries, SessionWorld, type Reach } from "./testing/session-harness.ts";

@@ -7,7 +7,7 @@ import { MessageType } from "@holdfast/protocol";
 import { CancelledError, handler, object, service, type Context } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { Gate } from "../embedded/testing/semantics-rig.ts";
+import { Gate } from "../embedded/testing/semantics-harness.ts";
 import {
   quickRetries,
   SessionWorld,

@@ -10,7 +10,7 @@ import { until } from "@holdfast/testkit";
 import { systemClock } from "../base/clock.ts";
 import { LocalClient } from "../embedded/local-client.ts";
 import { Engine } from "../engine/engine.ts";
-import { registration } from "../partition/testing/partition-rig.ts";
+import { registration } from "../partition/testing/partition-harness.ts";
 import { script, scriptedManifest } from "./testing/scripted-endpoint.ts";
 import type { Session, SessionListener, Wire } from "./wire.ts";
 

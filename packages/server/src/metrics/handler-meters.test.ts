@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { AdminRig } from "../admin/testing/admin-rig.ts";
+import { AdminHarness } from "../admin/testing/admin-harness.ts";
 import { HandlerMeters, OTHER } from "./handler-meters.ts";
 import { writeMetrics } from "./metrics-text.ts";
 import { readMetrics } from "./testing/read-metrics.ts";
@@ -28,15 +28,15 @@ test("ten thousand handlers share the lines of a few, and none of their invocati
 });
 
 test("an invocation that is killed before it was due has taken no time", async (t) => {
-  const rig = await AdminRig.start();
-  t.after(() => rig.close());
-  const { engine } = rig;
-  const id = await rig.invoke(
+  const harness = await AdminHarness.start();
+  t.after(() => harness.close());
+  const { engine } = harness;
+  const id = await harness.invoke(
     { service: "Greeter", handler: "hang" },
     { startAt: engine.time + 30 * 86_400_000 },
   );
   await engine.propose({ kind: "kill", id });
-  const values = readMetrics((await rig.get("/metrics")).text);
+  const values = readMetrics((await harness.get("/metrics")).text);
   const duration = (part: string): number | undefined =>
     values.get(`holdfast_invocation_duration_seconds_${part}{service="Greeter",handler="hang"}`);
   assert.deepEqual([duration("count"), duration("sum")], [1, 0]);

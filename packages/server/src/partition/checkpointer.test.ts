@@ -6,22 +6,22 @@ import { HoldfastError } from "@holdfast/protocol";
 import { StoreMemory } from "@holdfast/storage";
 
 import { defaultCheckpointThresholds } from "./checkpointer.ts";
-import { failingStore, PartitionRig, slowStore, START_TIME, turns } from "./testing/partition-rig.ts";
+import { failingStore, PartitionHarness, slowStore, START_TIME, turns } from "./testing/partition-harness.ts";
 
 const EVERYTHING = { dirtyRows: 1, logBytes: 1, intervalMs: 1_000 };
 const NEVER = { dirtyRows: 1e9, logBytes: 1e9, intervalMs: 1e9 };
 
 describe("a checkpoint", () => {
   it("makes the store reflect what was proposed before, and trims the log up to there", async () => {
-    await using rig = await PartitionRig.open({ checkpoints: NEVER });
-    const body = rig.invoke();
-    const told = rig.propose([body]);
-    await rig.processor.checkpoint();
+    await using harness = await PartitionHarness.open({ checkpoints: NEVER });
+    const body = harness.invoke();
+    const told = harness.propose([body]);
+    await harness.processor.checkpoint();
     assert.equal(told.length, 1);
-    assert.equal(rig.storeMemory.appliedPosition, rig.log.tail());
-    assert.equal(rig.processor.checkpointPosition, rig.log.tail());
-    assert.equal(rig.log.head(), rig.log.tail() + 1);
-    assert.ok(rig.storeMemory.tables.get("invocations")?.has(body.id));
+    assert.equal(harness.storeMemory.appliedPosition, harness.log.tail());
+    assert.equal(harness.processor.checkpointPosition, harness.log.tail());
+    assert.equal(harness.log.head(), harness.log.tail() + 1);
+    assert.ok(harness.storeMemory.tables.get("invocations")?.has(body.id));
   });
 
   it("is begun by rows, by bytes, and by time", async () => {
@@ -31,84 +31,84 @@ describe("a checkpoint", () => {
       { ...NEVER, intervalMs: 5_000 },
     ];
     for (const checkpoints of thresholds) {
-      const rig = await PartitionRig.open({ checkpoints });
+      const harness = await PartitionHarness.open({ checkpoints });
       for (let i = 0; i < 20; i++) {
-        rig.propose([rig.invoke({ bytes: 200 })]);
+        harness.propose([harness.invoke({ bytes: 200 })]);
         await turns();
       }
-      await rig.advance(5_000);
-      assert.ok(rig.storeMemory.appliedPosition > 1, JSON.stringify(checkpoints));
-      await rig.processor.close();
+      await harness.advance(5_000);
+      assert.ok(harness.storeMemory.appliedPosition > 1, JSON.stringify(checkpoints));
+      await harness.processor.close();
     }
   });
 
   it("can be asked for while the open batch alone has crossed the threshold", async () => {
-    await using rig = await PartitionRig.open({ checkpoints: { ...NEVER, dirtyRows: 5 } });
-    rig.propose(Array.from({ length: 20 }, () => rig.invoke()));
-    await rig.processor.checkpoint();
-    assert.deepEqual(rig.failures, []);
-    assert.equal(rig.storeMemory.tables.get("invocations")?.size, 20);
+    await using harness = await PartitionHarness.open({ checkpoints: { ...NEVER, dirtyRows: 5 } });
+    harness.propose(Array.from({ length: 20 }, () => harness.invoke()));
+    await harness.processor.checkpoint();
+    assert.deepEqual(harness.failures, []);
+    assert.equal(harness.storeMemory.tables.get("invocations")?.size, 20);
   });
 
   it("follows by time for what changed while the last one was being taken", async () => {
-    await using rig = await PartitionRig.open({ checkpoints: { ...NEVER, intervalMs: 5_000 } });
-    rig.log.isHeld = true;
-    const late = rig.invoke();
-    rig.propose([rig.invoke()]);
+    await using harness = await PartitionHarness.open({ checkpoints: { ...NEVER, intervalMs: 5_000 } });
+    harness.log.isHeld = true;
+    const late = harness.invoke();
+    harness.propose([harness.invoke()]);
     await turns();
-    const taken = rig.processor.checkpoint();
-    rig.propose([late]);
+    const taken = harness.processor.checkpoint();
+    harness.propose([late]);
     await turns();
-    rig.log.resume();
+    harness.log.resume();
     await taken;
-    await rig.advance(5_000);
-    assert.ok(rig.storeMemory.tables.get("invocations")?.has(late.id));
+    await harness.advance(5_000);
+    assert.ok(harness.storeMemory.tables.get("invocations")?.has(late.id));
   });
 
   it("holds exactly the rows as of its position while the fold goes on", async () => {
-    await using rig = await PartitionRig.open({ checkpoints: NEVER });
-    const bodies = Array.from({ length: 1_000 }, () => rig.invoke());
-    rig.propose(bodies);
-    const taken = rig.processor.checkpoint();
-    const position = rig.log.tail() + 1;
+    await using harness = await PartitionHarness.open({ checkpoints: NEVER });
+    const bodies = Array.from({ length: 1_000 }, () => harness.invoke());
+    harness.propose(bodies);
+    const taken = harness.processor.checkpoint();
+    const position = harness.log.tail() + 1;
     // Encoding takes several turns; in each, rows that wait to be encoded change.
     for (const { id } of bodies.slice(500)) {
-      rig.propose([rig.end(id)]);
+      harness.propose([harness.end(id)]);
       if (Number(id.slice(4)) % 50 === 0) await turns(1);
     }
     await taken;
-    const stored = await PartitionRig.open({
-      storeMemory: rig.storeMemory,
+    const stored = await PartitionHarness.open({
+      storeMemory: harness.storeMemory,
       checkpoints: NEVER,
-      clock: rig.clock,
+      clock: harness.clock,
     });
-    assert.equal(rig.storeMemory.appliedPosition, position);
+    assert.equal(harness.storeMemory.appliedPosition, position);
     for (const { id } of bodies) assert.equal(stored.processor.tables.invocations.get(id)?.attempt, 2);
     stored.processor.abandon();
   });
 
   it("lets go of more rows than one turn can, and another follows", async () => {
-    await using rig = await PartitionRig.open({ checkpoints: NEVER });
+    await using harness = await PartitionHarness.open({ checkpoints: NEVER });
     const later = START_TIME + 1_000_000;
     for (let round = 1; round <= 2; round++) {
-      rig.propose(Array.from({ length: 2_500 }, () => rig.invoke({ startAt: later })));
-      await rig.processor.checkpoint();
-      const { invocations, timers } = rig.processor.tables;
-      assert.deepEqual([rig.failures, invocations.loadedCount, timers.loadedCount], [[], 0, 0]);
-      assert.equal(rig.storeMemory.tables.get("invocations")?.size, round * 2_500);
+      harness.propose(Array.from({ length: 2_500 }, () => harness.invoke({ startAt: later })));
+      await harness.processor.checkpoint();
+      const { invocations, timers } = harness.processor.tables;
+      assert.deepEqual([harness.failures, invocations.loadedCount, timers.loadedCount], [[], 0, 0]);
+      assert.equal(harness.storeMemory.tables.get("invocations")?.size, round * 2_500);
     }
   });
 
   it("is not committed before its position is durable in the log", async () => {
-    await using rig = await PartitionRig.open({ checkpoints: NEVER });
-    rig.log.isHeld = true;
-    rig.propose([rig.invoke()]);
-    const taken = rig.processor.checkpoint();
+    await using harness = await PartitionHarness.open({ checkpoints: NEVER });
+    harness.log.isHeld = true;
+    harness.propose([harness.invoke()]);
+    const taken = harness.processor.checkpoint();
     await turns(10);
-    assert.equal(rig.storeMemory.appliedPosition, 0);
-    rig.log.resume();
+    assert.equal(harness.storeMemory.appliedPosition, 0);
+    harness.log.resume();
     await taken;
-    assert.ok(rig.storeMemory.appliedPosition > 0);
+    assert.ok(harness.storeMemory.appliedPosition > 0);
   });
 });
 
@@ -117,40 +117,40 @@ describe("a store that fails", () => {
     const storeMemory = new StoreMemory();
     const failures = { left: 3 };
     const store = await failingStore(storeMemory, failures);
-    await using rig = await PartitionRig.open({ storeMemory, store, checkpoints: EVERYTHING });
+    await using harness = await PartitionHarness.open({ storeMemory, store, checkpoints: EVERYTHING });
     let askedForRoom = 0;
-    Object.assign(rig.log, { makeRoom: () => void askedForRoom++ });
-    const bodies = [rig.invoke(), rig.invoke()];
-    const told = rig.propose(bodies);
+    Object.assign(harness.log, { makeRoom: () => void askedForRoom++ });
+    const bodies = [harness.invoke(), harness.invoke()];
+    const told = harness.propose(bodies);
     await turns();
     assert.equal(told.length, 2, "proposals do not wait for checkpoints");
     assert.equal(storeMemory.appliedPosition, 0);
-    assert.equal(rig.log.head(), 1);
-    await rig.advance(10_000);
+    assert.equal(harness.log.head(), 1);
+    await harness.advance(10_000);
     assert.equal(failures.left, 0);
-    assert.equal(rig.warnings.length, 3);
+    assert.equal(harness.warnings.length, 3);
     assert.ok(askedForRoom > 0);
-    assert.match(rig.warnings[0] ?? "", /checkpoint could not be written.*no space left/);
-    assert.equal(storeMemory.appliedPosition, rig.log.tail());
-    assert.deepEqual(rig.failures, []);
+    assert.match(harness.warnings[0] ?? "", /checkpoint could not be written.*no space left/);
+    assert.equal(storeMemory.appliedPosition, harness.log.tail());
+    assert.deepEqual(harness.failures, []);
   });
 
   it("refuses what waits for it, and what comes while nothing more may wait", async () => {
     const storeMemory = new StoreMemory();
     const failures = { left: 1 };
     const store = await failingStore(storeMemory, failures);
-    await using rig = await PartitionRig.open({ storeMemory, store, checkpoints: EVERYTHING });
+    await using harness = await PartitionHarness.open({ storeMemory, store, checkpoints: EVERYTHING });
     failures.left = 1_000_000;
-    rig.propose([rig.invoke()]);
+    harness.propose([harness.invoke()]);
     await turns();
-    assert.match(rig.processor.checkpointFailure ?? "", /no space left/);
+    assert.match(harness.processor.checkpointFailure ?? "", /no space left/);
     // As much as may gather for the next checkpoint, and more.
     const told: Outcome[] = [];
-    const crowd = Array.from({ length: 1_500 }, () => rig.invoke());
+    const crowd = Array.from({ length: 1_500 }, () => harness.invoke());
     let refused = 0;
     for (const body of crowd) {
       try {
-        rig.propose([body], told);
+        harness.propose([body], told);
       } catch (error) {
         assert.ok(error instanceof HoldfastError && error.code === "overloaded", String(error));
         assert.match(error.message, /checkpoint cannot be written.*no space left/);
@@ -161,9 +161,9 @@ describe("a store that fails", () => {
     assert.ok(refused > 0, "all were accepted");
     assert.equal(told.length + refused, crowd.length, "some wait for a store that fails");
     failures.left = 0;
-    await rig.advance(5_000);
-    assert.equal(rig.processor.checkpointFailure, undefined);
-    rig.propose([rig.invoke()], told);
+    await harness.advance(5_000);
+    assert.equal(harness.processor.checkpointFailure, undefined);
+    harness.propose([harness.invoke()], told);
     await turns();
     assert.equal(told.length + refused, crowd.length + 1);
   });
@@ -171,11 +171,11 @@ describe("a store that fails", () => {
   it("tells those who wait for it already that it fails", async () => {
     const storeMemory = new StoreMemory();
     const slow = await slowStore(storeMemory);
-    const rig = await PartitionRig.open({ storeMemory, store: slow.store, checkpoints: EVERYTHING });
+    const harness = await PartitionHarness.open({ storeMemory, store: slow.store, checkpoints: EVERYTHING });
     slow.hold();
     const told: Outcome[] = [];
     for (let count = 0; count < 1_500; count++) {
-      rig.propose([rig.invoke()], told);
+      harness.propose([harness.invoke()], told);
       if (count % 20 === 0) await turns();
     }
     await turns();
@@ -184,19 +184,19 @@ describe("a store that fails", () => {
     await turns();
     assert.equal(told.length, 1_500);
     assert.ok(told.some((outcome) => !outcome.ok && outcome.code === "overloaded"));
-    rig.processor.abandon();
+    harness.processor.abandon();
   });
 
   it("does not keep closing from ending", async () => {
     const storeMemory = new StoreMemory();
     const store = await failingStore(storeMemory, { left: 1_000_000 });
-    const rig = await PartitionRig.open({ storeMemory, store, checkpoints: EVERYTHING });
-    rig.propose([rig.invoke()]);
+    const harness = await PartitionHarness.open({ storeMemory, store, checkpoints: EVERYTHING });
+    harness.propose([harness.invoke()]);
     await turns();
-    const closed = rig.processor.close();
-    await rig.advance(5_000);
+    const closed = harness.processor.close();
+    await harness.advance(5_000);
     await closed;
-    await using again = await rig.reopen();
+    await using again = await harness.reopen();
     assert.deepEqual(checkTables(again.processor.tables).problems, []);
     assert.equal(checkTables(again.processor.tables).invocations, 1);
   });
@@ -204,34 +204,36 @@ describe("a store that fails", () => {
 
 describe("a log that cannot be trimmed", () => {
   it("is a warning, and is trimmed by the next checkpoint", async () => {
-    await using rig = await PartitionRig.open({ checkpoints: NEVER });
-    rig.log.trimError = new Error("EPERM: unlink");
-    rig.propose([rig.invoke()]);
-    await rig.processor.checkpoint();
-    assert.match(rig.warnings.join(), /could not be trimmed.*EPERM/);
-    assert.equal(rig.log.head(), 1);
-    rig.log.trimError = undefined;
-    rig.propose([rig.invoke()]);
-    await rig.processor.checkpoint();
-    assert.equal(rig.log.head(), rig.log.tail() + 1);
+    await using harness = await PartitionHarness.open({ checkpoints: NEVER });
+    harness.log.trimError = new Error("EPERM: unlink");
+    harness.propose([harness.invoke()]);
+    await harness.processor.checkpoint();
+    assert.match(harness.warnings.join(), /could not be trimmed.*EPERM/);
+    assert.equal(harness.log.head(), 1);
+    harness.log.trimError = undefined;
+    harness.propose([harness.invoke()]);
+    await harness.processor.checkpoint();
+    assert.equal(harness.log.head(), harness.log.tail() + 1);
   });
 });
 
 describe("memory", () => {
   it("is given back for what is parked, and what is parked can be woken", async () => {
-    await using rig = await PartitionRig.open({
+    await using harness = await PartitionHarness.open({
       checkpoints: { ...defaultCheckpointThresholds, dirtyRows: 500 },
     });
     for (let i = 0; i < 6; i++) {
-      rig.propose(Array.from({ length: 100 }, () => rig.invoke({ startAt: rig.clock.now() + 3_600_000 })));
+      harness.propose(
+        Array.from({ length: 100 }, () => harness.invoke({ startAt: harness.clock.now() + 3_600_000 })),
+      );
       await turns();
     }
-    await rig.processor.checkpoint();
-    const { tables } = rig.processor;
+    await harness.processor.checkpoint();
+    const { tables } = harness.processor;
     assert.equal([...tables.invocations.loaded()].length, 0);
     assert.equal([...tables.timers.loaded()].length, 0);
-    await rig.advance(3_600_000);
-    assert.equal(rig.performed.filter(({ kind }) => kind === "start-attempt").length, 600);
+    await harness.advance(3_600_000);
+    assert.equal(harness.performed.filter(({ kind }) => kind === "start-attempt").length, 600);
     assert.deepEqual(checkTables(tables).problems, []);
   });
 });

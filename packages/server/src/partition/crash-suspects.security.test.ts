@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { planRestarts, type CrashRules, type Running } from "./crash-suspects.ts";
-import { PartitionRig, turns } from "./testing/partition-rig.ts";
+import { PartitionHarness, turns } from "./testing/partition-harness.ts";
 
 const RULES: CrashRules = { crashesMax: 5, holdMs: 30_000 };
 
@@ -76,51 +76,54 @@ function running(id: string, crashes: number): Running {
 describe("an invocation that was running when the engine crashed", () => {
   const rules: CrashRules = { crashesMax: 3, holdMs: 1_000 };
 
-  async function reopen(crashed: PartitionRig, afterCrash: CrashRules | undefined): Promise<PartitionRig> {
-    const rig = await crashed.reopen(afterCrash === undefined ? {} : { afterCrash });
+  async function reopen(
+    crashed: PartitionHarness,
+    afterCrash: CrashRules | undefined,
+  ): Promise<PartitionHarness> {
+    const harness = await crashed.reopen(afterCrash === undefined ? {} : { afterCrash });
     await turns();
-    return rig;
+    return harness;
   }
 
   it("is tried again, and paused with its reason when it was there in as many crashes as are allowed", async () => {
-    let rig = await PartitionRig.open();
-    const body = rig.invoke();
-    rig.propose([body]);
+    let harness = await PartitionHarness.open();
+    const body = harness.invoke();
+    harness.propose([body]);
     await turns();
     const statuses: Array<string | undefined> = [];
     for (let crash = 1; crash <= 3; crash++) {
-      rig = await reopen(rig, rules);
-      statuses.push(rig.status(body.id));
+      harness = await reopen(harness, rules);
+      statuses.push(harness.status(body.id));
       // A checkpoint must not make it forget.
-      await rig.processor.checkpoint();
+      await harness.processor.checkpoint();
     }
     assert.deepEqual(statuses, ["running", "running", "paused"]);
-    const row = rig.processor.tables.invocations.get(body.id);
+    const row = harness.processor.tables.invocations.get(body.id);
     assert.equal(row?.lastFailure?.code, "crash-loop");
     assert.match(row?.events.at(-1)?.message ?? "", /in each of the last 3 crashes/);
-    assert.match(rig.warnings.join("\n"), new RegExp(`${body.id} \\(greeter/greet\\).*is paused`));
-    await rig.processor.close();
+    assert.match(harness.warnings.join("\n"), new RegExp(`${body.id} \\(greeter/greet\\).*is paused`));
+    await harness.processor.close();
   });
 
   it("has all its chances again after a person resumed it", async () => {
-    let rig = await PartitionRig.open();
-    const body = rig.invoke();
-    rig.propose([body]);
+    let harness = await PartitionHarness.open();
+    const body = harness.invoke();
+    harness.propose([body]);
     await turns();
-    for (let crash = 1; crash <= 3; crash++) rig = await reopen(rig, rules);
-    assert.ok((await rig.processor.propose({ kind: "resume", id: body.id, deployment: undefined })).ok);
-    rig = await reopen(rig, rules);
-    assert.equal(rig.status(body.id), "running");
-    await rig.processor.close();
+    for (let crash = 1; crash <= 3; crash++) harness = await reopen(harness, rules);
+    assert.ok((await harness.processor.propose({ kind: "resume", id: body.id, deployment: undefined })).ok);
+    harness = await reopen(harness, rules);
+    assert.equal(harness.status(body.id), "running");
+    await harness.processor.close();
   });
 
   it("is no suspect through restarts that were meant, however many", async () => {
-    let rig = await PartitionRig.open();
-    const body = rig.invoke();
-    rig.propose([body]);
+    let harness = await PartitionHarness.open();
+    const body = harness.invoke();
+    harness.propose([body]);
     await turns();
-    for (let restart = 0; restart < 10; restart++) rig = await reopen(rig, undefined);
-    assert.equal(rig.status(body.id), "running");
-    await rig.processor.close();
+    for (let restart = 0; restart < 10; restart++) harness = await reopen(harness, undefined);
+    assert.equal(harness.status(body.id), "running");
+    await harness.processor.close();
   });
 });

@@ -3,99 +3,105 @@ import { describe, it } from "node:test";
 
 import type { Outcome } from "@holdfast/engine";
 
-import { PartitionRig, turns } from "./testing/partition-rig.ts";
+import { PartitionHarness, turns } from "./testing/partition-harness.ts";
 
 /** Fills the disk, and proposes two invocations, in two batches, that are accepted before anybody can know. */
-async function rigOnFullDisk(): Promise<{ rig: PartitionRig; accepted: string[]; told: Outcome[] }> {
-  const rig = await PartitionRig.open();
-  rig.log.memory.capacityBytes = rig.log.memory.usedBytes;
-  rig.log.isHeld = true;
-  const first = rig.invoke();
-  const told = rig.propose([first]);
+async function harnessOnFullDisk(): Promise<{
+  harness: PartitionHarness;
+  accepted: string[];
+  told: Outcome[];
+}> {
+  const harness = await PartitionHarness.open();
+  harness.log.memory.capacityBytes = harness.log.memory.usedBytes;
+  harness.log.isHeld = true;
+  const first = harness.invoke();
+  const told = harness.propose([first]);
   await turns();
-  const second = rig.invoke();
-  rig.propose([second], told);
+  const second = harness.invoke();
+  harness.propose([second], told);
   await turns();
-  rig.log.resume();
+  harness.log.resume();
   await turns();
-  return { rig, accepted: [first.id, second.id], told };
+  return { harness, accepted: [first.id, second.id], told };
 }
 
 describe("on a full disk", () => {
   it("what was accepted waits, and new proposals are refused with the reason", async () => {
-    const { rig, told } = await rigOnFullDisk();
+    const { harness, told } = await harnessOnFullDisk();
     assert.deepEqual(told, []);
-    assert.equal(rig.processor.isFull, true);
-    await assert.rejects(rig.processor.propose(rig.invoke()), { code: "disk-full" });
-    assert.throws(() => rig.propose([rig.invoke()]), { code: "disk-full" });
-    assert.deepEqual(rig.failures, []);
-    rig.processor.abandon();
+    assert.equal(harness.processor.isFull, true);
+    await assert.rejects(harness.processor.propose(harness.invoke()), { code: "disk-full" });
+    assert.throws(() => harness.propose([harness.invoke()]), { code: "disk-full" });
+    assert.deepEqual(harness.failures, []);
+    harness.processor.abandon();
   });
 
   it("it stays refused while appends are repeated without success", async () => {
-    const { rig, told } = await rigOnFullDisk();
-    const tail = rig.log.tail();
-    rig.log.isHeld = true;
+    const { harness, told } = await harnessOnFullDisk();
+    const tail = harness.log.tail();
+    harness.log.isHeld = true;
     for (let time = 0; time < 20; time++) {
       // Also in the moment in which a repeated append is under way.
-      assert.equal(rig.processor.isFull, true);
-      rig.clock.step(rig.clock.now() + 250);
-      assert.equal(rig.processor.isFull, true);
-      rig.log.release();
+      assert.equal(harness.processor.isFull, true);
+      harness.clock.step(harness.clock.now() + 250);
+      assert.equal(harness.processor.isFull, true);
+      harness.log.release();
       await turns(2);
     }
-    assert.deepEqual([told, rig.performed, rig.log.tail()], [[], [], tail]);
-    rig.processor.abandon();
+    assert.deepEqual([told, harness.performed, harness.log.tail()], [[], [], tail]);
+    harness.processor.abandon();
   });
 
   it("everything that was accepted survives in its order once there is room, without a restart", async () => {
-    const { rig, accepted, told } = await rigOnFullDisk();
-    await rig.advance(1_000);
-    rig.log.memory.capacityBytes = Number.POSITIVE_INFINITY;
-    await rig.advance(1_000);
+    const { harness, accepted, told } = await harnessOnFullDisk();
+    await harness.advance(1_000);
+    harness.log.memory.capacityBytes = Number.POSITIVE_INFINITY;
+    await harness.advance(1_000);
     assert.equal(told.length, 2);
-    assert.equal(rig.processor.isFull, false);
+    assert.equal(harness.processor.isFull, false);
     assert.deepEqual(
-      rig.performed.map((effect) => ("id" in effect ? effect.id : effect.kind)),
+      harness.performed.map((effect) => ("id" in effect ? effect.id : effect.kind)),
       accepted,
     );
-    const later = rig.invoke();
-    rig.propose([later], told);
+    const later = harness.invoke();
+    harness.propose([later], told);
     await turns();
     assert.equal(told.length, 3);
-    const logged = (await rig.log.records()).flatMap(({ body }) => (body.kind === "invoke" ? [body.id] : []));
+    const logged = (await harness.log.records()).flatMap(({ body }) =>
+      body.kind === "invoke" ? [body.id] : [],
+    );
     assert.deepEqual(logged, [...accepted, later.id]);
-    await rig.processor.close();
+    await harness.processor.close();
   });
 
   it("the engine's own records wait as well, and nothing of them is lost", async () => {
-    const { rig } = await rigOnFullDisk();
+    const { harness } = await harnessOnFullDisk();
     const told: string[] = [];
-    rig.processor.submit({ kind: "timers-fired", keys: [] }, () => told.push("done"));
-    await rig.advance(1_000);
+    harness.processor.submit({ kind: "timers-fired", keys: [] }, () => told.push("done"));
+    await harness.advance(1_000);
     assert.deepEqual(told, []);
-    rig.log.memory.capacityBytes = Number.POSITIVE_INFINITY;
-    await rig.advance(1_000);
+    harness.log.memory.capacityBytes = Number.POSITIVE_INFINITY;
+    await harness.advance(1_000);
     assert.deepEqual(told, ["done"]);
-    await rig.processor.close();
+    await harness.processor.close();
   });
 
   it("room for a part is used for that part", async () => {
-    const { rig, accepted, told } = await rigOnFullDisk();
-    const [first] = rig.log.appended;
-    rig.log.memory.capacityBytes = rig.log.memory.usedBytes + (first?.payload.length ?? 0);
-    await rig.advance(250);
+    const { harness, accepted, told } = await harnessOnFullDisk();
+    const [first] = harness.log.appended;
+    harness.log.memory.capacityBytes = harness.log.memory.usedBytes + (first?.payload.length ?? 0);
+    await harness.advance(250);
     assert.equal(told.length, 1);
-    assert.equal(rig.processor.isFull, true);
-    rig.log.memory.capacityBytes = Number.POSITIVE_INFINITY;
-    await rig.advance(1_000);
+    assert.equal(harness.processor.isFull, true);
+    harness.log.memory.capacityBytes = Number.POSITIVE_INFINITY;
+    await harness.advance(1_000);
     assert.equal(told.length, accepted.length);
-    await rig.processor.close();
+    await harness.processor.close();
   });
 });
 
 /** What a reader of the present state was told. */
-function readerOf({ processor }: PartitionRig): string[] {
+function readerOf({ processor }: PartitionHarness): string[] {
   const told: string[] = [];
   processor.whenDurable(
     () => told.push("told"),
@@ -106,59 +112,59 @@ function readerOf({ processor }: PartitionRig): string[] {
 
 describe("readers of what is not durable yet", () => {
   it("are told when it is, without a record of their own", async () => {
-    await using rig = await PartitionRig.open();
-    rig.log.isHeld = true;
-    rig.propose([rig.invoke()]);
-    const first = readerOf(rig);
+    await using harness = await PartitionHarness.open();
+    harness.log.isHeld = true;
+    harness.propose([harness.invoke()]);
+    const first = readerOf(harness);
     await turns();
-    rig.propose([rig.invoke()]);
-    const second = readerOf(rig);
+    harness.propose([harness.invoke()]);
+    const second = readerOf(harness);
     await turns();
     assert.deepEqual([first, second], [[], []]);
-    rig.log.release();
+    harness.log.release();
     await turns();
     assert.deepEqual([first, second], [["told"], ["told"]]);
-    assert.deepEqual(readerOf(rig), ["told"]);
-    assert.equal(rig.log.appended.length, 2);
+    assert.deepEqual(readerOf(harness), ["told"]);
+    assert.equal(harness.log.appended.length, 2);
   });
 
   it("are refused when the disk turns out to be full while they wait, and while it is", async () => {
-    await using rig = await PartitionRig.open();
-    rig.log.memory.capacityBytes = rig.log.memory.usedBytes;
-    rig.propose([rig.invoke()]);
-    const waiting = readerOf(rig);
+    await using harness = await PartitionHarness.open();
+    harness.log.memory.capacityBytes = harness.log.memory.usedBytes;
+    harness.propose([harness.invoke()]);
+    const waiting = readerOf(harness);
     await turns();
     assert.deepEqual(waiting, ["disk-full"]);
-    assert.deepEqual(readerOf(rig), ["disk-full"]);
-    rig.log.memory.capacityBytes = Number.POSITIVE_INFINITY;
-    await rig.advance(1_000);
-    assert.deepEqual(readerOf(rig), ["told"]);
+    assert.deepEqual(readerOf(harness), ["disk-full"]);
+    harness.log.memory.capacityBytes = Number.POSITIVE_INFINITY;
+    await harness.advance(1_000);
+    assert.deepEqual(readerOf(harness), ["told"]);
   });
 
   it("are refused when the partition ends before", async () => {
-    const rig = await PartitionRig.open();
-    rig.log.isHeld = true;
-    rig.propose([rig.invoke()]);
-    const waiting = readerOf(rig);
-    rig.log.verdict = () => "unknown";
+    const harness = await PartitionHarness.open();
+    harness.log.isHeld = true;
+    harness.propose([harness.invoke()]);
+    const waiting = readerOf(harness);
+    harness.log.verdict = () => "unknown";
     await turns();
-    rig.processor.abandon();
+    harness.processor.abandon();
     assert.deepEqual(waiting, ["shutting-down"]);
   });
 });
 
 describe("closing on a full disk", () => {
   it("does not wait for room: what is not durable was promised to nobody", async () => {
-    const { rig, told } = await rigOnFullDisk();
-    await rig.processor.close();
+    const { harness, told } = await harnessOnFullDisk();
+    await harness.processor.close();
     assert.deepEqual(told, []);
   });
 
   it("gives up when the disk turns out to be full after it has begun", async () => {
-    const rig = await PartitionRig.open();
-    rig.log.memory.capacityBytes = rig.log.memory.usedBytes;
-    const told = rig.propose([rig.invoke()]);
-    await rig.processor.close();
+    const harness = await PartitionHarness.open();
+    harness.log.memory.capacityBytes = harness.log.memory.usedBytes;
+    const told = harness.propose([harness.invoke()]);
+    await harness.processor.close();
     assert.deepEqual(told, []);
   });
 });

@@ -12,7 +12,7 @@ import {
 } from "@holdfast/storage";
 
 import { HeldProposals } from "./held-proposals.ts";
-import { PartitionRig, START_TIME, turns } from "./testing/partition-rig.ts";
+import { PartitionHarness, START_TIME, turns } from "./testing/partition-harness.ts";
 
 const verdicts: ReadonlyArray<[name: string, verdict: AppendOutcome | Error, reason: RegExp]> = [
   ["an append that rejects", new Error("EIO: fdatasync"), /EIO: fdatasync/],
@@ -22,8 +22,8 @@ const verdicts: ReadonlyArray<[name: string, verdict: AppendOutcome | Error, rea
 
 describe("a log that others may take over", () => {
   it("is written to before anybody is answered from the tables, or an attempt starts that has waited", async () => {
-    const rig = await PartitionRig.open();
-    const { processor, log } = rig;
+    const harness = await PartitionHarness.open();
+    const { processor, log } = harness;
     const told: string[] = [];
     const ask = (): void => {
       const refuse = ({ code }: { readonly code: string }): number => told.push(code);
@@ -36,7 +36,7 @@ describe("a log that others may take over", () => {
     log.isShared = true;
     log.isHeld = true;
     // An append of a moment ago is proof enough for an attempt.
-    const wait = (): boolean => rig.clock.step(rig.clock.now() + 1_000);
+    const wait = (): boolean => harness.clock.step(harness.clock.now() + 1_000);
     wait();
     ask();
     await turns();
@@ -56,32 +56,32 @@ describe("a log that others may take over", () => {
 for (const [name, verdict, reason] of verdicts) {
   describe(`after ${name}`, () => {
     it("the partition has failed, once, and nothing is performed or told any more", async () => {
-      await using rig = await PartitionRig.open();
-      rig.log.isHeld = true;
-      const before = rig.propose([rig.invoke()]);
+      await using harness = await PartitionHarness.open();
+      harness.log.isHeld = true;
+      const before = harness.propose([harness.invoke()]);
       await turns();
-      const failing = rig.log.tail() + 2;
-      rig.log.verdict = (position) => (position === failing ? verdict : undefined);
-      const lost = rig.propose([rig.invoke()]);
+      const failing = harness.log.tail() + 2;
+      harness.log.verdict = (position) => (position === failing ? verdict : undefined);
+      const lost = harness.propose([harness.invoke()]);
       await turns();
       // The one before was on its way when the log failed: it may have become durable, but this process is done acting.
-      rig.log.resume();
+      harness.log.resume();
       await turns(10);
-      assert.equal(rig.failures.length, 1);
-      assert.match(rig.failures[0]?.message ?? "", reason);
-      assert.deepEqual([before, lost, rig.performed], [[], [], []]);
-      assert.equal(rig.processor.failure, rig.failures[0]);
-      await assert.rejects(rig.processor.propose(rig.invoke()), { code: "shutting-down" });
-      rig.processor.submit(rig.invoke(), () => assert.fail("told of something after the failure"));
+      assert.equal(harness.failures.length, 1);
+      assert.match(harness.failures[0]?.message ?? "", reason);
+      assert.deepEqual([before, lost, harness.performed], [[], [], []]);
+      assert.equal(harness.processor.failure, harness.failures[0]);
+      await assert.rejects(harness.processor.propose(harness.invoke()), { code: "shutting-down" });
+      harness.processor.submit(harness.invoke(), () => assert.fail("told of something after the failure"));
       await turns();
-      assert.equal(rig.log.appended.length, 1);
-      assert.equal(rig.failures.length, 1);
+      assert.equal(harness.log.appended.length, 1);
+      assert.equal(harness.failures.length, 1);
     });
 
     it("whoever waits for the outcome of a proposal is told that it is unknown", async () => {
-      await using rig = await PartitionRig.open();
-      rig.log.verdict = () => verdict;
-      await assert.rejects(rig.processor.propose(rig.invoke()), (error: Error) => {
+      await using harness = await PartitionHarness.open();
+      harness.log.verdict = () => verdict;
+      await assert.rejects(harness.processor.propose(harness.invoke()), (error: Error) => {
         assert.match(error.message, /before it could tell whether this was recorded/);
         assert.match(error.message, reason);
         return true;
@@ -89,12 +89,12 @@ for (const [name, verdict, reason] of verdicts) {
     });
 
     it("everybody whose proposal is not durable is answered by a process that goes on without it", async () => {
-      const rig = await PartitionRig.open();
-      rig.log.verdict = () => verdict;
-      const told = rig.propose([rig.invoke(), rig.invoke()]);
+      const harness = await PartitionHarness.open();
+      harness.log.verdict = () => verdict;
+      const told = harness.propose([harness.invoke(), harness.invoke()]);
       await turns();
       assert.deepEqual(told, []);
-      rig.processor.dismiss();
+      harness.processor.dismiss();
       assert.deepEqual(
         told.map((outcome) => outcome.ok || outcome.code),
         ["outcome-unknown", "outcome-unknown"],
@@ -102,7 +102,7 @@ for (const [name, verdict, reason] of verdicts) {
     });
 
     it("a start that meets it rejects instead of waiting for ever", async () => {
-      const crashed = await PartitionRig.open();
+      const crashed = await PartitionHarness.open();
       const opening = crashed.reopen({
         whileStarting: async ({ log }) => void (log.verdict = () => verdict),
       });
@@ -110,72 +110,72 @@ for (const [name, verdict, reason] of verdicts) {
     });
 
     it("fires no timer any more", async () => {
-      await using rig = await PartitionRig.open();
-      rig.propose([rig.invoke({ startAt: rig.clock.now() + 1_000 })]);
+      await using harness = await PartitionHarness.open();
+      harness.propose([harness.invoke({ startAt: harness.clock.now() + 1_000 })]);
       await turns();
-      rig.log.verdict = () => verdict;
-      rig.propose([rig.invoke()]);
+      harness.log.verdict = () => verdict;
+      harness.propose([harness.invoke()]);
       await turns();
-      assert.equal(rig.failures.length, 1);
-      await rig.advance(10_000);
-      assert.equal(rig.failures.length, 1);
-      assert.deepEqual(rig.performed, []);
+      assert.equal(harness.failures.length, 1);
+      await harness.advance(10_000);
+      assert.equal(harness.failures.length, 1);
+      assert.deepEqual(harness.performed, []);
     });
 
     it("closing ends, also while a checkpoint waits for the log", async () => {
-      const rig = await PartitionRig.open();
-      rig.log.isHeld = true;
-      rig.propose([rig.invoke()]);
-      const checkpoint = assert.rejects(rig.processor.checkpoint(), { code: "shutting-down" });
+      const harness = await PartitionHarness.open();
+      harness.log.isHeld = true;
+      harness.propose([harness.invoke()]);
+      const checkpoint = assert.rejects(harness.processor.checkpoint(), { code: "shutting-down" });
       await turns();
-      rig.log.verdict = () => verdict;
-      rig.propose([rig.invoke()]);
+      harness.log.verdict = () => verdict;
+      harness.propose([harness.invoke()]);
       await turns();
-      assert.equal(rig.failures.length, 1);
+      assert.equal(harness.failures.length, 1);
       await checkpoint;
-      await rig.processor.close();
-      assert.equal(rig.storeMemory.appliedPosition, 0);
+      await harness.processor.close();
+      assert.equal(harness.storeMemory.appliedPosition, 0);
     });
 
     it("closing that had begun before ends too", async () => {
-      const rig = await PartitionRig.open();
-      rig.log.verdict = () => verdict;
-      rig.propose([rig.invoke()]);
-      const closed = rig.processor.close();
+      const harness = await PartitionHarness.open();
+      harness.log.verdict = () => verdict;
+      harness.propose([harness.invoke()]);
+      const closed = harness.processor.close();
       await closed;
-      assert.equal(rig.failures.length, 1);
+      assert.equal(harness.failures.length, 1);
     });
   });
 }
 
 /** Schedules an invocation and then breaks its row in memory, as a bug would: its timer, once due, meets the impossible. */
-async function damage(rig: PartitionRig) {
-  const scheduled = rig.invoke({ startAt: rig.clock.now() + 1 });
-  rig.propose([scheduled]);
+async function damage(harness: PartitionHarness) {
+  const scheduled = harness.invoke({ startAt: harness.clock.now() + 1 });
+  harness.propose([scheduled]);
   await turns();
-  rig.processor.tables.invocations.edit(scheduled.id).status = "paused";
+  harness.processor.tables.invocations.edit(scheduled.id).status = "paused";
   return scheduled;
 }
 
 describe("a record that the fold finds impossible", () => {
   it("fails the partition and does not reach the log, nor does what shares its batch", async () => {
-    await using rig = await PartitionRig.open();
-    await damage(rig);
-    const durable = rig.log.tail();
-    const told = rig.propose([rig.invoke()]);
-    rig.clock.step(rig.clock.now() + 1);
+    await using harness = await PartitionHarness.open();
+    await damage(harness);
+    const durable = harness.log.tail();
+    const told = harness.propose([harness.invoke()]);
+    harness.clock.step(harness.clock.now() + 1);
     await turns();
-    assert.equal(rig.failures.length, 1);
-    assert.match(rig.failures[0]?.message ?? "", /start timer of .* which is paused/);
-    assert.equal(rig.log.tail(), durable);
+    assert.equal(harness.failures.length, 1);
+    assert.match(harness.failures[0]?.message ?? "", /start timer of .* which is paused/);
+    assert.equal(harness.log.tail(), durable);
     assert.deepEqual(told, []);
   });
 
   it("leaves what was durable to the next start", async () => {
-    const rig = await PartitionRig.open();
-    const kept = await damage(rig);
-    rig.clock.step(rig.clock.now() + 1);
-    await using again = await rig.reopen();
+    const harness = await PartitionHarness.open();
+    const kept = await damage(harness);
+    harness.clock.step(harness.clock.now() + 1);
+    await using again = await harness.reopen();
     assert.equal(again.status(kept.id), "scheduled");
     await again.advance(1_000);
     assert.equal(again.status(kept.id), "running");
@@ -191,60 +191,62 @@ describe("when the store is damaged", () => {
   it("the partition fails, whoever it was that wanted to read", async () => {
     const listeners: Array<(reason: StoreCorruptError) => void> = [];
     const store = await storeWith({ onDamaged: (listener) => void listeners.push(listener) });
-    const rig = await PartitionRig.open({ store });
+    const harness = await PartitionHarness.open({ store });
     const damage = storeDamage(
       "checkpoint.db",
       { table: "objects", key: "a" },
       "it has changed since it was written",
     );
     for (const listener of listeners) listener(damage);
-    assert.deepEqual(rig.failures, [damage]);
-    await assert.rejects(rig.processor.propose(rig.invoke()), { code: "shutting-down" });
-    await rig.processor.close();
+    assert.deepEqual(harness.failures, [damage]);
+    await assert.rejects(harness.processor.propose(harness.invoke()), { code: "shutting-down" });
+    await harness.processor.close();
   });
 
   it("a commit that finds it is not tried again: the partition fails", async () => {
     const damage = storeDamage("checkpoint.db", { table: "store" }, "it has changed since it was written");
-    const rig = await PartitionRig.open({ store: await storeWith({ commit: () => Promise.reject(damage) }) });
-    await assert.rejects(rig.processor.checkpoint(), { code: "shutting-down" });
-    assert.deepEqual(rig.failures, [damage]);
-    assert.deepEqual(rig.warnings, []);
-    await rig.processor.close();
+    const harness = await PartitionHarness.open({
+      store: await storeWith({ commit: () => Promise.reject(damage) }),
+    });
+    await assert.rejects(harness.processor.checkpoint(), { code: "shutting-down" });
+    assert.deepEqual(harness.failures, [damage]);
+    assert.deepEqual(harness.warnings, []);
+    await harness.processor.close();
   });
 
   it("a start that finds fewer running invocations than there are rejects, and leaves none behind", async () => {
     const counts: InvocationCount[] = [{ service: "greeter", handler: "greet", status: "running", count: 1 }];
-    const opening = PartitionRig.open({ store: await storeWith({ countInvocations: () => counts }) });
+    const opening = PartitionHarness.open({ store: await storeWith({ countInvocations: () => counts }) });
     await assert.rejects(opening, /an index has 0 running ones, and there are 1/);
   });
 });
 
 describe("a record that cannot be written down", () => {
-  const unwritable = (rig: PartitionRig) => ({ ...rig.invoke(), startAt: 0.5 });
+  const unwritable = (harness: PartitionHarness) => ({ ...harness.invoke(), startAt: 0.5 });
 
   it("is refused alone: nothing of it is in the tables, and what shares its batch becomes durable", async () => {
-    await using rig = await PartitionRig.open();
-    const [before, after, refused] = [rig.invoke(), rig.invoke(), unwritable(rig)];
-    const told = rig.propose([before]);
-    assert.throws(() => rig.propose([refused]), {
+    await using harness = await PartitionHarness.open();
+    const [before, after, refused] = [harness.invoke(), harness.invoke(), unwritable(harness)];
+    const told = harness.propose([before]);
+    assert.throws(() => harness.propose([refused]), {
       code: "request-invalid",
       message: /cannot be recorded as "invoke": uint out of range: 0\.5/,
     });
-    rig.propose([after], told);
+    harness.propose([after], told);
     await turns();
-    assert.equal(rig.processor.tables.invocations.get(refused.id), undefined);
+    assert.equal(harness.processor.tables.invocations.get(refused.id), undefined);
     assert.deepEqual(
-      (await rig.log.records()).slice(-2).map(({ body }) => body.kind === "invoke" && body.id),
+      (await harness.log.records()).slice(-2).map(({ body }) => body.kind === "invoke" && body.id),
       [before.id, after.id],
     );
     assert.equal(told.length, 2);
-    assert.deepEqual(rig.failures, []);
+    assert.deepEqual(harness.failures, []);
   });
 
   it("rejects the promise of whoever waits for its outcome, and only that one", async () => {
-    await using rig = await PartitionRig.open();
-    const accepted = rig.processor.propose(rig.invoke());
-    await assert.rejects(rig.processor.propose(unwritable(rig)), { code: "request-invalid" });
+    await using harness = await PartitionHarness.open();
+    const accepted = harness.processor.propose(harness.invoke());
+    await assert.rejects(harness.processor.propose(unwritable(harness)), { code: "request-invalid" });
     assert.equal((await accepted).ok, true);
   });
 
@@ -252,14 +254,14 @@ describe("a record that cannot be written down", () => {
     const outcomes: Outcome[] = [];
     const done = (outcome: Outcome): number => outcomes.push(outcome);
     let mustWait = true;
-    await using rig = await PartitionRig.open();
+    await using harness = await PartitionHarness.open();
     const held = new HeldProposals({
       soon: (run) => setImmediate(run),
       mustWait: () => mustWait,
-      submit: (body, told, urgency) => rig.processor.submit(body, told, urgency),
+      submit: (body, told, urgency) => harness.processor.submit(body, told, urgency),
     });
-    held.take(unwritable(rig), done);
-    held.take(rig.invoke(), done);
+    held.take(unwritable(harness), done);
+    held.take(harness.invoke(), done);
     mustWait = false;
     held.release();
     await turns();
@@ -270,29 +272,29 @@ describe("a record that cannot be written down", () => {
   });
 
   it("fails the partition when the engine itself must record it", async () => {
-    await using rig = await PartitionRig.open();
-    rig.propose([rig.invoke({ startAt: rig.clock.now() + 1 })]);
+    await using harness = await PartitionHarness.open();
+    harness.propose([harness.invoke({ startAt: harness.clock.now() + 1 })]);
     await turns();
     // A clock that is broken stands for whatever could make its own records unwritable.
-    rig.clock.now = () => Number.POSITIVE_INFINITY;
-    rig.clock.step(START_TIME + 1);
+    harness.clock.now = () => Number.POSITIVE_INFINITY;
+    harness.clock.step(START_TIME + 1);
     await turns();
-    assert.match(rig.failures[0]?.message ?? "", /cannot be recorded as "timers-fired"/);
+    assert.match(harness.failures[0]?.message ?? "", /cannot be recorded as "timers-fired"/);
   });
 });
 
 describe("a log that finds out by itself that it can take nothing more", () => {
   it("ends the partition at once, and not with the next proposal", async () => {
-    await using rig = await PartitionRig.open();
-    rig.log.tellFailure(new Error("EIO: the seal"));
-    assert.match(rig.failures[0]?.message ?? "", /the seal/);
-    await assert.rejects(rig.processor.propose(rig.invoke()), { code: "shutting-down" });
+    await using harness = await PartitionHarness.open();
+    harness.log.tellFailure(new Error("EIO: the seal"));
+    assert.match(harness.failures[0]?.message ?? "", /the seal/);
+    await assert.rejects(harness.processor.propose(harness.invoke()), { code: "shutting-down" });
   });
 
   it("says nothing of a partition that is closing anyway", async () => {
-    const rig = await PartitionRig.open();
-    await rig.processor.close();
-    rig.log.tellFailure(new Error("EIO: the seal"));
-    assert.deepEqual(rig.failures, []);
+    const harness = await PartitionHarness.open();
+    await harness.processor.close();
+    harness.log.tellFailure(new Error("EIO: the seal"));
+    assert.deepEqual(harness.failures, []);
   });
 });

@@ -5,17 +5,17 @@ import type { Outcome } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 import { StoreMemory } from "@holdfast/storage";
 
-import { PartitionRig, slowStore, START_TIME, turns } from "./testing/partition-rig.ts";
+import { PartitionHarness, slowStore, START_TIME, turns } from "./testing/partition-harness.ts";
 
 const OK_CREATED = (id: string): Outcome => ({ ok: true, detail: { id, existed: false } });
 
 describe("group commit", () => {
   it("puts what is proposed in one turn into one batch", async () => {
-    await using rig = await PartitionRig.open();
-    const bodies = Array.from({ length: 50 }, () => rig.invoke());
-    const outcomes = rig.propose(bodies);
+    await using harness = await PartitionHarness.open();
+    const bodies = Array.from({ length: 50 }, () => harness.invoke());
+    const outcomes = harness.propose(bodies);
     await turns();
-    assert.equal(rig.log.appended.length, 1);
+    assert.equal(harness.log.appended.length, 1);
     assert.deepEqual(
       outcomes,
       bodies.map(({ id }) => OK_CREATED(id)),
@@ -27,141 +27,143 @@ describe("group commit", () => {
     ["a log that servers share, which are slow", true, 1],
   ] as const) {
     it(`gathers what comes during the appends to ${log}, into one more batch`, async () => {
-      await using rig = await PartitionRig.open();
-      rig.log.isShared = isShared;
-      rig.log.isHeld = true;
+      await using harness = await PartitionHarness.open();
+      harness.log.isShared = isShared;
+      harness.log.isHeld = true;
       const outcomes: Outcome[] = [];
       for (let turn = 0; turn < 10; turn++) {
-        rig.propose([rig.invoke()], outcomes);
+        harness.propose([harness.invoke()], outcomes);
         await turns(2);
       }
-      assert.equal(rig.log.appended.length, appends);
-      rig.log.resume();
+      assert.equal(harness.log.appended.length, appends);
+      harness.log.resume();
       await turns();
-      assert.equal(rig.log.appended.length, appends + 1);
+      assert.equal(harness.log.appended.length, appends + 1);
       assert.equal(outcomes.length, 10);
     });
   }
 
   it("closes a batch early that reaches its largest size", async () => {
-    await using rig = await PartitionRig.open({ batchBytesMax: 10_000 });
-    const outcomes = rig.propose(Array.from({ length: 10 }, () => rig.invoke({ bytes: 4_000 })));
+    await using harness = await PartitionHarness.open({ batchBytesMax: 10_000 });
+    const outcomes = harness.propose(Array.from({ length: 10 }, () => harness.invoke({ bytes: 4_000 })));
     await turns();
-    assert.equal(rig.log.appended.length, 4);
-    for (const { payload } of rig.log.appended) assert.ok(payload.length < 15_000, `${payload.length}`);
+    assert.equal(harness.log.appended.length, 4);
+    for (const { payload } of harness.log.appended) assert.ok(payload.length < 15_000, `${payload.length}`);
     assert.equal(outcomes.length, 10);
   });
 
   it("takes what sessions hand over at the end of the turn into the same batch", async () => {
-    await using rig = await PartitionRig.open();
-    const handedOver = rig.invoke();
+    await using harness = await PartitionHarness.open();
+    const handedOver = harness.invoke();
     let pending: typeof handedOver | undefined = handedOver;
-    rig.onFlush = () => {
+    harness.onFlush = () => {
       const body = pending;
       pending = undefined;
-      if (body !== undefined) rig.processor.submit(body, () => {});
+      if (body !== undefined) harness.processor.submit(body, () => {});
     };
-    rig.propose([rig.invoke()]);
+    harness.propose([harness.invoke()]);
     await turns();
-    assert.equal(rig.log.appended.length, 1);
-    assert.ok(rig.processor.tables.invocations.get(handedOver.id));
+    assert.equal(harness.log.appended.length, 1);
+    assert.ok(harness.processor.tables.invocations.get(handedOver.id));
   });
 });
 
 describe("a deferrable record", () => {
   /** A call of an object that is busy with another: it queues up, and that is all. */
-  async function rigWithBusyObject(): Promise<PartitionRig> {
-    const rig = await PartitionRig.open();
-    rig.propose([rig.invoke({ key: "busy" })]);
+  async function harnessWithBusyObject(): Promise<PartitionHarness> {
+    const harness = await PartitionHarness.open();
+    harness.propose([harness.invoke({ key: "busy" })]);
     await turns();
-    rig.log.appended.length = 0;
-    return rig;
+    harness.log.appended.length = 0;
+    return harness;
   }
 
   it("that only queues up joins the batch of the next one that somebody waits for", async () => {
-    await using rig = await rigWithBusyObject();
+    await using harness = await harnessWithBusyObject();
     const outcomes: Outcome[] = [];
-    const queued = rig.invoke({ key: "busy" });
-    rig.processor.submitFromOutside(queued, (outcome) => outcomes.push(outcome), "deferrable");
+    const queued = harness.invoke({ key: "busy" });
+    harness.processor.submitFromOutside(queued, (outcome) => outcomes.push(outcome), "deferrable");
     await turns();
-    assert.deepEqual([rig.log.appended.length, outcomes.length, rig.processor.isBusy], [0, 0, false]);
-    rig.propose([rig.invoke()], outcomes);
+    assert.deepEqual([harness.log.appended.length, outcomes.length, harness.processor.isBusy], [0, 0, false]);
+    harness.propose([harness.invoke()], outcomes);
     await turns();
-    assert.deepEqual([rig.log.appended.length, outcomes.length], [1, 2]);
+    assert.deepEqual([harness.log.appended.length, outcomes.length], [1, 2]);
     assert.deepEqual(outcomes[0], OK_CREATED(queued.id));
   });
 
   it("becomes durable by itself after a moment", async () => {
-    await using rig = await rigWithBusyObject();
+    await using harness = await harnessWithBusyObject();
     const outcomes: Outcome[] = [];
     for (let count = 0; count < 3; count++) {
       const done = (outcome: Outcome): number => outcomes.push(outcome);
-      rig.processor.submitFromOutside(rig.invoke({ key: "busy" }), done, "deferrable");
+      harness.processor.submitFromOutside(harness.invoke({ key: "busy" }), done, "deferrable");
     }
-    await rig.advance(1);
+    await harness.advance(1);
     await turns();
-    assert.deepEqual([rig.log.appended.length, outcomes.length], [1, 3]);
+    assert.deepEqual([harness.log.appended.length, outcomes.length], [1, 3]);
   });
 
   it("becomes durable when the partition closes", async () => {
-    const rig = await rigWithBusyObject();
+    const harness = await harnessWithBusyObject();
     const outcomes: Outcome[] = [];
     const done = (outcome: Outcome): number => outcomes.push(outcome);
-    rig.processor.submitFromOutside(rig.invoke({ key: "busy" }), done, "deferrable");
-    await rig.processor.close();
+    harness.processor.submitFromOutside(harness.invoke({ key: "busy" }), done, "deferrable");
+    await harness.processor.close();
     assert.equal(outcomes.length, 1);
   });
 
   it("that sets something in motion does not wait", async () => {
-    await using rig = await rigWithBusyObject();
+    await using harness = await harnessWithBusyObject();
     const outcomes: Outcome[] = [];
     const done = (outcome: Outcome): number => outcomes.push(outcome);
-    rig.processor.submitFromOutside(rig.invoke({ key: "idle" }), done, "deferrable");
+    harness.processor.submitFromOutside(harness.invoke({ key: "idle" }), done, "deferrable");
     await turns();
-    assert.deepEqual([rig.log.appended.length, outcomes.length], [1, 1]);
+    assert.deepEqual([harness.log.appended.length, outcomes.length], [1, 1]);
   });
 });
 
 describe("acting after durability", () => {
   it("applies at once, and performs and tells nothing before the append has resolved", async () => {
-    await using rig = await PartitionRig.open();
-    rig.log.isHeld = true;
-    const body = rig.invoke();
+    await using harness = await PartitionHarness.open();
+    harness.log.isHeld = true;
+    const body = harness.invoke();
     const completed: string[] = [];
-    rig.processor.onCompleted(body.id, () => completed.push(body.id));
-    const outcomes = rig.propose([body, rig.end(body.id)]);
-    assert.equal(rig.status(body.id), "completed");
+    harness.processor.onCompleted(body.id, () => completed.push(body.id));
+    const outcomes = harness.propose([body, harness.end(body.id)]);
+    assert.equal(harness.status(body.id), "completed");
     await turns(10);
-    assert.deepEqual([outcomes, rig.performed, completed], [[], [], []]);
-    rig.log.release();
+    assert.deepEqual([outcomes, harness.performed, completed], [[], [], []]);
+    harness.log.release();
     await turns();
     assert.equal(outcomes.length, 2);
     assert.deepEqual(
-      rig.performed.map(({ kind }) => kind),
+      harness.performed.map(({ kind }) => kind),
       ["start-attempt"],
     );
     assert.deepEqual(completed, [body.id]);
-    rig.log.isHeld = false;
+    harness.log.isHeld = false;
   });
 
   it("performs effects in the order of their records, and tells outcomes in the order of the proposals", async () => {
-    await using rig = await PartitionRig.open();
+    await using harness = await PartitionHarness.open();
     const order: string[] = [];
-    rig.log.isHeld = true;
-    const first = [rig.invoke(), rig.invoke(), rig.invoke()];
-    const second = [rig.invoke(), rig.invoke()];
-    const perform = rig.performed.push.bind(rig.performed);
-    rig.performed.push = (...effects) => {
+    harness.log.isHeld = true;
+    const first = [harness.invoke(), harness.invoke(), harness.invoke()];
+    const second = [harness.invoke(), harness.invoke()];
+    const perform = harness.performed.push.bind(harness.performed);
+    harness.performed.push = (...effects) => {
       for (const effect of effects) order.push(`effect ${"id" in effect ? effect.id : ""}`);
       return perform(...effects);
     };
-    for (const body of first) rig.processor.submitFromOutside(body, () => order.push(`outcome ${body.id}`));
+    for (const body of first)
+      harness.processor.submitFromOutside(body, () => order.push(`outcome ${body.id}`));
     await turns();
-    for (const body of second) rig.processor.submitFromOutside(body, () => order.push(`outcome ${body.id}`));
+    for (const body of second)
+      harness.processor.submitFromOutside(body, () => order.push(`outcome ${body.id}`));
     await turns();
-    rig.log.release();
+    harness.log.release();
     await turns();
-    rig.log.release();
+    harness.log.release();
     await turns();
     assert.deepEqual(order, [
       ...first.map(({ id }) => `effect ${id}`),
@@ -169,18 +171,18 @@ describe("acting after durability", () => {
       ...second.map(({ id }) => `effect ${id}`),
       ...second.map(({ id }) => `outcome ${id}`),
     ]);
-    rig.log.isHeld = false;
+    harness.log.isHeld = false;
   });
 
   it("stops announcing to whoever has stopped listening", async () => {
-    await using rig = await PartitionRig.open();
-    const body = rig.invoke();
+    await using harness = await PartitionHarness.open();
+    const body = harness.invoke();
     const heard: string[] = [];
-    const stop = rig.processor.onCompleted(body.id, () => heard.push("stopped"));
-    rig.processor.onCompleted(body.id, () => heard.push("listening"));
+    const stop = harness.processor.onCompleted(body.id, () => heard.push("stopped"));
+    harness.processor.onCompleted(body.id, () => heard.push("listening"));
     stop();
     stop();
-    rig.propose([body, rig.end(body.id)]);
+    harness.propose([body, harness.end(body.id)]);
     await turns();
     assert.deepEqual(heard, ["listening"]);
   });
@@ -188,14 +190,14 @@ describe("acting after durability", () => {
 
 describe("time", () => {
   it("never goes back in the log, whatever the machine's clock does", async () => {
-    await using rig = await PartitionRig.open();
+    await using harness = await PartitionHarness.open();
     const stamps = [0, 5_000, -3_600_000, 10, 7_000];
     for (const shift of stamps) {
-      rig.clock.now = () => START_TIME + shift;
-      rig.propose([rig.invoke()]);
+      harness.clock.now = () => START_TIME + shift;
+      harness.propose([harness.invoke()]);
       await turns();
     }
-    const times = (await rig.log.records()).map(({ at }) => at);
+    const times = (await harness.log.records()).map(({ at }) => at);
     assert.deepEqual(
       times,
       times.toSorted((a, b) => a - b),
@@ -206,10 +208,10 @@ describe("time", () => {
 
 describe("a disk that takes seconds for an append", () => {
   it("is noticed, but not by the wall clock, and forgotten when it has caught up", async () => {
-    await using rig = await PartitionRig.open();
-    const { clock, log, processor } = rig;
+    await using harness = await PartitionHarness.open();
+    const { clock, log, processor } = harness;
     log.isHeld = true;
-    rig.propose([rig.invoke()]);
+    harness.propose([harness.invoke()]);
     await turns();
     clock.now = () => clock.elapsed() + 3_600_000;
     assert.equal(processor.isSlow, false);
@@ -223,14 +225,14 @@ describe("a disk that takes seconds for an append", () => {
 
 describe("overload", () => {
   it("refuses outside proposals while too much is accepted and not durable, and takes them again afterwards", async () => {
-    await using rig = await PartitionRig.open({ pendingBytesMax: 50_000, batchBytesMax: 10_000 });
-    rig.log.isHeld = true;
+    await using harness = await PartitionHarness.open({ pendingBytesMax: 50_000, batchBytesMax: 10_000 });
+    harness.log.isHeld = true;
     const outcomes: Outcome[] = [];
     let refusal: unknown;
     let accepted = 0;
     for (; accepted < 1_000 && refusal === undefined; accepted++) {
       try {
-        rig.propose([rig.invoke({ bytes: 1_000 })], outcomes);
+        harness.propose([harness.invoke({ bytes: 1_000 })], outcomes);
       } catch (error) {
         refusal = error;
         break;
@@ -240,13 +242,13 @@ describe("overload", () => {
     assert.equal(refusal.code, "overloaded");
     assert.doesNotMatch(refusal.message, /\?/, "the message names the reason");
     assert.ok(accepted > 40 && accepted < 60, `${accepted}`);
-    await assert.rejects(rig.processor.propose(rig.invoke()), { code: "overloaded" });
+    await assert.rejects(harness.processor.propose(harness.invoke()), { code: "overloaded" });
     // What the engine itself must record is never refused.
-    rig.processor.submit({ kind: "timers-fired", keys: [] }, () => {});
-    rig.log.resume();
+    harness.processor.submit({ kind: "timers-fired", keys: [] }, () => {});
+    harness.log.resume();
     await turns(10);
     assert.equal(outcomes.length, accepted);
-    rig.propose([rig.invoke()], outcomes);
+    harness.propose([harness.invoke()], outcomes);
     await turns();
     assert.equal(outcomes.length, accepted + 1);
   });
@@ -258,27 +260,27 @@ describe("a store that cannot keep up", () => {
     const slow = await slowStore(storeMemory);
     const { store } = slow;
     const checkpoints = { dirtyRows: 10, logBytes: 1e9, intervalMs: 1e9 };
-    await using rig = await PartitionRig.open({ store, storeMemory, checkpoints });
+    await using harness = await PartitionHarness.open({ store, storeMemory, checkpoints });
     slow.hold();
-    const outcomes = rig.propose([rig.invoke({ startAt: START_TIME + 5_000 })]);
+    const outcomes = harness.propose([harness.invoke({ startAt: START_TIME + 5_000 })]);
     await turns();
-    const bodies = Array.from({ length: 1_500 }, () => rig.invoke());
+    const bodies = Array.from({ length: 1_500 }, () => harness.invoke());
     for (const [index, body] of bodies.entries()) {
-      rig.propose([body], outcomes);
+      harness.propose([body], outcomes);
       if (index % 20 === 0) await turns();
     }
     await turns();
     const accepted = outcomes.length;
     assert.ok(accepted >= 1_000 && accepted < 1_100, `${accepted}`);
-    const proposed = rig.processor.propose(rig.invoke());
-    rig.performed.length = 0;
-    await rig.advance(10_000);
-    assert.deepEqual([rig.performed, outcomes.length], [[], accepted]);
+    const proposed = harness.processor.propose(harness.invoke());
+    harness.performed.length = 0;
+    await harness.advance(10_000);
+    assert.deepEqual([harness.performed, outcomes.length], [[], accepted]);
 
     let refusal: unknown;
     for (let i = 0; i < 10_000 && refusal === undefined; i++) {
       try {
-        rig.propose([rig.invoke()], outcomes);
+        harness.propose([harness.invoke()], outcomes);
       } catch (error) {
         refusal = error;
       }
@@ -288,7 +290,7 @@ describe("a store that cannot keep up", () => {
     assert.match(refusal.message, /the store cannot keep up/);
 
     slow.release();
-    await rig.advance(5_000);
+    await harness.advance(5_000);
     await turns(200);
     assert.equal((await proposed).ok, true);
     assert.ok(outcomes.length > 10_000, `${outcomes.length}`);
@@ -297,22 +299,22 @@ describe("a store that cannot keep up", () => {
       bodies.map(({ id }) => id),
     );
     const first = outcomes[0]?.ok === true ? outcomes[0].detail?.id : undefined;
-    assert.ok(rig.performed.some((effect) => effect.kind === "start-attempt" && effect.id === first));
+    assert.ok(harness.performed.some((effect) => effect.kind === "start-attempt" && effect.id === first));
   });
 
   it("leaves nobody without an answer when the process goes on without the partition", async () => {
     const slow = await slowStore(new StoreMemory());
     const checkpoints = { dirtyRows: 10, logBytes: 1e9, intervalMs: 1e9 };
-    const rig = await PartitionRig.open({ store: slow.store, checkpoints });
+    const harness = await PartitionHarness.open({ store: slow.store, checkpoints });
     slow.hold();
     const outcomes: Outcome[] = [];
     for (let count = 0; count < 1_500; count++) {
-      rig.propose([rig.invoke()], outcomes);
+      harness.propose([harness.invoke()], outcomes);
       if (count % 20 === 0) await turns();
     }
     assert.ok(outcomes.length < 1_500);
-    rig.processor.dismiss();
-    rig.processor.abandon();
+    harness.processor.dismiss();
+    harness.processor.abandon();
     assert.equal(outcomes.length, 1_500);
     slow.release();
   });
@@ -321,16 +323,16 @@ describe("a store that cannot keep up", () => {
     const slow = await slowStore(new StoreMemory());
     const { store } = slow;
     const checkpoints = { dirtyRows: 10, logBytes: 1e9, intervalMs: 1e9 };
-    const rig = await PartitionRig.open({ store, checkpoints });
+    const harness = await PartitionHarness.open({ store, checkpoints });
     slow.hold();
     const outcomes: Outcome[] = [];
     for (let i = 0; i < 1_500; i++) {
-      rig.propose([rig.invoke()], outcomes);
+      harness.propose([harness.invoke()], outcomes);
       if (i % 20 === 0) await turns();
     }
     await turns();
     assert.ok(outcomes.length < 1_500);
-    const closed = rig.processor.close();
+    const closed = harness.processor.close();
     await turns();
     assert.equal(outcomes.length, 1_500);
     slow.release();
@@ -340,26 +342,26 @@ describe("a store that cannot keep up", () => {
 
 describe("closing", () => {
   it("lets what was accepted become durable, and refuses what comes later", async () => {
-    const rig = await PartitionRig.open();
-    rig.log.isHeld = true;
-    const body = rig.invoke();
-    const outcomes = rig.propose([body]);
-    const closed = rig.processor.close();
-    assert.throws(() => rig.propose([rig.invoke()]), { code: "shutting-down" });
+    const harness = await PartitionHarness.open();
+    harness.log.isHeld = true;
+    const body = harness.invoke();
+    const outcomes = harness.propose([body]);
+    const closed = harness.processor.close();
+    assert.throws(() => harness.propose([harness.invoke()]), { code: "shutting-down" });
     await turns();
-    rig.log.release();
+    harness.log.release();
     await closed;
     assert.deepEqual(outcomes, [OK_CREATED(body.id)]);
   });
 
   it("drops what is not durable when it is abandoned, as a crash would", async () => {
-    const rig = await PartitionRig.open();
-    rig.log.isHeld = true;
-    const outcomes = rig.propose([rig.invoke()]);
+    const harness = await PartitionHarness.open();
+    harness.log.isHeld = true;
+    const outcomes = harness.propose([harness.invoke()]);
     await turns();
-    rig.processor.abandon();
-    rig.log.release();
+    harness.processor.abandon();
+    harness.log.release();
     await turns(10);
-    assert.deepEqual([outcomes, rig.performed, rig.failures], [[], [], []]);
+    assert.deepEqual([outcomes, harness.performed, harness.failures], [[], [], []]);
   });
 });

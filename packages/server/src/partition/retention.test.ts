@@ -8,7 +8,7 @@ import { MemoryStore, type RowWrite } from "@holdfast/storage";
 import { VirtualClock } from "../base/virtual-clock.ts";
 import { createTestEngine, TestEngine } from "../embedded/test-engine.ts";
 import { Retention } from "./retention.ts";
-import { turns } from "./testing/partition-rig.ts";
+import { turns } from "./testing/partition-harness.ts";
 
 const work = service("work", {
   go: async (ctx, size: number) => ctx.run("make", () => "x".repeat(size)),

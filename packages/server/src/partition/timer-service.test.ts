@@ -5,7 +5,7 @@ import { timerDue } from "@holdfast/engine";
 import fc from "fast-check";
 
 import { VirtualClock } from "../base/virtual-clock.ts";
-import { PartitionRig, START_TIME, turns } from "./testing/partition-rig.ts";
+import { PartitionHarness, START_TIME, turns } from "./testing/partition-harness.ts";
 import { TimerService } from "./timer-service.ts";
 
 const START = 1_000_000;
@@ -222,11 +222,11 @@ describe("the timer service", () => {
 
 describe("timers of a partition", () => {
   it("start more delayed invocations than the window holds, once each and none early, across a restart", async () => {
-    const crashed = await PartitionRig.open({ timerWindow: 5 });
+    const crashed = await PartitionHarness.open({ timerWindow: 5 });
     const bodies = Array.from({ length: 60 }, (_, i) =>
       crashed.invoke({ startAt: START_TIME + 1 + ((i * 37) % 60) }),
     );
-    const started = ({ performed }: PartitionRig): string[] =>
+    const started = ({ performed }: PartitionHarness): string[] =>
       performed.flatMap((effect) =>
         effect.kind === "start-attempt" && effect.attempt === 1 ? [effect.id] : [],
       );
@@ -234,20 +234,20 @@ describe("timers of a partition", () => {
     crashed.propose(bodies);
     await crashed.advance(30);
     assert.deepEqual(started(crashed), inDueOrder.slice(0, 30));
-    await using rig = await crashed.reopen({ timerWindow: 5 });
-    await rig.advance(30);
-    assert.deepEqual(started(rig), inDueOrder.slice(30));
+    await using harness = await crashed.reopen({ timerWindow: 5 });
+    await harness.advance(30);
+    assert.deepEqual(started(harness), inDueOrder.slice(30));
   });
 
   it("fire after their time when the clock is set back between two lives", async () => {
-    const crashed = await PartitionRig.open();
+    const crashed = await PartitionHarness.open();
     const body = crashed.invoke({ startAt: START_TIME + 10_000 });
     crashed.propose([body]);
     await turns();
-    await using rig = await crashed.reopen({ clock: new VirtualClock(START_TIME - HOUR) });
-    await rig.advance(9_999);
-    assert.equal(rig.status(body.id), "scheduled");
-    await rig.advance(1);
-    assert.equal(rig.status(body.id), "running");
+    await using harness = await crashed.reopen({ clock: new VirtualClock(START_TIME - HOUR) });
+    await harness.advance(9_999);
+    assert.equal(harness.status(body.id), "scheduled");
+    await harness.advance(1);
+    assert.equal(harness.status(body.id), "running");
   });
 });

@@ -7,12 +7,12 @@ import { after, describe, it } from "node:test";
 
 import { service } from "@holdfast/sdk";
 
-import { QueryRig, type Row } from "./testing/query-rig.ts";
+import { QueryHarness, type Row } from "./testing/query-harness.ts";
 
 const greeter = service("greeter", { greet: async (_ctx, name: string) => `hello ${name}` });
 
-const rig = await QueryRig.start({ after }, [greeter]);
-await rig.call("/greeter/greet", "Ada");
+const harness = await QueryHarness.start({ after }, [greeter]);
+await harness.call("/greeter/greet", "Ada");
 
 describe("what changes something, or reaches beyond the views", () => {
   const REFUSED: ReadonlyArray<readonly [sql: string, why: RegExp]> = [
@@ -67,18 +67,18 @@ describe("what changes something, or reaches beyond the views", () => {
   ];
   for (const [sql, why] of REFUSED) {
     it(`is refused: ${sql.replaceAll("\n", " ")}`, async () => {
-      const { code, error, message } = await rig.refusal(sql);
+      const { code, error, message } = await harness.refusal(sql);
       assert.deepEqual([code, error], [400, "query-invalid"], message);
       assert.match(message, why);
     });
   }
 
   it("changes no byte of the store", async () => {
-    await rig.server.engine.checkpoint();
-    const file = join(rig.directory, "checkpoint.db");
+    await harness.server.engine.checkpoint();
+    const file = join(harness.directory, "checkpoint.db");
     const found = readFileSync(file);
-    for (const [sql] of REFUSED) await rig.refusal(sql);
-    await rig.rows("SELECT * FROM sys_journal");
+    for (const [sql] of REFUSED) await harness.refusal(sql);
+    await harness.rows("SELECT * FROM sys_journal");
     assert.ok(readFileSync(file).equals(found));
   });
 });
@@ -86,11 +86,11 @@ describe("what changes something, or reaches beyond the views", () => {
 describe("a statement that is too large", () => {
   it("is refused before it runs", async () => {
     const nested = `SELECT ${"(".repeat(5_000)}1${")".repeat(5_000)}`;
-    assert.equal((await rig.refusal(nested))["error"], "query-invalid");
-    const long = await rig.post({ query: "SELECT ?", parameters: ["x".repeat(100_000)] });
+    assert.equal((await harness.refusal(nested))["error"], "query-invalid");
+    const long = await harness.post({ query: "SELECT ?", parameters: ["x".repeat(100_000)] });
     assert.match(((await long.json()) as Row)["message"], /longer than 100000 characters/);
     const wide = `SELECT ${"1,".repeat(2_000)}1`;
-    assert.match((await rig.refusal(wide))["message"], /too many columns/);
+    assert.match((await harness.refusal(wide))["message"], /too many columns/);
   });
 
   it("is refused without being repeated", async () => {
@@ -101,7 +101,7 @@ describe("a statement that is too large", () => {
       `SELECT ${name}()`,
       `SELECT 1 ${name} ${name}`,
     ]) {
-      const { message } = await rig.refusal(sql);
+      const { message } = await harness.refusal(sql);
       assert.ok(message.length < 2_000, `${sql.slice(0, 20)}: ${message.length} characters`);
     }
   });

@@ -5,7 +5,7 @@ import { after, describe, it } from "node:test";
 
 import { service } from "@holdfast/sdk";
 
-import { QueryRig } from "./testing/query-rig.ts";
+import { QueryHarness } from "./testing/query-harness.ts";
 
 const greeter = service("greeter", { greet: async (_ctx, name: string) => `hello ${name}` });
 
@@ -20,8 +20,8 @@ const limits = {
   "query.waitingMax": 2,
 };
 
-const rig = await QueryRig.start({ after }, [greeter], limits);
-await rig.call("/greeter/greet", "Ada");
+const harness = await QueryHarness.start({ after }, [greeter], limits);
+await harness.call("/greeter/greet", "Ada");
 
 /** Numbers without an end, and without anything that calls back. */
 const ENDLESS = "WITH RECURSIVE n(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n)";
@@ -37,19 +37,19 @@ describe("what would take too much", () => {
   for (const sql of TOO_LONG) {
     it(`is ended in time, and the engine serves meanwhile: ${sql.slice(0, 60)}…`, async () => {
       const began = performance.now();
-      const refused = rig.refusal(sql);
+      const refused = harness.refusal(sql);
       let calls = 0;
       let isOver = false;
       void refused.then(() => (isOver = true));
       while (!isOver) {
-        assert.equal(await rig.call("/greeter/greet", "Bo"), "hello Bo");
+        assert.equal(await harness.call("/greeter/greet", "Bo"), "hello Bo");
         calls += 1;
       }
       const { error, message } = await refused;
       assert.equal(error, "query-limit-exceeded", message);
       assert.match(message, /query\.timeLimit of 1500/);
       assert.ok(calls > 5, `${calls} calls were served in ${performance.now() - began} ms`);
-      assert.deepEqual(await rig.rows("SELECT 1 AS one"), [{ one: 1 }]);
+      assert.deepEqual(await harness.rows("SELECT 1 AS one"), [{ one: 1 }]);
     });
   }
 
@@ -68,7 +68,7 @@ describe("what would take too much", () => {
   ];
   for (const [sql, limit] of TOO_LARGE) {
     it(`is ended with the limit's name: ${sql.slice(sql.indexOf("SELECT x") + 1).slice(0, 60)}…`, async () => {
-      const { message } = await rig.refusal(sql);
+      const { message } = await harness.refusal(sql);
       assert.match(message, limit);
     });
   }
@@ -77,7 +77,7 @@ describe("what would take too much", () => {
 describe("queries of many", () => {
   it("wait for their turn, and more of them are refused", async () => {
     const slow = `${ENDLESS} SELECT count(*) FROM n`;
-    const answers = await Promise.all(Array.from({ length: 7 }, () => rig.refusal(slow)));
+    const answers = await Promise.all(Array.from({ length: 7 }, () => harness.refusal(slow)));
     const errors = answers.map(({ error }) => error as string);
     assert.equal(errors.filter((error) => error === "overloaded").length, 3);
     assert.equal(errors.filter((error) => error === "query-limit-exceeded").length, 4);
@@ -86,7 +86,7 @@ describe("queries of many", () => {
 });
 
 it("the server ends a query when its client disconnects", async (t) => {
-  const own = await QueryRig.start(t, [], { "query.timeLimit": "1h", "query.runningMax": 1 });
+  const own = await QueryHarness.start(t, [], { "query.timeLimit": "1h", "query.runningMax": 1 });
   const asked = new AbortController();
   const gone = fetch(`${own.server.adminUrl}/query`, {
     method: "POST",

@@ -6,10 +6,10 @@ import { after, describe, it } from "node:test";
 import { CANCEL_SIGNAL } from "@holdfast/protocol";
 import { tableFromIPC } from "@uwdata/flechette";
 
-import type { Row } from "./testing/query-rig.ts";
+import type { Row } from "./testing/query-harness.ts";
 import { startWorld } from "./testing/query-world.ts";
 
-const { rig, ids } = await startWorld({ after });
+const { harness, ids } = await startWorld({ after });
 
 type FailedOutput = {
   readonly Command: { readonly Output: { readonly result: { readonly Failure: Row } } };
@@ -18,7 +18,7 @@ type FailedOutput = {
 const INSTANT = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
 
 async function one(query: string): Promise<Row> {
-  const rows = await rig.rows(query);
+  const rows = await harness.rows(query);
   assert.equal(rows.length, 1, `${query}: ${JSON.stringify(rows)}`);
   return rows[0] ?? {};
 }
@@ -29,7 +29,7 @@ function invocation(id: string, columns = "*"): Promise<Row> {
 
 describe("sys_invocation", () => {
   it("calls statuses as Restate does", async () => {
-    const rows = await rig.rows("SELECT id, status FROM sys_invocation");
+    const rows = await harness.rows("SELECT id, status FROM sys_invocation");
     const statuses = new Map(rows.map((row) => [row["id"], row["status"]]));
     const expected = {
       success: "completed",
@@ -46,7 +46,7 @@ describe("sys_invocation", () => {
   });
 
   it("can be searched by each of them, in every way", async () => {
-    const all = await rig.rows("SELECT id, status FROM sys_invocation");
+    const all = await harness.rows("SELECT id, status FROM sys_invocation");
     const idsOf = (rows: Row[]): string[] => rows.map((row) => String(row["id"])).toSorted();
     for (const status of new Set(all.map((row) => String(row["status"])))) {
       const expected = idsOf(all.filter((row) => row["status"] === status));
@@ -55,11 +55,11 @@ describe("sys_invocation", () => {
         ["SELECT id FROM sys_invocation WHERE status = ? ORDER BY modified_at DESC LIMIT 100", [status]],
         [`SELECT id FROM sys_invocation WHERE upper(status) = '${status.toUpperCase()}'`, []],
       ] as const)
-        assert.deepEqual(idsOf(await rig.rows(query, parameters)), expected, query);
+        assert.deepEqual(idsOf(await harness.rows(query, parameters)), expected, query);
     }
-    const raw = await rig.rows("SELECT status, count(*) AS n FROM sys_invocation_status GROUP BY status");
+    const raw = await harness.rows("SELECT status, count(*) AS n FROM sys_invocation_status GROUP BY status");
     for (const { status, n } of raw) {
-      const found = await rig.rows(`SELECT id FROM sys_invocation_status WHERE status = '${status}'`);
+      const found = await harness.rows(`SELECT id FROM sys_invocation_status WHERE status = '${status}'`);
       assert.equal(found.length, n, status);
     }
   });
@@ -117,7 +117,7 @@ describe("sys_invocation", () => {
 
 describe("the two views that it is made of", () => {
   it("have the raw statuses, and what is about attempts", async () => {
-    const rows = await rig.rows(
+    const rows = await harness.rows(
       "SELECT s.id, status, in_flight FROM sys_invocation_status s LEFT JOIN sys_invocation_state a ON a.id = s.id",
     );
     const found = (id: string): unknown[] => {
@@ -131,9 +131,9 @@ describe("the two views that it is made of", () => {
   });
 
   it("have the partition key with all of its digits", async () => {
-    const { tables } = rig.server.engine;
+    const { tables } = harness.server.engine;
     assert.ok(tables.invocations.get(ids.success));
-    const response = await rig.post({ query: "SELECT id, partition_key FROM sys_invocation_status" });
+    const response = await harness.post({ query: "SELECT id, partition_key FROM sys_invocation_status" });
     const text = await response.text();
     const keys = [...text.matchAll(/"partition_key":(\d+)/g)].map(([, digits = ""]) => BigInt(digits));
     assert.equal(keys.length, JSON.parse(text).rows.length);
@@ -143,7 +143,7 @@ describe("the two views that it is made of", () => {
 
 describe("sys_journal", () => {
   it("has an entry a row, each completion behind its command", async () => {
-    const rows = await rig.rows(
+    const rows = await harness.rows(
       `SELECT index, entry_type, name, completed FROM sys_journal WHERE id = '${ids.success}' ORDER BY index`,
     );
     assert.deepEqual(rows, [
@@ -248,7 +248,7 @@ describe("sys_journal_events", () => {
 
 describe("what belongs to keys", () => {
   it("is in state, as text and as bytes", async () => {
-    const rows = await rig.rows(
+    const rows = await harness.rows(
       "SELECT service_name, service_key, key, value_utf8, value, value_length FROM state ORDER BY key",
     );
     const note = Buffer.from('"ünï"');
@@ -273,7 +273,9 @@ describe("what belongs to keys", () => {
   });
 
   it("is in sys_keyed_service_status and sys_inbox: who holds the lock, and who waits for it", async () => {
-    const holders = await rig.rows("SELECT * FROM sys_keyed_service_status WHERE service_name = 'counter'");
+    const holders = await harness.rows(
+      "SELECT * FROM sys_keyed_service_status WHERE service_name = 'counter'",
+    );
     assert.deepEqual(
       holders.map((row) => [row["service_key"], row["invocation_id"]]),
       [["k", ids.holding]],
@@ -291,12 +293,12 @@ describe("what belongs to keys", () => {
     const holder = await one(`SELECT running_at FROM sys_invocation WHERE id = '${ids.holding}'`);
     const isHeld = "acquired_by IS NOT NULL AND ((lock_name = 'counter/k' AND scope IS NULL))";
     assert.deepEqual(
-      await rig.rows(`SELECT lock_name, scope, acquired_by, acquired_at FROM sys_locks WHERE ${isHeld}`),
+      await harness.rows(`SELECT lock_name, scope, acquired_by, acquired_at FROM sys_locks WHERE ${isHeld}`),
       [{ lock_name: "counter/k", acquired_by: ids.holding, acquired_at: holder["running_at"] }],
     );
     assert.deepEqual(
-      await rig.rows("SELECT partition_key FROM sys_locks WHERE lock_name = 'counter/k'"),
-      await rig.rows("SELECT partition_key FROM sys_keyed_service_status WHERE service_key = 'k'"),
+      await harness.rows("SELECT partition_key FROM sys_locks WHERE lock_name = 'counter/k'"),
+      await harness.rows("SELECT partition_key FROM sys_keyed_service_status WHERE service_key = 'k'"),
     );
   });
 
@@ -307,19 +309,20 @@ describe("what belongs to keys", () => {
       "SELECT v.id FROM sys_vqueues v WHERE v.id IN (SELECT m.id FROM sys_vqueue_meta m WHERE m.is_active = true)",
       "SELECT s.status, h.stage FROM sys_scheduler s LEFT JOIN sys_vqueue_entry_status h ON h.vqueue_id = s.id",
     ])
-      assert.deepEqual(await rig.rows(query), [], query);
-    assert.deepEqual(await rig.rows("SELECT SUM(num_inbox) AS n, COUNT(*) AS queues FROM sys_vqueue_meta"), [
-      { queues: 0 },
-    ]);
+      assert.deepEqual(await harness.rows(query), [], query);
+    assert.deepEqual(
+      await harness.rows("SELECT SUM(num_inbox) AS n, COUNT(*) AS queues FROM sys_vqueue_meta"),
+      [{ queues: 0 }],
+    );
   });
 
   it("is in sys_promise, before and after it is settled", async () => {
     const query = "SELECT key, completed, completion_success_value_utf8 AS value FROM sys_promise";
-    assert.deepEqual(await rig.rows(query), [{ key: "decision", completed: false }]);
+    assert.deepEqual(await harness.rows(query), [{ key: "decision", completed: false }]);
     const path = "/services/approval/promises/a1/decision/resolve";
-    const response = await rig.post("granted", { accept: "*/*" }, path);
+    const response = await harness.post("granted", { accept: "*/*" }, path);
     assert.ok(response.ok, await response.text());
-    assert.deepEqual(await rig.rows(query), [{ key: "decision", completed: true, value: '"granted"' }]);
+    assert.deepEqual(await harness.rows(query), [{ key: "decision", completed: true, value: '"granted"' }]);
   });
 });
 
@@ -328,7 +331,7 @@ describe("sys_deployment and sys_service", () => {
     const deployment = await one("SELECT * FROM sys_deployment");
     assert.deepEqual(deployment["services"].toSorted(), ["approval", "counter", "flow"]);
     assert.equal(deployment["ty"], "in_process");
-    const services = await rig.rows(
+    const services = await harness.rows(
       "SELECT name, ty, public, revision, deployment_id FROM sys_service ORDER BY name",
     );
     assert.deepEqual(
@@ -346,8 +349,8 @@ describe("sys_deployment and sys_service", () => {
 
 describe("the language", () => {
   it("is what Restate's clients use of theirs", async () => {
-    assert.ok((await rig.rows("show tables")).some((row) => row["table_name"] === "sys_invocation"));
-    const described = await rig.rows("DESCRIBE sys_inbox");
+    assert.ok((await harness.rows("show tables")).some((row) => row["table_name"] === "sys_invocation"));
+    const described = await harness.rows("DESCRIBE sys_inbox");
     assert.deepEqual(described[0], {
       table_catalog: "restate",
       table_schema: "public",
@@ -359,8 +362,8 @@ describe("the language", () => {
       description: "hash of the key; for Restate's tools",
     });
     const qualified = "SELECT count(*) AS n FROM restate.public.sys_invocation WHERE target_service_name = ?";
-    assert.deepEqual(await rig.rows(qualified, ["nobody"]), [{ n: 0 }]);
-    const counts = await rig.rows(
+    assert.deepEqual(await harness.rows(qualified, ["nobody"]), [{ n: 0 }]);
+    const counts = await harness.rows(
       "SELECT status, count(1) AS n FROM sys_invocation GROUP BY status ORDER BY n DESC",
     );
     assert.equal(counts[0]?.["status"], "completed");
@@ -411,7 +414,7 @@ describe("the language", () => {
   });
 
   it("answers what Restate's command line asks for lists and descriptions", async () => {
-    const [row] = await rig.rows(`
+    const [row] = await harness.rows(`
       SELECT inv.id, inv.retry_count AS num_retries, dp.id IS NOT NULL AS pinned_deployment_exists
       FROM sys_invocation inv LEFT JOIN sys_deployment dp ON dp.id = inv.pinned_deployment_id
       WHERE status IN ('paused','backing-off') AND inv.id IN ('${ids.backingOff}') ORDER BY inv.created_at DESC, inv.id`);
@@ -420,12 +423,12 @@ describe("the language", () => {
       SELECT COUNT(*) FROM information_schema.columns
       WHERE table_name = 'sys_journal' AND column_name IN ('version', 'entry_json', 'appended_at')`);
     assert.deepEqual(known, { "COUNT(*)": 3 });
-    const entries = await rig.rows(`
+    const entries = await harness.rows(`
       SELECT sj.index, sj.version FROM sys_journal sj WHERE sj.id = '${ids.success}' ORDER BY index DESC LIMIT 100`);
     assert.deepEqual(entries[0], { index: 5, version: 2 });
     const state =
       "select key, value from state where service_name = 'counter' and service_key = 'forwarded' ;";
-    assert.equal((await rig.rows(state)).length, 2);
+    assert.equal((await harness.rows(state)).length, 2);
     const counted = await one(
       "SELECT COUNT(1) FROM (SELECT * FROM sys_invocation inv LIMIT 50000) WHERE status != 'completed'",
     );
@@ -436,7 +439,7 @@ describe("the language", () => {
   });
 
   it("has the first of a group beside the first of a window", async () => {
-    const rows = await rig.rows(`
+    const rows = await harness.rows(`
       WITH t(kind, at, value) AS (VALUES ('a', 2, 'later'), ('a', 1, 'first'), ('b', 1, NULL), ('b', 2, 'second'))
       SELECT kind, FIRST_VALUE(value ORDER BY (at) ASC) AS oldest, count(*) AS n,
         first_value(kind) OVER (ORDER BY kind) AS windowed FROM t GROUP BY kind ORDER BY kind`);
@@ -447,7 +450,7 @@ describe("the language", () => {
   });
 
   it("joins what the hooks of Restate's tests join", async () => {
-    const rows = await rig.rows(`
+    const rows = await harness.rows(`
       SELECT i.id, i.status, j.entry_json, e.event_json FROM sys_invocation i
       LEFT JOIN sys_journal j ON j.id = i.id AND j.entry_type = 'Command: Output'
       LEFT JOIN sys_journal_events e ON e.id = i.id
@@ -464,15 +467,15 @@ describe("the language", () => {
 
 describe("a statement that cannot be run", () => {
   it("is answered with what would have been right", async () => {
-    const column = await rig.refusal("SELECT statuz FROM sys_invocation");
+    const column = await harness.refusal("SELECT statuz FROM sys_invocation");
     assert.equal(column["error"], "query-invalid");
     assert.match(column["message"], /there is no column "statuz"/);
     assert.match(column["hint"], /Did you mean "status"\?.*target_service_name/);
-    const table = await rig.refusal("SELECT * FROM sys_invocations");
+    const table = await harness.refusal("SELECT * FROM sys_invocations");
     assert.match(table["hint"], /Did you mean "sys_invocation"\?/);
-    assert.match((await rig.refusal("SELECT FROM"))["message"], /syntax error/);
-    assert.match((await rig.refusal("SELECT ago('soon')"))["message"], /"soon" is not a length of time/);
-    assert.equal((await rig.post({})).status, 400);
+    assert.match((await harness.refusal("SELECT FROM"))["message"], /syntax error/);
+    assert.match((await harness.refusal("SELECT ago('soon')"))["message"], /"soon" is not a length of time/);
+    assert.equal((await harness.post({})).status, 400);
   });
 
   const mismatches: ReadonlyArray<readonly [query: string, parameters: readonly unknown[], reason: RegExp]> =
@@ -485,7 +488,7 @@ describe("a statement that cannot be run", () => {
     ];
   for (const [query, parameters, reason] of mismatches) {
     it(`is ${query} with ${parameters.length} parameters`, async () => {
-      const response = await rig.post({ query, parameters });
+      const response = await harness.post({ query, parameters });
       const { error, message } = (await response.json()) as Row;
       assert.deepEqual([response.status, error], [400, "query-invalid"]);
       assert.match(message, reason);
@@ -499,7 +502,7 @@ describe("an answer", () => {
 
   it("is an Arrow stream for whoever does not ask for exactly JSON, under every version of the path", async () => {
     for (const path of ["/query", "/v2/query", "/v3/query", "/v4/query", "/v5/query"]) {
-      const response = await rig.post({ query: where() }, { accept: "application/json, */*" }, path);
+      const response = await harness.post({ query: where() }, { accept: "application/json, */*" }, path);
       assert.equal(response.status, 200, path);
       assert.equal(response.headers.get("content-type"), "application/vnd.apache.arrow.stream");
       const table = tableFromIPC(new Uint8Array(await response.arrayBuffer()), { useDate: true });
@@ -512,17 +515,17 @@ describe("an answer", () => {
   });
 
   it("is an object a row as JSON, and a list a row as a table", async () => {
-    const json = await rig.post({ query: where() });
+    const json = await harness.post({ query: where() });
     assert.equal(json.headers.get("content-type"), "application/json");
     assert.equal(((await json.json()) as { rows: Row[] }).rows[0]?.["id"], ids.suspended);
-    const table = await rig.post({ query: where() }, { accept: "application/vnd.holdfast.table+json" });
+    const table = await harness.post({ query: where() }, { accept: "application/vnd.holdfast.table+json" });
     const { columns, rows } = (await table.json()) as { columns: string[]; rows: unknown[][] };
     assert.deepEqual(columns, ["id", "created_at", "suspended_waiting_for_completions", "journal_size"]);
     assert.deepEqual([rows[0]?.[0], rows[0]?.[2]], [ids.suspended, [1]]);
   });
 
   it("has the columns also when there are no rows", async () => {
-    const response = await rig.post({ query: `${query} WHERE id = ''` }, { accept: "*/*" });
+    const response = await harness.post({ query: `${query} WHERE id = ''` }, { accept: "*/*" });
     const table = tableFromIPC(new Uint8Array(await response.arrayBuffer()));
     assert.deepEqual(
       [table.numRows, table.names],
@@ -531,11 +534,11 @@ describe("an answer", () => {
   });
 
   it("passes through what JSON has no sign for, and names that every object has", async () => {
-    const rows = await rig.rows(
+    const rows = await harness.rows(
       "SELECT 1e999 AS endless, '\u0001\"' AS odd, 9007199254740993 AS large, 1 AS __proto__",
     );
     assert.deepEqual(Object.keys(rows[0] ?? {}), ["odd", "large", "__proto__"]);
-    const response = await rig.post({ query: "SELECT 9007199254740993 AS large" });
+    const response = await harness.post({ query: "SELECT 9007199254740993 AS large" });
     assert.equal(await response.text(), '{"rows":[{"large":9007199254740993}]}');
   });
 });
@@ -543,7 +546,7 @@ describe("an answer", () => {
 describe("freshness", () => {
   it("is that of the query: what a call has done is in the very next one", async () => {
     for (const name of ["a", "b", "c", "d", "e"]) {
-      const id = await rig.send("/flow/later", name, "?delay=1h");
+      const id = await harness.send("/flow/later", name, "?delay=1h");
       assert.equal((await invocation(id, "status"))["status"], "scheduled");
     }
   });

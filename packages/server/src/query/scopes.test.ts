@@ -6,7 +6,7 @@ import { before, describe, it, after } from "node:test";
 import { object, service, workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { QueryRig, type Row } from "./testing/query-rig.ts";
+import { QueryHarness, type Row } from "./testing/query-harness.ts";
 
 const forever = new Promise<string>(() => undefined);
 
@@ -27,15 +27,17 @@ const approval = workflow(
   {},
 );
 
-const rig = await QueryRig.start({ after }, [work, cart, approval], { "session.inactivityTimeout": "50ms" });
+const harness = await QueryHarness.start({ after }, [work, cart, approval], {
+  "session.inactivityTimeout": "50ms",
+});
 const ids: Record<string, string> = {};
 
 const send = async (scope: string, path: string, input: unknown = null): Promise<string> =>
-  ((await rig.call(`/restate/scope/${scope}/send${path}`, input)) as { readonly invocationId: string })
+  ((await harness.call(`/restate/scope/${scope}/send${path}`, input)) as { readonly invocationId: string })
     .invocationId;
 
 const admin = async (method: string, path: string, body?: unknown): Promise<Row> => {
-  const response = await fetch(rig.server.adminUrl + path, {
+  const response = await fetch(harness.server.adminUrl + path, {
     method,
     headers: { "content-type": "application/json" },
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
@@ -50,21 +52,21 @@ before(async () => {
   await admin("PUT", "/limits/rules", { pattern: "s/*", concurrency: 5 });
   await admin("PUT", "/limits/rules", { pattern: "old", disabled: true });
   const begun = await send("s", "/work/ask?limit-key=a/b");
-  await rig.until(begun, "suspended");
+  await harness.until(begun, "suspended");
   const running = await send("s", "/work/hang?limit-key=c");
-  await rig.until(running, "running");
+  await harness.until(running, "running");
   const { waitingFor } = await admin("GET", `/invocations/${begun}`);
-  await rig.call(`/restate/awakeables/${waitingFor[0].awakeableId}/resolve`, "yes");
-  await rig.until(begun, "ready");
+  await harness.call(`/restate/awakeables/${waitingFor[0].awakeableId}/resolve`, "yes");
+  await harness.until(begun, "ready");
   const fresh = await send("s", "/work/hang");
   const [stored, holding, queued] = [
     await send("t", "/cart/ada/add", "tea"),
     await send("t", "/cart/bob/hold"),
     await send("t", "/cart/bob/add", "milk"),
   ];
-  await rig.until(stored, "completed");
+  await harness.until(stored, "completed");
   const waiting = await send("t", "/approval/w/run");
-  await rig.until(waiting, "suspended");
+  await harness.until(waiting, "suspended");
   Object.assign(ids, { begun, running, fresh, holding, queued });
 });
 
@@ -72,7 +74,7 @@ describe("an invocation under a scope", () => {
   it("is pending until it has begun, and ready when it waits for room afterwards", async () => {
     const named = `id IN ('${ids["begun"]}', '${ids["running"]}', '${ids["fresh"]}')`;
     const statusOf = async (view: string, where = named): Promise<Row> => {
-      const rows = await rig.rows(`SELECT id, status FROM ${view} WHERE ${where}`);
+      const rows = await harness.rows(`SELECT id, status FROM ${view} WHERE ${where}`);
       return Object.fromEntries(rows.map(({ id, status }) => [id, status]));
     };
     const { begun = "", running = "", fresh = "", queued = "" } = ids;
@@ -101,7 +103,7 @@ describe("an invocation under a scope", () => {
   it("says what it waits for as lists do", async () => {
     const { begun = "", queued = "", holding = "" } = ids;
     const sentenceOf = async (id) => {
-      const [row] = await rig.rows(`SELECT waiting_for FROM sys_invocation WHERE id = '${id}'`);
+      const [row] = await harness.rows(`SELECT waiting_for FROM sys_invocation WHERE id = '${id}'`);
       return row?.["waiting_for"];
     };
     assert.match(String(await sentenceOf(begun)), /^first in the queue of rule `s` \(1 at once\)$/);
@@ -114,7 +116,7 @@ describe("an invocation under a scope", () => {
 
   it("has its scope and limit key", async () => {
     for (const view of ["sys_invocation", "sys_invocation_status"]) {
-      const rows = await rig.rows(
+      const rows = await harness.rows(
         `SELECT scope, limit_key, inboxed_at IS NOT NULL AS waits FROM ${view} WHERE scope = 's' ORDER BY limit_key`,
       );
       assert.deepEqual(rows, [
@@ -126,21 +128,21 @@ describe("an invocation under a scope", () => {
   });
 
   it("is in sys_inbox only where it waits for a lock", async () => {
-    assert.deepEqual(await rig.rows("SELECT id, service_name, service_key FROM sys_inbox"), [
+    assert.deepEqual(await harness.rows("SELECT id, service_name, service_key FROM sys_inbox"), [
       { id: ids["queued"], service_name: "cart", service_key: "bob" },
     ]);
   });
 
   it("may hold a lock, state and promises of its scope", async () => {
     assert.deepEqual(
-      await rig.rows("SELECT scope, lock_name, acquired_by FROM sys_locks WHERE scope = 't'"),
+      await harness.rows("SELECT scope, lock_name, acquired_by FROM sys_locks WHERE scope = 't'"),
       [{ scope: "t", lock_name: "cart/bob", acquired_by: ids["holding"] }],
     );
     const state = "SELECT scope, service_name, service_key, key, value_utf8 FROM state WHERE scope = 't'";
-    assert.deepEqual(await rig.rows(state), [
+    assert.deepEqual(await harness.rows(state), [
       { scope: "t", service_name: "cart", service_key: "ada", key: "item", value_utf8: '"tea"' },
     ]);
-    assert.deepEqual(await rig.rows("SELECT scope, service_key, key FROM sys_promise"), [
+    assert.deepEqual(await harness.rows("SELECT scope, service_key, key FROM sys_promise"), [
       { scope: "t", service_key: "w", key: "decision" },
     ]);
   });
@@ -148,7 +150,7 @@ describe("an invocation under a scope", () => {
 
 describe("limits", () => {
   it("are in sys_rules", async () => {
-    const rows = await rig.rows("SELECT * FROM sys_rules ORDER BY pattern");
+    const rows = await harness.rows("SELECT * FROM sys_rules ORDER BY pattern");
     const { version, last_modified: modified } = rows[1] ?? {};
     assert.ok(version > 0 && Date.parse(modified) > 0);
     assert.deepEqual(
@@ -162,7 +164,7 @@ describe("limits", () => {
   });
 
   it("count who runs and waits in sys_user_limits, where anybody does", async () => {
-    const rows = await rig.rows("SELECT * FROM sys_user_limits WHERE scope = 's' ORDER BY l1, l2");
+    const rows = await harness.rows("SELECT * FROM sys_user_limits WHERE scope = 's' ORDER BY l1, l2");
     const scope = { partition_key: 0, scope: "s" };
     const part = { ...scope, concurrency_limit: 5, rule_pattern: "s/*" };
     assert.deepEqual(rows, [
@@ -180,7 +182,7 @@ describe("limits", () => {
       { ...part, l1: "c", level: "Level1", usage: 1, available: 4, num_waiters: 0 },
     ]);
     assert.deepEqual(
-      await rig.rows("SELECT scope, usage, num_waiters FROM sys_user_limits WHERE scope = 't'"),
+      await harness.rows("SELECT scope, usage, num_waiters FROM sys_user_limits WHERE scope = 't'"),
       [{ scope: "t", usage: 1, num_waiters: 0 }],
     );
   });
@@ -204,13 +206,13 @@ describe("state and promises under a scope", () => {
     await admin("DELETE", "/services/cart/state/ada?scope=t");
     assert.deepEqual((await admin("GET", "/services/cart/state/ada?scope=t"))["entries"], {});
     await admin("PUT", "/services/cart/state/ada?scope=t", { entries: { item: "tea" } });
-    const invalid = await fetch(`${rig.server.adminUrl}/services/cart/state/ada?scope=a%20b`);
+    const invalid = await fetch(`${harness.server.adminUrl}/services/cart/state/ada?scope=a%20b`);
     assert.deepEqual([invalid.status, ((await invalid.json()) as Row)["error"]], [400, "scope-invalid"]);
   });
 
   it("are replaced as Restate's tools do it", async () => {
     const body = { object_key: "eve", scope: "t", new_state: { n: [49] } };
-    const response = await rig.post(body, {}, "/services/cart/state");
+    const response = await harness.post(body, {}, "/services/cart/state");
     assert.equal(response.status, 202, await response.text());
     assert.deepEqual((await admin("GET", "/services/cart/state/eve?scope=t"))["entries"], { n: 1 });
     assert.equal((await admin("GET", "/services/cart/state/eve"))["version"], 0);
@@ -220,7 +222,7 @@ describe("state and promises under a scope", () => {
     const path = "/services/approval/promises/w";
     const [promise] = (await admin("GET", `${path}?scope=t`))["items"];
     assert.deepEqual([promise.scope, promise.status, promise.waiting.length], ["t", "pending", 1]);
-    assert.equal((await fetch(`${rig.server.adminUrl}${path}`)).status, 404);
+    assert.equal((await fetch(`${harness.server.adminUrl}${path}`)).status, 404);
     await admin("POST", `${path}/decision/resolve?scope=t`, "go");
     assert.equal((await admin("GET", `${path}/decision?scope=t`))["status"], "resolved");
   });

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { assertGenerated } from "@holdfast/testkit";
 
 import { sqlDocument } from "./sql-document.ts";
-import { QueryRig, type Row } from "./testing/query-rig.ts";
+import { QueryHarness, type Row } from "./testing/query-harness.ts";
 import { startWorld } from "./testing/query-world.ts";
 import { views } from "./views/views.ts";
 
@@ -13,12 +13,12 @@ test("docs/sql.md is what the views say", () => {
 });
 
 test("every column of every view can be read when there is nothing", async (t) => {
-  const rig = await QueryRig.start(t);
-  for (const { name } of views) assert.deepEqual(await rig.rows(`SELECT * FROM ${name}`), []);
+  const harness = await QueryHarness.start(t);
+  for (const { name } of views) assert.deepEqual(await harness.rows(`SELECT * FROM ${name}`), []);
 });
 
 test("every query of docs/sql.md finds what it is about", async (t) => {
-  const { rig, ids } = await startWorld(t);
+  const { harness, ids } = await startWorld(t);
   // What the examples ask for, by what this world has.
   const present = [
     ["ago('1h')", "now()"],
@@ -32,7 +32,7 @@ test("every query of docs/sql.md finds what it is about", async (t) => {
   assert.equal(examples.length, 8);
   const found: Row[][] = [];
   for (const [, query = ""] of examples)
-    found.push(await rig.rows(present.reduce((text, [from, to]) => text.replaceAll(from, to), query)));
+    found.push(await harness.rows(present.reduce((text, [from, to]) => text.replaceAll(from, to), query)));
   const [stuck = [], inputs = [], slow = [], failing = [], groups = [], locks = [], begun = [], state = []] =
     found;
   assert.deepEqual(

@@ -5,16 +5,16 @@ import { after, describe, it } from "node:test";
 
 import { service } from "@holdfast/sdk";
 
-import { QueryRig, type Row } from "./testing/query-rig.ts";
+import { QueryHarness, type Row } from "./testing/query-harness.ts";
 
 const mail = service("mail", { deliver: async () => "sent" });
 
-const rig = await QueryRig.start({ after }, [mail]);
-await rig.call("/mail/deliver");
-const [{ created_at: createdAt }] = await rig.rows("SELECT created_at FROM sys_invocation");
+const harness = await QueryHarness.start({ after }, [mail]);
+await harness.call("/mail/deliver");
+const [{ created_at: createdAt }] = await harness.rows("SELECT created_at FROM sys_invocation");
 
 async function count(condition: string, parameters: readonly string[] = []): Promise<Row[string]> {
-  const [row] = await rig.rows(
+  const [row] = await harness.rows(
     `SELECT count(*) AS n FROM sys_invocation AS i WHERE ${condition}`,
     parameters,
   );
@@ -57,7 +57,7 @@ describe("a time of the views", () => {
       const counts = conditions.map(
         ([condition]) => `SELECT count(*) AS n FROM sys_invocation AS i WHERE ${condition}`,
       );
-      const found = await rig.rows(counts.join(" UNION ALL "));
+      const found = await harness.rows(counts.join(" UNION ALL "));
       assert.deepEqual(
         found.map(({ n }, at) => [conditions[at][0], n]),
         conditions,
@@ -65,7 +65,7 @@ describe("a time of the views", () => {
     }
     assert.equal(await count("created_at > ? AND created_at < ?", [plain(earlier), plain(later)]), 1);
     const renamed = `SELECT begun FROM (SELECT created_at AS begun FROM sys_invocation) WHERE begun > '${plain(later)}'`;
-    assert.deepEqual(await rig.rows(renamed), []);
+    assert.deepEqual(await harness.rows(renamed), []);
   });
 
   it("compares with the present, with days and with other times", async () => {
@@ -91,7 +91,7 @@ describe("a time of the views", () => {
       ["'yesterday'", '"yesterday"'],
       ["'2026-13-45 10:00:00'", '"2026-13-45 10:00:00"'],
     ]) {
-      const { message, hint } = await rig.refusal(
+      const { message, hint } = await harness.refusal(
         `SELECT id FROM sys_invocation WHERE created_at > ${value}`,
       );
       assert.match(String(message), new RegExp(`it compares a time with ${shown}`));
@@ -100,7 +100,7 @@ describe("a time of the views", () => {
   });
 
   it("leaves the names of columns and the values of other columns as they are", async () => {
-    const [row = {}] = await rig.rows(
+    const [row = {}] = await harness.rows(
       "SELECT created_at > '2000-01-01 10:00:00', datetime('2000-01-01 10:00:00') AS text FROM sys_invocation",
     );
     assert.deepEqual(row, { "created_at > '2000-01-01 10:00:00'": true, text: "2000-01-01 10:00:00" });

@@ -3,17 +3,17 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
-import { AdminRig } from "../admin/testing/admin-rig.ts";
-import { IngressRig } from "../ingress/testing/ingress-rig.ts";
+import { AdminHarness } from "../admin/testing/admin-harness.ts";
+import { IngressHarness } from "../ingress/testing/ingress-harness.ts";
 
 const NAMES = ["__proto__", "constructor", "prototype", "toString", "hasOwnProperty"];
 const SCRIPT = "<script>alert(1)</script>";
 
-let ingress: IngressRig;
-let admin: AdminRig;
+let ingress: IngressHarness;
+let admin: AdminHarness;
 before(async () => {
-  ingress = await IngressRig.start();
-  admin = await AdminRig.start();
+  ingress = await IngressHarness.start();
+  admin = await AdminHarness.start();
 });
 after(async () => {
   await ingress.close();

@@ -10,7 +10,7 @@ import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 import { systemClock } from "../base/clock.ts";
 import { Holdfast } from "../embedded/holdfast.ts";
 import { LocalClient } from "../embedded/local-client.ts";
-import { Gate } from "../embedded/testing/semantics-rig.ts";
+import { Gate } from "../embedded/testing/semantics-harness.ts";
 import { inProcess, quickRetries, SessionWorld, settle } from "../invoker/testing/session-harness.ts";
 import { loadConfig } from "./config.ts";
 import { startServer } from "./server.ts";

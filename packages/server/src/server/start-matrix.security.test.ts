@@ -8,7 +8,7 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { send } from "../ingress/testing/ingress-rig.ts";
+import { send } from "../ingress/testing/ingress-harness.ts";
 import { loadConfig } from "./config.ts";
 import { startServer, type RunningServer } from "./server.ts";
 

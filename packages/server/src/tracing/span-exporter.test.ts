@@ -27,7 +27,7 @@ const span = (name: string): Span => ({
 });
 
 /** A collector that answers when it is told to. */
-class Rig {
+class Harness {
   readonly clock = new VirtualClock(1_000_000);
   readonly warnings: string[] = [];
   /** The names in each batch. */
@@ -68,51 +68,51 @@ class Rig {
 }
 
 test("spans wait for a second, or until there are many", async () => {
-  const rig = new Rig();
-  rig.add(2);
-  rig.pass(999);
-  assert.equal(rig.batches.length, 0);
-  rig.pass(1);
-  assert.deepEqual(rig.batches, [["0", "1"]]);
-  await rig.answer();
-  rig.add(BATCH_MAX);
-  assert.equal(rig.batches[1]?.length, BATCH_MAX);
+  const harness = new Harness();
+  harness.add(2);
+  harness.pass(999);
+  assert.equal(harness.batches.length, 0);
+  harness.pass(1);
+  assert.deepEqual(harness.batches, [["0", "1"]]);
+  await harness.answer();
+  harness.add(BATCH_MAX);
+  assert.equal(harness.batches[1]?.length, BATCH_MAX);
 });
 
 test("what comes while a request is under way goes with the next, at once if it is much", async () => {
-  const rig = new Rig();
-  rig.add(BATCH_MAX);
-  rig.add(BATCH_MAX + 1);
-  assert.equal(rig.batches.length, 1);
-  await rig.answer();
-  assert.equal(rig.batches[1]?.length, BATCH_MAX);
-  await rig.answer();
-  assert.equal(rig.batches.length, 2);
-  rig.pass(1_000);
-  assert.equal(rig.batches[2]?.length, 1);
+  const harness = new Harness();
+  harness.add(BATCH_MAX);
+  harness.add(BATCH_MAX + 1);
+  assert.equal(harness.batches.length, 1);
+  await harness.answer();
+  assert.equal(harness.batches[1]?.length, BATCH_MAX);
+  await harness.answer();
+  assert.equal(harness.batches.length, 2);
+  harness.pass(1_000);
+  assert.equal(harness.batches[2]?.length, 1);
 });
 
 test("a collector that fails is asked once in a second, and an operator told once in a minute", async () => {
-  const rig = new Rig();
-  rig.add(BATCH_MAX * 10);
+  const harness = new Harness();
+  harness.add(BATCH_MAX * 10);
   for (let second = 0; second < 3; second++) {
-    await rig.answer("not now");
-    assert.equal(rig.batches.length, second + 1);
-    rig.pass(1_000);
+    await harness.answer("not now");
+    assert.equal(harness.batches.length, second + 1);
+    harness.pass(1_000);
   }
-  assert.deepEqual(rig.warnings, ["500 spans for tracing.endpoint were lost: not now"]);
-  rig.pass(60_000);
-  await rig.answer("not now");
-  assert.deepEqual(rig.warnings.slice(1), ["1500 spans for tracing.endpoint were lost: not now"]);
+  assert.deepEqual(harness.warnings, ["500 spans for tracing.endpoint were lost: not now"]);
+  harness.pass(60_000);
+  await harness.answer("not now");
+  assert.deepEqual(harness.warnings.slice(1), ["1500 spans for tracing.endpoint were lost: not now"]);
 });
 
 test("more than may wait is dropped and counted", async () => {
-  const rig = new Rig();
-  rig.add(BATCH_MAX + WAITING_MAX + 7);
-  assert.equal(rig.warnings.length, 1);
-  const closing = rig.exporter.close();
-  for (let batch = 0; batch <= WAITING_MAX / BATCH_MAX; batch++) await rig.answer();
+  const harness = new Harness();
+  harness.add(BATCH_MAX + WAITING_MAX + 7);
+  assert.equal(harness.warnings.length, 1);
+  const closing = harness.exporter.close();
+  for (let batch = 0; batch <= WAITING_MAX / BATCH_MAX; batch++) await harness.answer();
   await closing;
-  assert.equal(rig.batches.flat().length, BATCH_MAX + WAITING_MAX);
-  assert.match(rig.warnings[1] ?? "", /^6 spans /);
+  assert.equal(harness.batches.flat().length, BATCH_MAX + WAITING_MAX);
+  assert.match(harness.warnings[1] ?? "", /^6 spans /);
 });

@@ -12,7 +12,7 @@ import { afterEach, describe, it } from "node:test";
 import { PLATFORM } from "../../images/inspect-image.ts";
 import { registryMissing, startRegistry } from "../../testing/docker-registry.ts";
 import { wanted } from "../builder.contract.ts";
-import { BASE, deleteStorages, openBuilder } from "../testing/builder-rig.ts";
+import { BASE, deleteStorages, openBuilder } from "../testing/builder-harness.ts";
 import { buildahVersion, FEATURES } from "./buildah-version.ts";
 
 const CURRENT = join(homedir(), ".cache/slipway/buildah/bin");

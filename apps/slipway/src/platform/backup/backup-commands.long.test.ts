@@ -19,7 +19,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { controlOf, TestData } from "../../testing/slipway-process.ts";
 import { FORMAT, packBackup } from "./backup-file.ts";
-import { attempt, command, serve, writeShop } from "./testing/backup-rig.ts";
+import { attempt, command, serve, writeShop } from "./testing/backup-harness.ts";
 
 function emptyBackup(schema = []) {
   const about = { format: FORMAT, time: new Date().toISOString(), dataDirectory: "/old", bytes: 0 };

@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { TestData } from "../../testing/slipway-process.ts";
-import { command, serve, writeShop } from "./testing/backup-rig.ts";
+import { command, serve, writeShop } from "./testing/backup-harness.ts";
 
 /** Notes that it has been reached, and waits until the test opens it. */
 function gate(folder, name) {

@@ -10,7 +10,7 @@ import { S3_MISSING, s3Program, S3Server } from "../../../test-servers/s3-server
 import { digestOf } from "../../images/manifests.ts";
 import { makeImage, pushImage } from "../../testing/made-images.ts";
 import { controlOf, TestData } from "../../testing/slipway-process.ts";
-import { command, serve, writeShop } from "./testing/backup-rig.ts";
+import { command, serve, writeShop } from "./testing/backup-harness.ts";
 
 const skip = lacksMariadb() ?? (s3Program() === undefined && S3_MISSING);
 

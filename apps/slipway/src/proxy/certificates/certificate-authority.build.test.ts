@@ -10,7 +10,7 @@ import { getCACertificates, setDefaultCACertificates } from "node:tls";
 
 import { Child, freePort, makeCertificate, runBuild, TemporaryDirectory } from "@holdfast/testkit";
 
-import { EdgeRig } from "../testing/edge-rig.ts";
+import { EdgeHarness } from "../testing/edge-harness.ts";
 import { CertificateAuthority, type AuthorityOptions } from "./certificate-authority.ts";
 import type { OrderError } from "./order-failures.ts";
 
@@ -43,7 +43,7 @@ it("an authority binds the account, asks the edge, and signs", async (t) => {
   if ((built.error as NodeJS.ErrnoException | undefined)?.code === "ENOENT") return t.skip("needs Go");
   assert.equal(built.status, 0, built.stderr);
 
-  await using rig = await EdgeRig.open();
+  await using harness = await EdgeHarness.open();
   const names = await openNameServer();
   const ours = makeCertificate({ names: ["127.0.0.1"] });
   const trusted = getCACertificates();
@@ -58,7 +58,7 @@ it("an authority binds the account, asks the edge, and signs", async (t) => {
     managementListenAddress: `127.0.0.1:${await freePort()}`,
     certificate: file("cert.pem", ours.cert),
     privateKey: file("key.pem", ours.key),
-    httpPort: rig.port,
+    httpPort: harness.port,
     tlsPort: 1,
     externalAccountBindingRequired: true,
     externalAccountMACKeys: { [binding.kid]: binding.hmacKey },
@@ -82,7 +82,7 @@ it("an authority binds the account, asks the edge, and signs", async (t) => {
       server: `https://127.0.0.1:${port}/dir`,
       email: "ann@shop.example",
       folder: folder.path,
-      answerChallenge: (token, answer) => rig.edge.answerChallenge(token, answer),
+      answerChallenge: (token, answer) => harness.edge.answerChallenge(token, answer),
     } satisfies AuthorityOptions;
     const wrong = { ...binding, hmacKey: randomBytes(32).toString("base64url") };
     for (const refused of [options, { ...options, binding: wrong }]) {

@@ -15,7 +15,7 @@ const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
 
 /** A renewer that looks as often as the test says, at the time that the test says. */
-class Rig {
+class Harness {
   readonly folder = new TemporaryDirectory();
   readonly orders: string[] = [];
   readonly warnings: string[] = [];
@@ -94,114 +94,118 @@ class Rig {
 }
 
 describe("certificates", () => {
-  let rig: Rig;
-  beforeEach(() => (rig = new Rig()));
-  afterEach(() => rig.close());
-  const hosts = (): readonly string[] => rig.served.map(({ host }) => host).toSorted();
+  let harness: Harness;
+  beforeEach(() => (harness = new Harness()));
+  afterEach(() => harness.close());
+  const hosts = (): readonly string[] => harness.served.map(({ host }) => host).toSorted();
 
   it("are ordered for what is public, and renewed 30 days before they expire", async () => {
-    await rig.open(["shop.localhost", "shop.example", "10.0.0.1", "www.shop.example"]);
-    await rig.after(0);
-    assert.deepEqual(rig.orders, ["shop.example", "www.shop.example"]);
+    await harness.open(["shop.localhost", "shop.example", "10.0.0.1", "www.shop.example"]);
+    await harness.after(0);
+    assert.deepEqual(harness.orders, ["shop.example", "www.shop.example"]);
     assert.deepEqual(hosts(), ["shop.example", "www.shop.example"]);
-    const own = join(rig.folder.path, "own");
+    const own = join(harness.folder.path, "own");
     for (const name of readdirSync(own)) assert.equal(statSync(join(own, name)).mode & 0o077, 0, name);
 
-    await rig.open(["shop.example"]);
-    await rig.after(59 * DAY_MS);
-    assert.equal(rig.orders.length, 2);
-    await rig.after(2 * DAY_MS);
-    assert.deepEqual(rig.orders.slice(2), ["shop.example"]);
+    await harness.open(["shop.example"]);
+    await harness.after(59 * DAY_MS);
+    assert.equal(harness.orders.length, 2);
+    await harness.after(2 * DAY_MS);
+    assert.deepEqual(harness.orders.slice(2), ["shop.example"]);
   });
 
   it("are ordered again after a failure, later each time, whether Slipway is restarted or not", async () => {
-    rig.failure = "The host name does not lead here";
-    await rig.open(["shop.example"]);
-    await rig.open(["shop.example"]);
-    await rig.after(HOUR_MS - 1);
-    assert.equal(rig.orders.length, 1);
+    harness.failure = "The host name does not lead here";
+    await harness.open(["shop.example"]);
+    await harness.open(["shop.example"]);
+    await harness.after(HOUR_MS - 1);
+    assert.equal(harness.orders.length, 1);
     assert.match(
-      rig.warnings.join(),
+      harness.warnings.join(),
       /No certificate for shop\.example: The host name does not lead here\. .* in 1 h/,
     );
-    await rig.after(1);
-    assert.equal(rig.orders.length, 2);
-    await rig.after(HOUR_MS);
-    assert.equal(rig.orders.length, 2);
-    rig.failure = undefined;
-    await rig.after(HOUR_MS);
+    await harness.after(1);
+    assert.equal(harness.orders.length, 2);
+    await harness.after(HOUR_MS);
+    assert.equal(harness.orders.length, 2);
+    harness.failure = undefined;
+    await harness.after(HOUR_MS);
     assert.deepEqual(hosts(), ["shop.example"]);
   });
 
   it("say who has signed them and until when, or why there is none; what has failed can be tried again at once", async () => {
-    rig.failure = "The host name does not lead here";
-    await rig.open(["shop.example", "shop.internal"]);
-    const { problem, retryAt, hint } = rig.renewer.stateOf("shop.example");
+    harness.failure = "The host name does not lead here";
+    await harness.open(["shop.example", "shop.internal"]);
+    const { problem, retryAt, hint } = harness.renewer.stateOf("shop.example");
     assert.equal(problem, "The host name does not lead here.");
-    assert.equal(retryAt, rig.now + HOUR_MS);
+    assert.equal(retryAt, harness.now + HOUR_MS);
     assert.match(hint ?? "", /DNS/);
-    assert.match(rig.renewer.stateOf("shop.internal").problem ?? "", /not public/);
-    assert.match(rig.renewer.stateOf("blog.example").problem ?? "", /Nothing is live/);
+    assert.match(harness.renewer.stateOf("shop.internal").problem ?? "", /not public/);
+    assert.match(harness.renewer.stateOf("blog.example").problem ?? "", /Nothing is live/);
 
-    rig.renewer.retry("shop.example");
-    assert.deepEqual(rig.renewer.stateOf("shop.example"), {});
-    await rig.after(0);
-    assert.equal(rig.renewer.stateOf("shop.example").retryAt, rig.now + 2 * HOUR_MS);
-    rig.failure = undefined;
-    rig.changes.length = 0;
-    rig.renewer.retry("shop.example");
-    await rig.after(0);
-    assert.deepEqual(rig.changes, ["shop.example", "shop.example"], "it is being ordered, and then there");
-    const { issuer, validUntil = 0, ...rest } = rig.renewer.stateOf("shop.example");
+    harness.renewer.retry("shop.example");
+    assert.deepEqual(harness.renewer.stateOf("shop.example"), {});
+    await harness.after(0);
+    assert.equal(harness.renewer.stateOf("shop.example").retryAt, harness.now + 2 * HOUR_MS);
+    harness.failure = undefined;
+    harness.changes.length = 0;
+    harness.renewer.retry("shop.example");
+    await harness.after(0);
+    assert.deepEqual(
+      harness.changes,
+      ["shop.example", "shop.example"],
+      "it is being ordered, and then there",
+    );
+    const { issuer, validUntil = 0, ...rest } = harness.renewer.stateOf("shop.example");
     assert.equal(issuer, "shop.example");
-    assert.ok(Math.abs(validUntil - rig.now - 90 * DAY_MS) < DAY_MS);
+    assert.ok(Math.abs(validUntil - harness.now - 90 * DAY_MS) < DAY_MS);
     assert.deepEqual(rest, {});
   });
 
   for (const lifeMs of [5 * MINUTE_MS, DAY_MS, 6 * DAY_MS]) {
     it(`of ${lifeMs / MINUTE_MS} minutes are renewed when a third is left, though they are dated back`, async () => {
-      rig.days = lifeMs / DAY_MS;
-      await rig.open(["shop.example"]);
-      await rig.after(0.6 * lifeMs);
-      await rig.open(["shop.example"]);
-      assert.equal(rig.orders.length, 1);
-      await rig.after(0.1 * lifeMs);
-      await rig.after(0.1 * lifeMs);
-      assert.equal(rig.orders.length, 2);
+      harness.days = lifeMs / DAY_MS;
+      await harness.open(["shop.example"]);
+      await harness.after(0.6 * lifeMs);
+      await harness.open(["shop.example"]);
+      assert.equal(harness.orders.length, 1);
+      await harness.after(0.1 * lifeMs);
+      await harness.after(0.1 * lifeMs);
+      assert.equal(harness.orders.length, 2);
     });
   }
 
   it("of ten years are renewed in their last 30 days", async () => {
-    rig.days = 3_650;
-    await rig.open(["shop.example"]);
-    await rig.after(3_619 * DAY_MS);
-    assert.equal(rig.orders.length, 1);
-    await rig.after(2 * DAY_MS);
-    assert.equal(rig.orders.length, 2);
+    harness.days = 3_650;
+    await harness.open(["shop.example"]);
+    await harness.after(3_619 * DAY_MS);
+    assert.equal(harness.orders.length, 1);
+    await harness.after(2 * DAY_MS);
+    assert.equal(harness.orders.length, 2);
   });
 
   it("of an hour are tried again before they expire", async () => {
-    rig.days = 1 / 24;
-    await rig.open(["shop.example"]);
-    rig.failure = "Not now";
-    await rig.after(41 * MINUTE_MS);
-    const { problem, issuer } = rig.renewer.stateOf("shop.example");
+    harness.days = 1 / 24;
+    await harness.open(["shop.example"]);
+    harness.failure = "Not now";
+    await harness.after(41 * MINUTE_MS);
+    const { problem, issuer } = harness.renewer.stateOf("shop.example");
     assert.deepEqual([problem, issuer], ["It is not renewed yet. Not now.", "shop.example"]);
-    rig.failure = undefined;
-    await rig.after(10 * MINUTE_MS);
-    assert.equal(rig.renewer.stateOf("shop.example").problem, undefined);
-    assert.equal(rig.orders.length, 3);
+    harness.failure = undefined;
+    await harness.after(10 * MINUTE_MS);
+    assert.equal(harness.renewer.stateOf("shop.example").problem, undefined);
+    assert.equal(harness.orders.length, 3);
   });
 
   it("that cannot be used replace nothing, and are not ordered again and again", async () => {
-    await rig.open(["shop.example"]);
-    const before = rig.served;
-    await rig.after(61 * DAY_MS - 1);
-    const good = rig.served;
+    await harness.open(["shop.example"]);
+    const before = harness.served;
+    await harness.after(61 * DAY_MS - 1);
+    const good = harness.served;
     assert.notDeepEqual(good, before);
-    rig.now += 61 * DAY_MS;
+    harness.now += 61 * DAY_MS;
     const make = (host: string, lifeMs = DAY_MS) =>
-      makeCertificate({ names: [host], validUntil: new Date(rig.now + lifeMs) });
+      makeCertificate({ names: [host], validUntil: new Date(harness.now + lifeMs) });
     const [other, brief] = [make("other.example"), make("shop.example", 5_000)];
     for (const [pem, reason] of [
       ["<html>", /no certificate/],
@@ -209,41 +213,41 @@ describe("certificates", () => {
       [make("shop.example").cert + other.key, /another private key/],
       [brief.cert + brief.key, /valid until/],
     ] as const) {
-      rig.instead = () => Promise.resolve(pem);
-      rig.orders.length = 0;
-      rig.renewer.retry("shop.example");
-      await rig.after(0);
-      await rig.after(0);
-      assert.match(rig.renewer.stateOf("shop.example").problem ?? "", reason);
-      assert.equal(rig.orders.length, 1);
-      assert.deepEqual(rig.served, good);
+      harness.instead = () => Promise.resolve(pem);
+      harness.orders.length = 0;
+      harness.renewer.retry("shop.example");
+      await harness.after(0);
+      await harness.after(0);
+      assert.match(harness.renewer.stateOf("shop.example").problem ?? "", reason);
+      assert.equal(harness.orders.length, 1);
+      assert.deepEqual(harness.served, good);
     }
   });
 
   it("are ordered and read while the orders of other host names hang, eight at a time", async () => {
     const names = Array.from({ length: 12 }, (_, index) => `shop${index}.example`);
-    rig.instead = (host) => (host === names[0] ? new Promise(() => undefined) : undefined);
-    await rig.open(names);
+    harness.instead = (host) => (host === names[0] ? new Promise(() => undefined) : undefined);
+    await harness.open(names);
     const { cert, key } = makeCertificate({ names: ["bought.example"] });
-    writeFileSync(join(rig.users, "bought.pem"), cert + key);
-    await rig.after(HOUR_MS);
+    writeFileSync(join(harness.users, "bought.pem"), cert + key);
+    await harness.after(HOUR_MS);
     assert.deepEqual(hosts(), ["bought.example", ...names.slice(1)].toSorted());
-    assert.deepEqual(rig.orders, names);
-    assert.deepEqual(rig.renewer.stateOf("shop0.example"), {});
+    assert.deepEqual(harness.orders, names);
+    assert.deepEqual(harness.renewer.stateOf("shop0.example"), {});
 
-    rig.instead = () => new Promise(() => undefined);
-    await rig.open(names.map((name) => `www.${name}`));
-    await rig.after(0);
-    assert.equal(rig.orders.length, 12 + 8);
+    harness.instead = () => new Promise(() => undefined);
+    await harness.open(names.map((name) => `www.${name}`));
+    await harness.after(0);
+    assert.equal(harness.orders.length, 12 + 8);
   });
 
   it("are not ordered at every start of a Slipway that keeps ending", async () => {
-    rig.instead = () => new Promise(() => undefined);
-    for (let starts = 0; starts < 5; starts++) await rig.open(["shop.example"]);
-    assert.equal(rig.orders.length, 2);
-    assert.match(rig.renewer.stateOf("shop.example").problem ?? "", /Slipway ended/);
-    await rig.after(MINUTE_MS);
-    assert.equal(rig.orders.length, 3);
+    harness.instead = () => new Promise(() => undefined);
+    for (let starts = 0; starts < 5; starts++) await harness.open(["shop.example"]);
+    assert.equal(harness.orders.length, 2);
+    assert.match(harness.renewer.stateOf("shop.example").problem ?? "", /Slipway ended/);
+    await harness.after(MINUTE_MS);
+    assert.equal(harness.orders.length, 3);
   });
 
   for (const [kind, askedMs, waitMs] of [
@@ -254,77 +258,77 @@ describe("certificates", () => {
     ["outage", undefined, 5 * MINUTE_MS],
   ] as const) {
     it(`wait ${waitMs} ms after "${kind}" with ${askedMs} ms, also across a restart`, async () => {
-      rig.instead = () => Promise.reject(new OrderError("No", { kind, hint: "Wait.", askedMs }));
-      await rig.open(["shop.example"]);
-      await rig.open(["shop.example"]);
-      assert.deepEqual(rig.renewer.stateOf("shop.example"), {
+      harness.instead = () => Promise.reject(new OrderError("No", { kind, hint: "Wait.", askedMs }));
+      await harness.open(["shop.example"]);
+      await harness.open(["shop.example"]);
+      assert.deepEqual(harness.renewer.stateOf("shop.example"), {
         problem: "No.",
         hint: "Wait.",
-        retryAt: rig.now + waitMs,
+        retryAt: harness.now + waitMs,
       });
-      await rig.after(waitMs - 1);
-      assert.equal(rig.orders.length, 1);
-      await rig.after(1);
-      assert.equal(rig.orders.length, 2);
+      await harness.after(waitMs - 1);
+      assert.equal(harness.orders.length, 1);
+      await harness.after(1);
+      assert.equal(harness.orders.length, 2);
     });
   }
 
   it("wait as an earlier version has noted, but not for the failures of another account", async () => {
-    await rig.open([]);
-    const old = { "old.example": { count: 1, retryAt: rig.now + HOUR_MS, reason: "No." } };
-    writeFileSync(join(rig.folder.path, "own", "failures.json"), JSON.stringify(old));
-    rig.failure = "The binding is wrong";
-    await rig.open(["old.example", "shop.example"]);
-    rig.failure = undefined;
-    rig.authority = { isPrivate: false, account: "second" };
-    await rig.open(["old.example", "shop.example"]);
+    await harness.open([]);
+    const old = { "old.example": { count: 1, retryAt: harness.now + HOUR_MS, reason: "No." } };
+    writeFileSync(join(harness.folder.path, "own", "failures.json"), JSON.stringify(old));
+    harness.failure = "The binding is wrong";
+    await harness.open(["old.example", "shop.example"]);
+    harness.failure = undefined;
+    harness.authority = { isPrivate: false, account: "second" };
+    await harness.open(["old.example", "shop.example"]);
     assert.deepEqual(hosts(), ["shop.example"]);
   });
 
   it("for internal names are ordered from an authority of one's own", async () => {
-    rig.authority = { isPrivate: true, account: "first" };
-    await rig.open(["wiki.corp.internal", "nas.local", "shop.localhost", "10.0.0.1"]);
+    harness.authority = { isPrivate: true, account: "first" };
+    await harness.open(["wiki.corp.internal", "nas.local", "shop.localhost", "10.0.0.1"]);
     assert.deepEqual(hosts(), ["nas.local", "wiki.corp.internal"]);
   });
 
   it("are renewed while the users' folder is gone, whose certificates stay", async () => {
-    await rig.open(["shop.example"]);
+    await harness.open(["shop.example"]);
     const { cert, key } = makeCertificate({ names: ["bought.example"] });
-    writeFileSync(join(rig.users, "bought.pem"), cert + key);
-    await rig.after(0);
-    rmSync(rig.users, { recursive: true });
-    await rig.after(61 * DAY_MS);
-    await rig.after(0);
-    assert.equal(rig.orders.length, 2);
+    writeFileSync(join(harness.users, "bought.pem"), cert + key);
+    await harness.after(0);
+    rmSync(harness.users, { recursive: true });
+    await harness.after(61 * DAY_MS);
+    await harness.after(0);
+    assert.equal(harness.orders.length, 2);
     assert.deepEqual(hosts(), ["bought.example", "shop.example"]);
-    assert.equal(rig.warnings.length, 1);
+    assert.equal(harness.warnings.length, 1);
   });
 
   it("of users are replaced by ordered ones when they expire", async () => {
-    const validUntil = new Date(rig.now + 10 * DAY_MS);
+    const validUntil = new Date(harness.now + 10 * DAY_MS);
     const { cert, key } = makeCertificate({ names: ["*.shop.example"], validUntil });
-    await rig.open([]);
-    writeFileSync(join(rig.users, "shop.pem"), cert + key);
-    await rig.open(["www.shop.example"]);
+    await harness.open([]);
+    writeFileSync(join(harness.users, "shop.pem"), cert + key);
+    await harness.open(["www.shop.example"]);
     assert.deepEqual(hosts(), ["*.shop.example"]);
-    assert.match(rig.renewer.stateOf("www.shop.example").problem ?? "", /expires soon/);
-    assert.deepEqual(rig.orders, []);
-    await rig.after(11 * DAY_MS);
+    assert.match(harness.renewer.stateOf("www.shop.example").problem ?? "", /expires soon/);
+    assert.deepEqual(harness.orders, []);
+    await harness.after(11 * DAY_MS);
     assert.deepEqual(hosts(), ["www.shop.example"]);
-    assert.deepEqual(rig.orders, ["www.shop.example"]);
+    assert.deepEqual(harness.orders, ["www.shop.example"]);
   });
 
   it("of users come first, are read when they change, and are not ordered", async () => {
     const { cert, key } = makeCertificate({ names: ["*.shop.example"] });
-    await rig.open([]);
+    await harness.open([]);
     assert.deepEqual(hosts(), []);
-    writeFileSync(join(rig.users, "shop.pem"), cert);
-    await rig.after(0);
-    assert.match(rig.warnings.join(), /none of the private keys/);
-    writeFileSync(join(rig.users, "shop.key"), key);
-    await rig.after(0);
+    writeFileSync(join(harness.users, "shop.pem"), cert);
+    await harness.after(0);
+    assert.match(harness.warnings.join(), /none of the private keys/);
+    writeFileSync(join(harness.users, "shop.key"), key);
+    await harness.after(0);
     assert.deepEqual(hosts(), ["*.shop.example"]);
-    await rig.open(["www.shop.example"]);
-    assert.deepEqual(rig.orders, []);
+    await harness.open(["www.shop.example"]);
+    assert.deepEqual(harness.orders, []);
   });
 });

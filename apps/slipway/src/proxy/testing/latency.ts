@@ -10,7 +10,7 @@ import { Child, TemporaryDirectory } from "@holdfast/testkit";
 
 import { EdgeProcess } from "../edge-process.ts";
 import { EdgeServer } from "../edge-server.ts";
-import { HOST, ServedRegion } from "./edge-rig.ts";
+import { HOST, ServedRegion } from "./edge-harness.ts";
 
 const ROUNDS = 20;
 const REQUESTS = 250;

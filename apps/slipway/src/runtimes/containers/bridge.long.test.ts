@@ -10,8 +10,8 @@ import { promisify } from "node:util";
 
 import { startPodman } from "../../../test-servers/podman.ts";
 import { stepImage } from "../../testing/step-image.ts";
-import { get } from "../local/testing/region-rig.ts";
-import { openContainerRig, skip } from "./testing/container-rig.ts";
+import { get } from "../local/testing/region-harness.ts";
+import { openContainerHarness, skip } from "./testing/container-harness.ts";
 
 const { signal } = new AbortController();
 const PATH = `${process.env.PATH}:/usr/sbin:/sbin`;
@@ -42,7 +42,7 @@ if (outside === undefined) {
       execFileSync("mount", ["--mkdir", "-t", "tmpfs", "tmpfs", folder]);
     const podman = await startPodman({ bridge: true });
     const image = await stepImage(podman, "localhost/shop", ["EXPOSE 443 80"]);
-    const { region, appOf } = await openContainerRig(t, { podman, image }, { otherPortMs: 100 });
+    const { region, appOf } = await openContainerHarness(t, { podman, image }, { otherPortMs: 100 });
     t.after(() => podman.stop());
     const link = createServer((_, response) => response.end("flour")).listen(0, "127.0.0.1");
     t.after(() => link.close());

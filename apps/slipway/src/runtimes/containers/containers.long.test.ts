@@ -13,9 +13,9 @@ import { findAllWithin } from "../../processes/leftovers.ts";
 import { REGISTRY_LOGIN, registryMissing, startRegistry } from "../../testing/docker-registry.ts";
 import { stepImage } from "../../testing/step-image.ts";
 import { regionContract } from "../local/region.contract.ts";
-import { get } from "../local/testing/region-rig.ts";
+import { get } from "../local/testing/region-harness.ts";
 import { imageContract } from "./image.contract.ts";
-import { openContainerRig, skip } from "./testing/container-rig.ts";
+import { openContainerHarness, skip } from "./testing/container-harness.ts";
 import { openTestImages } from "./testing/test-images.ts";
 
 const { signal } = new AbortController();
@@ -35,11 +35,11 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
     return podman?.stop();
   });
 
-  regionContract((t, options) => openContainerRig(t, { podman, image }, options));
+  regionContract((t, options) => openContainerHarness(t, { podman, image }, options));
   imageContract(() => ({ engine: podman, images: testImages }));
 
   it("runs the image's own command without rights, and holds it to its limits", async (t) => {
-    const { region, appOf } = await openContainerRig(t, { podman, image });
+    const { region, appOf } = await openContainerHarness(t, { podman, image });
     const spec = { ...(await appOf("shop-1", "")), memoryBytes: 64 * MEGABYTE, cpus: 0.2 };
     region.apply({ generation: 1, instances: [spec] });
     const address = await region.whenHealthy("shop-1", signal);
@@ -56,7 +56,7 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
   it("keeps what is in a VOLUME for the next version, which has another user", async (t) => {
     const first = await stepImage(podman, "localhost/first", ["VOLUME /var/db"]);
     const second = await stepImage(podman, "localhost/second", ["VOLUME /var/db/", "USER shop"]);
-    const { root, region, appOf } = await openContainerRig(t, { podman, image });
+    const { root, region, appOf } = await openContainerHarness(t, { podman, image });
     for (const [index, each] of [first, second].entries()) {
       const spec = {
         ...(await appOf(`shop-${index}`, "append=/var/db/rows serve")),
@@ -75,7 +75,7 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
   });
 
   it("takes its files back at a restart, from a release command with another user", async (t) => {
-    const { root, region, appOf } = await openContainerRig(t, { podman, image });
+    const { root, region, appOf } = await openContainerHarness(t, { podman, image });
     const spec = { ...(await appOf("shop-1", "append=/slipway/data/rows serve")), files: "shop" };
     region.apply({ generation: 1, instances: [spec] });
     const address = await region.whenHealthy("shop-1", signal);
@@ -86,7 +86,7 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
   });
 
   it("says why a command cannot be started in an image without a shell", async (t) => {
-    const { region, appOf } = await openContainerRig(t, { podman, image });
+    const { region, appOf } = await openContainerHarness(t, { podman, image });
     region.apply({ generation: 1, instances: [] });
     await assert.rejects(region.runOnce(await appOf("shop-1", ""), "/app a && /app b", signal), {
       code: "settings_invalid",
@@ -95,7 +95,7 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
   });
 
   it("leaves no container whose supervisor was killed, and shows no variable in a list of processes", async (t) => {
-    const { root, region, openRegion, appOf, untilNothingRuns } = await openContainerRig(t, {
+    const { root, region, openRegion, appOf, untilNothingRuns } = await openContainerHarness(t, {
       podman,
       image,
     });
@@ -126,7 +126,7 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
       const pushed = `${name}@${readFileSync(file, "utf8")}`;
       let credentials = { ...REGISTRY_LOGIN, password: "expired" };
       const images = { pullOf: async (reference) => ({ reference, credentials }) };
-      const { region, appOf } = await openContainerRig(t, { podman, image: pushed, images });
+      const { region, appOf } = await openContainerHarness(t, { podman, image: pushed, images });
       region.apply({ generation: 1, instances: [] });
       const spec = await appOf("shop-1", "");
       await assert.rejects(region.prepare(spec), { code: "image_pull_failed", message: /wants credentials/ });
@@ -146,9 +146,12 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
 
   it("keeps what runs while the engine is gone, and brings back what ends meanwhile", async (t) => {
     const own = await startPodman();
-    const rig = await openContainerRig(t, { podman: own, image: await stepImage(own, "localhost/shop") });
+    const harness = await openContainerHarness(t, {
+      podman: own,
+      image: await stepImage(own, "localhost/shop"),
+    });
     t.after(() => own.stop());
-    const { root, region, appOf, logOf, untilNothingRuns } = rig;
+    const { root, region, appOf, logOf, untilNothingRuns } = harness;
     const [shop, blog] = [await appOf("shop-1", ""), await appOf("blog-1", "")];
     const wiki = { ...(await appOf("wiki-1", "'careful=$DATA_DIR/note' serve")), files: "wiki" };
     region.apply({ generation: 1, instances: [shop, blog, wiki] });

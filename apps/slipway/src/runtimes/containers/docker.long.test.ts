@@ -4,9 +4,9 @@ import { after, before, describe, it } from "node:test";
 import { dockerMissing, startDocker } from "../../../test-servers/docker.ts";
 import { enterOwnNetwork } from "../../../test-servers/own-network.ts";
 import { regionContract } from "../local/region.contract.ts";
-import { get } from "../local/testing/region-rig.ts";
+import { get } from "../local/testing/region-harness.ts";
 import { imageContract } from "./image.contract.ts";
-import { goMissing, openContainerRig } from "./testing/container-rig.ts";
+import { goMissing, openContainerHarness } from "./testing/container-harness.ts";
 import { openTestImages } from "./testing/test-images.ts";
 
 const skip = dockerMissing() ?? goMissing;
@@ -26,12 +26,12 @@ describe("a region with Docker's engine", { skip, concurrency: 3 }, () => {
     return engine?.stop();
   });
 
-  regionContract((t, options) => openContainerRig(t, { podman: engine, image }, options));
+  regionContract((t, options) => openContainerHarness(t, { podman: engine, image }, options));
   imageContract(() => ({ engine, images }));
 
   it("publishes the port of EXPOSE from the default bridge", async (t) => {
     const exposing = await images.publish({ config: { ExposedPorts: { "443/tcp": {}, "80/tcp": {} } } });
-    const { region, appOf } = await openContainerRig(t, {
+    const { region, appOf } = await openContainerHarness(t, {
       podman: { ...engine, network: "bridge" },
       ...exposing,
     });

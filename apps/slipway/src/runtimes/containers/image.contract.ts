@@ -9,8 +9,8 @@ import { until } from "@holdfast/testkit";
 
 import type { Docker } from "../../../test-servers/docker.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
-import { get } from "../local/testing/region-rig.ts";
-import { openContainerRig } from "./testing/container-rig.ts";
+import { get } from "../local/testing/region-harness.ts";
+import { openContainerHarness } from "./testing/container-harness.ts";
 import type { TestImage, TestImages } from "./testing/test-images.ts";
 
 const { signal } = new AbortController();
@@ -32,12 +32,15 @@ export function imageContract(setup: Setup): void {
 }
 
 async function openFixture(t: TestContext, { engine, images }: ReturnType<Setup>, options = {}) {
-  const rig = await openContainerRig(t, { podman: engine, image: "" }, options);
-  const { root, region } = rig;
+  const harness = await openContainerHarness(t, { podman: engine, image: "" }, options);
+  const { root, region } = harness;
   let generation = 0;
   region.apply({ generation, instances: [] });
   const specOf = async (image: TestImage, more: Partial<InstanceSpec> = {}): Promise<InstanceSpec> => {
-    const spec = { ...(await rig.appOf(`shop-${(generation += 1)}`, "")), ...(await images.publish(image)) };
+    const spec = {
+      ...(await harness.appOf(`shop-${(generation += 1)}`, "")),
+      ...(await images.publish(image)),
+    };
     return { ...spec, files: "shop", ...more } as InstanceSpec;
   };
   const apply = (...instances: readonly InstanceSpec[]): void =>
@@ -49,9 +52,9 @@ async function openFixture(t: TestContext, { engine, images }: ReturnType<Setup>
     return (step: string): Promise<string> => get(address, `/?${step}`);
   };
   const read = (path: string): string => (existsSync(path) ? readFileSync(path, "utf8") : "");
-  const log = ({ deployment }: InstanceSpec): string => read(rig.logOf(deployment));
+  const log = ({ deployment }: InstanceSpec): string => read(harness.logOf(deployment));
   const signals = (): string => read(join(root, "files/shop/data/signals"));
-  return { ...rig, engine, specOf, apply, start, log, signals };
+  return { ...harness, engine, specOf, apply, start, log, signals };
 }
 
 function signalTests(open: Open): void {

@@ -13,9 +13,9 @@ import { readPatch } from "../../model/patch/read-patch.ts";
 import { registryMissing } from "../../testing/docker-registry.ts";
 import { openTestImages } from "../containers/testing/test-images.ts";
 import { regionContract } from "../local/region.contract.ts";
-import { get } from "../local/testing/region-rig.ts";
+import { get } from "../local/testing/region-harness.ts";
 import { examineCluster } from "./examine-cluster.ts";
-import { openClusterRig, startCluster } from "./testing/cluster-rig.ts";
+import { openClusterHarness, startCluster } from "./testing/cluster-harness.ts";
 
 const skip =
   nodeMissing() || registryMissing() || (spawnSync("go", ["version"]).status !== 0 && "go is not installed");
@@ -41,7 +41,7 @@ describe("a region in a cluster", { skip }, () => {
   after(() => site?.servers.disposeAsync());
 
   describe("on good days", { concurrency: 6 }, () => {
-    regionContract(async (t) => openClusterRig(t, site), OF_ONE_MACHINE);
+    regionContract(async (t) => openClusterHarness(t, site), OF_ONE_MACHINE);
 
     it("applies USER and ENTRYPOINT, and delivers STOPSIGNAL to a program behind two shells", async (t) => {
       const images = await openTestImages();
@@ -51,7 +51,7 @@ describe("a region in a cluster", { skip }, () => {
         files: { enter: '#!/bin/sh\nexport WRAPPED=yes\n"$@"\nexit\n' },
         config: { Entrypoint: ["/enter"], User: "shop:www-data", StopSignal: "SIGHUP" },
       });
-      const { region, appOf, logOf } = openClusterRig(t, site);
+      const { region, appOf, logOf } = openClusterHarness(t, site);
       const spec = {
         ...(await appOf("shop-1", "patient=/dev/stdout serve; :")),
         image,
@@ -69,7 +69,7 @@ describe("a region in a cluster", { skip }, () => {
     });
 
     it("runs the image's own command without rights, and says that it was killed for memory", async (t) => {
-      const { region, appOf, kubectl } = openClusterRig(t, site);
+      const { region, appOf, kubectl } = openClusterHarness(t, site);
       const variables = { PASSWORD: "$(PORT) é" };
       region.apply({
         generation: 1,
@@ -101,7 +101,7 @@ describe("a region in a cluster", { skip }, () => {
 
     it("fails a denied pull only after the kubelet has retried it", async (t) => {
       const images = { pullOf: (reference) => Promise.resolve({ reference }) };
-      const { region, appOf, kubectl } = openClusterRig(t, site, { images });
+      const { region, appOf, kubectl } = openClusterHarness(t, site, { images });
       const spec = await appOf("shop-1", "serve");
       // The node may already have the image.
       const containers = [{ name: "app", imagePullPolicy: "Always" }];
@@ -118,7 +118,7 @@ describe("a region in a cluster", { skip }, () => {
     });
 
     it("reports and logs the output of an init container that fails", async (t) => {
-      const { region, appOf, logOf } = openClusterRig(t, site);
+      const { region, appOf, logOf } = openClusterHarness(t, site);
       const initContainers = [
         { name: "wait", image: site.image, command: ["/app", "say=no-database", "exit=3"] },
       ];
@@ -136,7 +136,7 @@ describe("a region in a cluster", { skip }, () => {
     });
 
     it("warns of a disruption budget that was applied with kubectl", async (t) => {
-      const { region, appOf, kubectl, namespace } = openClusterRig(t, site);
+      const { region, appOf, kubectl, namespace } = openClusterHarness(t, site);
       await kubectl(`create namespace ${namespace}`);
       await kubectl("create poddisruptionbudget original --selector=app=shop --max-unavailable=1");
       const web = patched(
@@ -152,7 +152,7 @@ describe("a region in a cluster", { skip }, () => {
     });
 
     it("fails with the pod's own reason", async (t) => {
-      const { region, appOf } = openClusterRig(t, site, { rolloutTimeout: 25 });
+      const { region, appOf } = openClusterHarness(t, site, { rolloutTimeout: 25 });
       const spec = await appOf("shop-1", "serve");
       const instances = [
         { ...spec, image: spec.image.replace(/.{8}$/, "00000000") },
@@ -178,7 +178,7 @@ describe("a region in a cluster", { skip }, () => {
     });
 
     it("merges a patch, gives it only what is meant for it, and leaves nothing behind", async (t) => {
-      const { region, appOf, kubectl, namespace, untilNothingRuns } = openClusterRig(t, site);
+      const { region, appOf, kubectl, namespace, untilNothingRuns } = openClusterHarness(t, site);
       await kubectl(`create namespace ${namespace}`);
       await kubectl(`label namespace ${namespace} pod-security.kubernetes.io/enforce=restricted`);
       await kubectl("create secret generic bank --from-literal=IBAN=42");
@@ -210,7 +210,7 @@ describe("a region in a cluster", { skip }, () => {
     });
 
     it("names a change by hand and keeps it, and makes again what was deleted", async (t) => {
-      const { region, openRegion, appOf, kubectl, namespace, warnings } = openClusterRig(t, site);
+      const { region, openRegion, appOf, kubectl, namespace, warnings } = openClusterHarness(t, site);
       const instances = [await appOf("shop-1", "serve")];
       region.apply({ generation: 1, instances });
       await region.whenHealthy("shop-1", signal);
@@ -237,7 +237,7 @@ describe("a region in a cluster", { skip }, () => {
     });
 
     it("reports whether a worker becomes ready", async (t) => {
-      const { region, appOf } = openClusterRig(t, site, { healthTimeoutMs: 5_000 });
+      const { region, appOf } = openClusterHarness(t, site, { healthTimeoutMs: 5_000 });
       const workerOf = async (worker, step) => {
         const readinessProbe = { exec: { command: ["/app", step] }, periodSeconds: 1, timeoutSeconds: 10 };
         const { kind, spec } = ofPods({ containers: [{ name: "app", readinessProbe }] });
@@ -256,7 +256,7 @@ describe("a region in a cluster", { skip }, () => {
     });
 
     it("starts a worker when that of the version before has ended", async (t) => {
-      const { region, appOf, logOf, kubectl } = openClusterRig(t, site);
+      const { region, appOf, logOf, kubectl } = openClusterHarness(t, site);
       const workerOf = async (deployment) => ({
         ...(await appOf(deployment, "deaf say=at-work idle")),
         worker: "_mail",
@@ -282,7 +282,7 @@ describe("a region in a cluster", { skip }, () => {
     });
 
     it("runs a release command once, however often Slipway starts meanwhile", async (t) => {
-      const { region, openRegion, appOf, logOf, kubectl, untilNothingRuns } = openClusterRig(t, site);
+      const { region, openRegion, appOf, logOf, kubectl, untilNothingRuns } = openClusterHarness(t, site);
       const spec = await appOf("shop-1", "serve");
       const desired = { generation: 1, instances: [], releasing: ["shop-1"] };
       const command = "/app say=begun serve";
@@ -306,7 +306,7 @@ describe("a region in a cluster", { skip }, () => {
     });
 
     it("does not repeat a release command whose Job was deleted while no Slipway ran", async (t) => {
-      const { region, openRegion, appOf, logOf, kubectl } = openClusterRig(t, site);
+      const { region, openRegion, appOf, logOf, kubectl } = openClusterHarness(t, site);
       const spec = await appOf("shop-1", "serve");
       const desired = { generation: 1, instances: [], releasing: ["shop-1"] };
       region.apply(desired);
@@ -325,7 +325,7 @@ describe("a region in a cluster", { skip }, () => {
     });
 
     it("starts a release command when that of a deployment which was given up has ended", async (t) => {
-      const { region, appOf, logOf, kubectl } = openClusterRig(t, site);
+      const { region, appOf, logOf, kubectl } = openClusterHarness(t, site);
       const specOf = async (name) => ({ ...(await appOf(name, "serve")), files: "shop", graceMs: 20_000 });
       const cancel = new AbortController();
       region.apply({ generation: 1, instances: [], releasing: ["shop-1"] });
@@ -344,7 +344,7 @@ describe("a region in a cluster", { skip }, () => {
     });
 
     it("gives up a release command whose pod the cluster does not admit", async (t) => {
-      const { region, appOf } = openClusterRig(t, site, { rolloutTimeout: 25 });
+      const { region, appOf } = openClusterHarness(t, site, { rolloutTimeout: 25 });
       const spec = patched(await appOf("shop-1", "serve"), ofPods({ priorityClassName: "urgnet" }));
       region.apply({ generation: 1, instances: [], releasing: ["shop-1"] });
       await assert.rejects(region.runOnce(spec, "/app say=begun", signal), {
@@ -354,7 +354,7 @@ describe("a region in a cluster", { skip }, () => {
     });
 
     it("keeps files on a volume claim", async (t) => {
-      const { region, appOf, kubectl, namespace } = openClusterRig(t, site);
+      const { region, appOf, kubectl, namespace } = openClusterHarness(t, site);
       const { path } = new TemporaryDirectory();
       const terms = { accessModes: ["ReadWriteOnce"], storageClassName: "" };
       const onNode = { matchExpressions: [{ key: "kubernetes.io/hostname", operator: "Exists" }] };
@@ -382,7 +382,7 @@ describe("a region in a cluster", { skip }, () => {
     });
 
     it("passes on input, output and exit code of a command, and ends one with its deployment", async (t) => {
-      const { region, appOf, untilNothingRuns } = openClusterRig(t, site);
+      const { region, appOf, untilNothingRuns } = openClusterHarness(t, site);
       region.apply({ generation: 1, instances: [await appOf("shop-1", "serve")] });
       const command = await region.startCommand("shop-1", "exec /app say=first echo exit=5");
       const input = "rye ".repeat(50_000);
@@ -426,7 +426,7 @@ describe("a region in a cluster", { skip }, () => {
   });
 
   it("keeps what is live while the API server is away, also over a restart of Slipway, and then catches up", async (t) => {
-    const { region, openRegion, appOf, kubectl } = openClusterRig(t, site, { rolloutTimeout: 90 });
+    const { region, openRegion, appOf, kubectl } = openClusterHarness(t, site, { rolloutTimeout: 90 });
     const [shop, blog, wiki] = await Promise.all(
       ["shop-1", "blog-1", "wiki-1"].map((name) => appOf(name, "serve")),
     );

@@ -7,7 +7,7 @@ import { until } from "@holdfast/testkit";
 
 import { lastWords } from "./last-words.ts";
 import { regionContract } from "./region.contract.ts";
-import { get, openRig as open } from "./testing/region-rig.ts";
+import { get, openHarness as open } from "./testing/region-harness.ts";
 
 const STEP_APP = readFileSync(join(import.meta.dirname, "../../testing/step-app/main.cjs"), "utf8");
 
@@ -24,12 +24,12 @@ const { signal } = new AbortController();
 // Most of their time, these wait for processes and for the pauses between restarts.
 describe("a region on this machine", { concurrency: 4 }, () => {
   regionContract(async (t, options) => {
-    const rig = await open(t, options);
+    const harness = await open(t, options);
     const appOf = async (deployment, steps) => {
-      const spec = await rig.specOf(deployment, STEP_APP);
+      const spec = await harness.specOf(deployment, STEP_APP);
       return { ...spec, start: `${spec.start} ${steps}` };
     };
-    return { ...rig, appOf, program: "node server.cjs" };
+    return { ...harness, appOf, program: "node server.cjs" };
   });
 
   it("leaves no folder of what no longer runs", async (t) => {

@@ -10,7 +10,7 @@ import { it as test, type TestContext } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import type { InstanceSpec, Region, RunningCommand } from "../../model/interfaces/region.ts";
-import { get } from "./testing/region-rig.ts";
+import { get } from "./testing/region-harness.ts";
 
 export interface RegionSubject {
   readonly region: Region;

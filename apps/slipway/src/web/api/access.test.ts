@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { SlipwayClient } from "./client.ts";
-import { ApiRig } from "./testing/api-rig.ts";
+import { ApiHarness } from "./testing/api-harness.ts";
 
 describe("the API where others can reach it", () => {
   it("asks for a token, and allows what its role does", async () => {
-    await using rig = await ApiRig.open({ host: "127.0.0.1", localToken: "for-commands" });
-    const { world, url, client } = rig;
+    await using harness = await ApiHarness.open({ host: "127.0.0.1", localToken: "for-commands" });
+    const { world, url, client } = harness;
     await world.deploy();
     await assert.rejects(client.projects(), { status: 401, code: "token_missing", hint: /Authorization/ });
     await assert.rejects(new SlipwayClient({ url, token: "wrong" }).projects(), { code: "token_unknown" });
@@ -34,8 +34,8 @@ describe("the API where others can reach it", () => {
   });
 
   it("answers wrong tokens one after another, and not too many", async () => {
-    await using rig = await ApiRig.open({ host: "127.0.0.1" });
-    const guess = new SlipwayClient({ url: rig.url, token: "guess" });
+    await using harness = await ApiHarness.open({ host: "127.0.0.1" });
+    const guess = new SlipwayClient({ url: harness.url, token: "guess" });
     const statuses = await Promise.all(
       Array.from({ length: 40 }, () =>
         guess.projects().then(
@@ -48,8 +48,8 @@ describe("the API where others can reach it", () => {
   });
 
   it("keeps a browser signed in with a cookie that only its own pages can use", async () => {
-    await using rig = await ApiRig.open({ host: "127.0.0.1", localToken: "for-commands" });
-    const { url } = rig;
+    await using harness = await ApiHarness.open({ host: "127.0.0.1", localToken: "for-commands" });
+    const { url } = harness;
     const { token, id } = await new SlipwayClient({ url, token: "for-commands" }).createToken({
       name: "ada",
       role: "admin",

@@ -5,14 +5,14 @@ import { describe, it } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import type { EventView } from "../../operations/events.ts";
-import { ApiRig } from "./testing/api-rig.ts";
+import { ApiHarness } from "./testing/api-harness.ts";
 
 const SOURCE = { digest: "sha256:source", files: 1, bytes: 1 };
 
 describe("the API", () => {
   it("deploys, promotes and rolls back", async () => {
-    await using rig = await ApiRig.open();
-    const { client, world } = rig;
+    await using harness = await ApiHarness.open();
+    const { client, world } = harness;
     const first = await client.deploy({ directory: "/shop", key: "one" });
     assert.equal(first.status, "awaiting_upload");
     assert.equal((await client.deploy({ directory: "/shop", key: "one" })).id, first.id);
@@ -43,8 +43,8 @@ describe("the API", () => {
   });
 
   it("stops, wakes and deletes", async () => {
-    await using rig = await ApiRig.open();
-    const { client, world } = rig;
+    await using harness = await ApiHarness.open();
+    const { client, world } = harness;
     const id = await world.deploy();
     const place = { project: "shop" };
     await client.stopDeployment(id);
@@ -61,8 +61,8 @@ describe("the API", () => {
   });
 
   it("says what is wrong with a request, and what to do", async () => {
-    await using rig = await ApiRig.open();
-    const { client, url } = rig;
+    await using harness = await ApiHarness.open();
+    const { client, url } = harness;
     await assert.rejects(client.deployment("shop-1"), {
       code: "not_found",
       status: 404,
@@ -87,8 +87,8 @@ describe("the API", () => {
   });
 
   it("tells what happens, from the event on that the client knows", async () => {
-    await using rig = await ApiRig.open();
-    const { client, world } = rig;
+    await using harness = await ApiHarness.open();
+    const { client, world } = harness;
     const end = new AbortController();
     const seen: EventView[] = [];
     const following = (async () => {
@@ -110,10 +110,12 @@ describe("the API", () => {
   });
 
   it("tells who follows the events that the database is away, and goes on when it is back", async (t) => {
-    await using rig = await ApiRig.open();
-    const { presence } = rig.world.machine.database;
+    await using harness = await ApiHarness.open();
+    const { presence } = harness.world.machine.database;
     const told = [];
-    const events = rig.client.events({ onConnection: (isThere, error) => told.push(error?.code ?? isThere) });
+    const events = harness.client.events({
+      onConnection: (isThere, error) => told.push(error?.code ?? isThere),
+    });
     const next = events.next();
     await until(() => told.length > 0);
     t.mock.timers.enable({ apis: ["setTimeout"] });
@@ -122,14 +124,14 @@ describe("the API", () => {
     t.mock.timers.reset();
     await until(() => told.includes("database_away"));
     presence.found();
-    const id = await rig.world.deploy();
+    const id = await harness.world.deploy();
     assert.equal((await next).value.deploymentId, id);
     await events.return(undefined);
   });
 
   it("does nothing for foreign web pages, whatever name they reach it by", async () => {
-    await using rig = await ApiRig.open();
-    const { url } = rig;
+    await using harness = await ApiHarness.open();
+    const { url } = harness;
     const statusOf = (headers: Readonly<Record<string, string>>, path = "/v1/projects"): Promise<number> =>
       new Promise((resolve, reject) => {
         const sent = request(new URL(path, url), { headers, agent: false });

@@ -8,7 +8,7 @@ import { allRoutes } from "./api-server.ts";
 import { SlipwayClient } from "./client.ts";
 import { OLD_ROUTES } from "./old-routes.ts";
 import type { Product } from "./product.ts";
-import { ApiRig } from "./testing/api-rig.ts";
+import { ApiHarness } from "./testing/api-harness.ts";
 
 const ADMIN = "for-commands";
 /** Its name begins with that of the token's project, and its deployment ids do too. */
@@ -18,8 +18,8 @@ const ROUTES = [...allRoutes({} as Product, {} as Access), ...OLD_ROUTES];
 
 /** The projects "shop" and "shop-vault", and an admin token that is limited to "shop" and to "blog", which does not exist. */
 async function open(options = {}) {
-  const rig = await ApiRig.open({ host: "127.0.0.1", localToken: ADMIN, ...options });
-  const { world, url } = rig;
+  const harness = await ApiHarness.open({ host: "127.0.0.1", localToken: ADMIN, ...options });
+  const { world, url } = harness;
   const admin = new SlipwayClient({ url, token: ADMIN });
   const own = await world.deploy();
   const other = { name: OTHER, origin: "/vault", source: { kind: "directory", directory: "/vault" } };
@@ -36,10 +36,10 @@ async function open(options = {}) {
   const production = `/v1/projects/${OTHER}/environments/production`;
   await send(ADMIN, "PUT", `${production}/variables/KEY`, { value: "vault value", isSecret: false });
   await send(ADMIN, "PUT", `${production}/domains/vault.example`);
-  mkdirSync(join(rig.logs, live), { recursive: true });
-  writeFileSync(join(rig.logs, live, "build.log"), "vault log\n");
+  mkdirSync(join(harness.logs, live), { recursive: true });
+  writeFileSync(join(harness.logs, live, "build.log"), "vault log\n");
   return {
-    rig,
+    harness,
     world,
     url,
     admin,
@@ -50,7 +50,7 @@ async function open(options = {}) {
     send,
     team: new SlipwayClient({ url, token: made.token }),
     ask: (method, path, body, headers) => send(made.token, method, path, body, headers),
-    [Symbol.asyncDispose]: () => rig[Symbol.asyncDispose](),
+    [Symbol.asyncDispose]: () => harness[Symbol.asyncDispose](),
   };
 }
 

@@ -5,14 +5,14 @@ import { describe, it } from "node:test";
 
 import { Validator } from "@seriousme/openapi-schema-validator";
 
-import { ApiRig } from "./testing/api-rig.ts";
+import { ApiHarness } from "./testing/api-harness.ts";
 
 const SHOP = { project: "shop" };
 
 describe("the API for settings", () => {
   it("keeps variables for the next deployment, and never shows a secret again", async () => {
-    await using rig = await ApiRig.open();
-    const { client, world } = rig;
+    await using harness = await ApiHarness.open();
+    const { client, world } = harness;
     await world.deploy();
     assert.match((await client.setVariable(SHOP, "KEY", { value: "hush" })).note, /next deployment/);
     const again = await client.setVariable(SHOP, "KEY", { value: "hush" });
@@ -42,8 +42,8 @@ describe("the API for settings", () => {
   });
 
   it("has variables before the first deployment, of a project, of a preview and of all previews", async () => {
-    await using rig = await ApiRig.open();
-    const { client, world } = rig;
+    await using harness = await ApiHarness.open();
+    const { client, world } = harness;
     const deployed = async (environment: string) => {
       const id = await world.deploy({ environment });
       return world.machine.regions[0].specs.find(({ deployment }) => deployment === id)?.variables;
@@ -70,8 +70,8 @@ describe("the API for settings", () => {
   });
 
   it("gives a host name to one environment, and says whose it is", async () => {
-    await using rig = await ApiRig.open();
-    const { client, world } = rig;
+    await using harness = await ApiHarness.open();
+    const { client, world } = harness;
     const shop = await world.deploy();
     const blog = await world.deploy({ name: "blog", origin: "/blog" });
     assert.equal((await client.addDomain(SHOP, "Shop.Example.com.")).host, "shop.example.com");
@@ -91,8 +91,8 @@ describe("the API for settings", () => {
   });
 
   it("records once what a person did, however often they click", async () => {
-    await using rig = await ApiRig.open();
-    const { client, world } = rig;
+    await using harness = await ApiHarness.open();
+    const { client, world } = harness;
     const first = await world.deploy();
     await world.deploy();
     const clicks = Array.from({ length: 50 }, () => client.promote(first));
@@ -116,12 +116,12 @@ describe("the API for settings", () => {
   });
 
   it("shows logs page by page, and follows them", async () => {
-    await using rig = await ApiRig.open();
-    const { client, world } = rig;
+    await using harness = await ApiHarness.open();
+    const { client, world } = harness;
     const id = await world.deploy();
-    const path = join(rig.logs, id, "build.log");
+    const path = join(harness.logs, id, "build.log");
     assert.deepEqual(await client.log(id), { lines: [] });
-    mkdirSync(join(rig.logs, id), { recursive: true });
+    mkdirSync(join(harness.logs, id), { recursive: true });
     writeFileSync(path, "one\ntwo\nthree\n");
     const { lines, older } = await client.log(id, { lines: 2 });
     assert.deepEqual(lines, ["two", "three"]);
@@ -139,8 +139,8 @@ describe("the API for settings", () => {
   });
 
   it("describes itself as a valid OpenAPI document", async () => {
-    await using rig = await ApiRig.open();
-    const document = (await (await fetch(`${rig.url}/v1/openapi.json`)).json()) as { paths: object };
+    await using harness = await ApiHarness.open();
+    const document = (await (await fetch(`${harness.url}/v1/openapi.json`)).json()) as { paths: object };
     const { valid, errors } = await new Validator().validate(document);
     assert.ok(valid, JSON.stringify(errors));
     const ids = Object.values(document.paths).flatMap((methods: object) =>

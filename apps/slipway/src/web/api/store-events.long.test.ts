@@ -8,7 +8,7 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { S3_MISSING, s3Program, S3Server } from "../../../test-servers/s3-server.ts";
 import { Tokens } from "../../operations/tokens.ts";
-import { ApiRig } from "./testing/api-rig.ts";
+import { ApiHarness } from "./testing/api-harness.ts";
 
 /** A deployment whose source is there, which nobody has said. */
 async function waiting({ world }, upload) {
@@ -35,12 +35,12 @@ it(
   "the event of a real store settles an upload",
   { skip: s3Program() === undefined && S3_MISSING },
   async () => {
-    await using rig = await ApiRig.open({ host: "127.0.0.1" });
+    await using harness = await ApiHarness.open({ host: "127.0.0.1" });
     await using store = await S3Server.prepare(new TemporaryDirectory().path);
     store.addBucket("slipway");
-    store.eventsUrl = `${rig.url.replace("//", `//store:${await tokenOf(rig)}@`)}/v1/store/events`;
+    store.eventsUrl = `${harness.url.replace("//", `//store:${await tokenOf(harness)}@`)}/v1/store/events`;
     await store.start();
-    const hasSource = await waiting(rig, "upload_1");
+    const hasSource = await waiting(harness, "upload_1");
     assert.equal(await hasSource(), false);
     const { bucket } = openBucket("s3://slipway", { endpoint: store.endpoint, environment: store.keys });
     await fetch(await bucket.addressForPut("team/name/uploads/upload_1", 1, 60), {
@@ -52,16 +52,16 @@ it(
 );
 
 it("an event needs a token, may have an encoded key, and may be about anything", async () => {
-  await using rig = await ApiRig.open({ host: "127.0.0.1" });
-  const authorization = `Bearer ${await tokenOf(rig)}`;
+  await using harness = await ApiHarness.open({ host: "127.0.0.1" });
+  const authorization = `Bearer ${await tokenOf(harness)}`;
   const send = async (event, headers = { authorization }) =>
-    (await fetch(`${rig.url}/v1/store/events`, { method: "POST", headers, body: JSON.stringify(event) }))
+    (await fetch(`${harness.url}/v1/store/events`, { method: "POST", headers, body: JSON.stringify(event) }))
       .status;
   const eventOf = (key) => ({
     Key: key,
     Records: [{ eventName: "s3:ObjectCreated:Put", s3: { object: { key } } }],
   });
-  const hasSource = await waiting(rig, "upload_1");
+  const hasSource = await waiting(harness, "upload_1");
   const event = eventOf("team%2Fname%2Fuploads%2Fupload_1");
   assert.equal(await send(event, {}), 401);
   assert.equal(await send({ Records: "none" }), 400);

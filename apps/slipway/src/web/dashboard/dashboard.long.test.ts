@@ -8,38 +8,38 @@ import { until } from "@holdfast/testkit";
 import { IN_BROWSER } from "../../../../../packages/console/src/testing/browser.ts";
 import { heading } from "../../../../../packages/console/src/testing/tabs.ts";
 import { SlipwayClient } from "../api/client.ts";
-import { DashboardRig } from "./testing/dashboard-rig.ts";
+import { DashboardHarness } from "./testing/dashboard-harness.ts";
 
 /** Markup, another writing direction, a character that turns the text round, and no space. */
 const HOSTILE = `<img src=x onerror="document.title='taken'">שלום\u202Egnp.exe${"w".repeat(200)}`;
 
 describe("the dashboard", IN_BROWSER, () => {
-  let rig: DashboardRig;
+  let harness: DashboardHarness;
   let first: string;
   let second: string;
   let failed: string;
 
   before(async () => {
-    rig = await DashboardRig.start();
+    harness = await DashboardHarness.start();
   });
-  after(() => rig[Symbol.asyncDispose]());
+  after(() => harness[Symbol.asyncDispose]());
 
   test("without a project, it says how to deploy one, and shows it when it comes", async () => {
-    const page = await rig.open("/");
+    const page = await harness.open("/");
     await heading(page, "Deploy your first application");
     await page.getByText("npm start -- deploy path/to/your/application").waitFor();
-    first = await rig.world.deploy();
+    first = await harness.world.deploy();
     await heading(page, "Your project runs well");
     await page.getByRole("link", { name: "shop.localhost" }).waitFor();
     await page.context().close();
   });
 
   test("what has failed stands on top, with its sentence and what to do", async () => {
-    const { builder } = rig.world.machine;
+    const { builder } = harness.world.machine;
     builder.failure = new TerminalError(HOSTILE, { code: "build_command_failed" });
-    failed = await rig.world.deploy({ name: "broken", origin: HOSTILE, actor: HOSTILE });
+    failed = await harness.world.deploy({ name: "broken", origin: HOSTILE, actor: HOSTILE });
     builder.failure = undefined;
-    const page = await rig.open("/");
+    const page = await harness.open("/");
     await heading(page, "1 project needs you");
     await page.getByText("Its newest deployment failed: The application's own build failed.").waitFor();
     await page.getByRole("link", { name: "#1" }).first().click();
@@ -52,9 +52,9 @@ describe("the dashboard", IN_BROWSER, () => {
   });
 
   test("what ends again and again does not look live", async () => {
-    const { ending } = rig.world.machine.regions[0];
+    const { ending } = harness.world.machine.regions[0];
     ending.add(first);
-    const page = await rig.open("/");
+    const page = await harness.open("/");
     await heading(page, "2 projects need you");
     await page.getByText("It ends again and again: exit code 1.").waitFor();
     await page.getByText("Ends again and again", { exact: true }).waitFor();
@@ -66,8 +66,8 @@ describe("the dashboard", IN_BROWSER, () => {
   });
 
   test("two hundred clicks roll back once, and say which addresses change", async () => {
-    second = await rig.world.deploy();
-    const page = await rig.open("/projects/shop");
+    second = await harness.world.deploy();
+    const page = await harness.open("/projects/shop");
     await heading(page, "shop is live");
     await page.getByRole("button", { name: "Roll back…" }).click();
     const question = page.getByRole("dialog", { name: "Lead visitors to #1?" });
@@ -78,9 +78,9 @@ describe("the dashboard", IN_BROWSER, () => {
       for (let click = 0; click < 200; click++) button.click();
     });
     await page.getByText("Deployments up to #2 do not go live by themselves any more.").waitFor();
-    const { id, live } = await rig.world.production();
+    const { id, live } = await harness.world.production();
     assert.equal(live, first);
-    const switches = await rig.world.views.history(id);
+    const switches = await harness.world.views.history(id);
     assert.equal(switches.filter(({ kind }) => kind === "rollback").length, 1);
     await page.getByRole("link", { name: "Switches" }).click();
     await page.getByText("prices were wrong").last().waitFor();
@@ -90,7 +90,7 @@ describe("the dashboard", IN_BROWSER, () => {
   });
 
   test("a deployment offers what is possible, by keyboard as well", async () => {
-    const page = await rig.open(`/deployments/${second}`);
+    const page = await harness.open(`/deployments/${second}`);
     await heading(page, /^shop #2/);
     await page.getByText("Against what is live").waitFor();
     const promote = page.getByRole("button", { name: "Promote…" });
@@ -98,7 +98,7 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.keyboard.press("Enter");
     await page.getByRole("dialog", { name: "Lead visitors to #2?" }).waitFor();
     await page.keyboard.press("Escape");
-    assert.equal((await rig.world.production()).live, first);
+    assert.equal((await harness.world.production()).live, first);
     await until(
       () => promote.evaluate((button) => button === document.activeElement),
       "the focus to be back",
@@ -110,15 +110,15 @@ describe("the dashboard", IN_BROWSER, () => {
   });
 
   test("a log is live, can be searched, and leads to its first error", async () => {
-    rig.print(
+    harness.print(
       second,
       "build",
       `> tsc\nsrc/a.ts(3,7): error TS2322: a text is no number\n${"more\n".repeat(300)}`,
     );
-    const page = await rig.open(`/deployments/${second}?log=build`);
+    const page = await harness.open(`/deployments/${second}?log=build`);
     const log = page.getByRole("log", { name: "Log of build" });
     await log.getByText("more").last().waitFor();
-    rig.print(second, "build", `${HOSTILE}\n`);
+    harness.print(second, "build", `${HOSTILE}\n`);
     await log.getByText("<img src=x").waitFor();
     await page.getByRole("button", { name: "First error" }).click();
     await until(() => log.locator(".error").evaluate((line) => line === document.activeElement), "the error");
@@ -128,7 +128,7 @@ describe("the dashboard", IN_BROWSER, () => {
   });
 
   test("variables are set, and secrets are never shown; a host name leads here", async () => {
-    const page = await rig.open("/projects/shop/production/variables");
+    const page = await harness.open("/projects/shop/production/variables");
     await page.getByLabel("Name").fill("STRIPE_KEY");
     await page.getByLabel("Value").fill("sk_live_1");
     await page.getByRole("button", { name: "Set it" }).click();
@@ -155,7 +155,7 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.getByLabel("Host name of yours").fill("shop.example.com");
     await page.getByRole("button", { name: "Add it" }).click();
     await page.getByText("Its certificate is being ordered").waitFor();
-    rig.world.machine.certificates.states.set("shop.example.com", {
+    harness.world.machine.certificates.states.set("shop.example.com", {
       problem: HOSTILE,
       hint: "Its DNS entry has to lead here.",
       retryAt: Date.now() + 3_600_000,
@@ -164,7 +164,7 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.getByText("No certificate: https does not work").waitFor();
     await page.getByRole("button", { name: "Order a certificate for shop.example.com now" }).click();
     await page.getByText("Its certificate is being ordered").waitFor();
-    rig.world.machine.certificates.states.set("shop.example.com", {
+    harness.world.machine.certificates.states.set("shop.example.com", {
       issuer: HOSTILE,
       validUntil: Date.now() + 86_400_000,
       problem: "It expires soon, and Slipway does not renew it.",
@@ -173,7 +173,7 @@ describe("the dashboard", IN_BROWSER, () => {
   });
 
   test("a project is deleted only by its name, and the way back is on each of its pages", async () => {
-    const page = await rig.open("/projects/shop");
+    const page = await harness.open("/projects/shop");
     await page.getByRole("button", { name: "Delete this project…" }).click();
     const question = page.getByRole("dialog", { name: "Delete shop?" });
     const yes = question.getByRole("button", { name: "Delete it" });
@@ -182,7 +182,7 @@ describe("the dashboard", IN_BROWSER, () => {
     await question.getByLabel(/^Type shop/).fill("shop");
     await yes.click();
     for (const path of ["/", `/deployments/${second}`, "/projects/shop"]) {
-      await page.goto(`${rig.url}/#${path}`);
+      await page.goto(`${harness.url}/#${path}`);
       await page.getByRole("region", { name: "Deletion of shop" }).waitFor();
     }
     await page.getByRole("button", { name: "Keep it" }).click();
@@ -192,7 +192,7 @@ describe("the dashboard", IN_BROWSER, () => {
   });
 
   test("a token is shown once, and lets nobody in when it is revoked", async () => {
-    const page = await rig.open("/tokens");
+    const page = await harness.open("/tokens");
     await page.getByText("There are none.").waitFor();
     await page.getByLabel("Who or what it is for").fill("ci");
     await page.getByLabel("It may").selectOption("read");
@@ -200,7 +200,7 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.getByRole("button", { name: "Make it" }).click();
     const made = page.getByRole("region", { name: "Token of ci" });
     const token = await made.getByLabel("Token", { exact: true }).innerText();
-    const client = new SlipwayClient({ url: rig.url, token });
+    const client = new SlipwayClient({ url: harness.url, token });
     assert.deepEqual(await client.whoAmI(), { actor: "ci", role: "read", projects: ["blog", "shop"] });
     await page.reload();
     await page.getByText("read, limited to blog, shop").waitFor();
@@ -213,12 +213,12 @@ describe("the dashboard", IN_BROWSER, () => {
   });
 
   test("it says when the connection is lost, and catches up", async () => {
-    const page = await rig.open("/");
+    const page = await harness.open("/");
     await heading(page, "1 project needs you");
-    await rig.closeServer();
+    await harness.closeServer();
     await page.getByText(/^No connection to Slipway since/).waitFor();
-    await rig.world.deploy({ name: "blog", origin: "/blog" });
-    await rig.openServer();
+    await harness.world.deploy({ name: "blog", origin: "/blog" });
+    await harness.openServer();
     // The button is gone if the page has tried by itself meanwhile.
     await page.getByRole("button", { name: "Try now" }).evaluateAll(([button]) => button?.click());
     await page.getByRole("link", { name: "blog", exact: true }).waitFor();
@@ -227,8 +227,8 @@ describe("the dashboard", IN_BROWSER, () => {
   });
 
   test("it says when the database is away, and when it is back", async () => {
-    const { presence } = rig.world.machine.database;
-    const page = await rig.open("/");
+    const { presence } = harness.world.machine.database;
+    const page = await harness.open("/");
     await heading(page, "1 project needs you");
     presence.lost("The database is away: it is read-only.");
     const notice = page.getByText(/^The database is away: it is read-only\. What you see/);
@@ -243,8 +243,8 @@ describe("the dashboard", IN_BROWSER, () => {
     const tabs = ["variables", "domains", "switches"].map((tab) => `${project}/${tab}`);
     const pages = ["/", "/deployments", "/machine", "/audit", "/tokens", "/nowhere", project, ...tabs];
     const all = [...pages, `/deployments/${second}?log=build`, `/deployments/${failed}`];
-    assert.deepEqual(await rig.hardToUse(all), []);
+    assert.deepEqual(await harness.hardToUse(all), []);
   });
 
-  test("the browser had nothing to complain about", () => assert.deepEqual(rig.complaints, []));
+  test("the browser had nothing to complain about", () => assert.deepEqual(harness.complaints, []));
 });

@@ -13,7 +13,7 @@ import { Variables } from "../../operations/variables.ts";
 import { NO_OBJECT, Repositories } from "../../sources/repositories.ts";
 import { World } from "../../testing/world.ts";
 import { ApiServer } from "../api/api-server.ts";
-import { productOf } from "../api/testing/api-rig.ts";
+import { productOf } from "../api/testing/api-harness.ts";
 import { GitServer } from "./git-server.ts";
 import { FLUSH, packet } from "./packets.ts";
 import { PushDeployments } from "./push-deployments.ts";
@@ -22,7 +22,7 @@ const skip = spawnSync("git", ["--version"]).status === 0 ? false : "there is no
 const env = { PATH: process.env.PATH, GIT_CONFIG_NOSYSTEM: "1", GIT_CONFIG_GLOBAL: "/dev/null" };
 
 /** The real Git pushes to a Slipway without processes, in which a commit whose page begins with "bad" fails. */
-async function openRig() {
+async function openHarness() {
   const root = new TemporaryDirectory().path;
   const [world, closing, pages] = [await World.open(), new AbortController(), new Map()];
   const repositories = new Repositories(join(root, "git"));
@@ -101,48 +101,48 @@ async function openRig() {
 
 describe("git push", { skip, concurrency: true }, () => {
   it("leaves a branch where it was when its deployment fails, and can delete it", async () => {
-    await using rig = await openRig();
-    const good = await rig.commit("good");
-    await rig.push("main:master", "main", "main:a");
-    await rig.commit("bad");
+    await using harness = await openHarness();
+    const good = await harness.commit("good");
+    await harness.push("main:master", "main", "main:a");
+    await harness.commit("bad");
     const refs = ["main", "main:a", "main:b", "main:b/c"];
     const failsFourTimes = ({ stderr }) => stderr.match(/\(the deployment has failed\)/g).length === 4;
-    await assert.rejects(rig.push(...refs), failsFourTimes);
-    await assert.rejects(rig.push(...refs), failsFourTimes);
-    assert.match(await rig.push(`${good}:refs/heads/main`), /up-to-date/);
-    await assert.rejects(rig.push("--atomic", ":main", ":a"), /it is production/);
+    await assert.rejects(harness.push(...refs), failsFourTimes);
+    await assert.rejects(harness.push(...refs), failsFourTimes);
+    assert.match(await harness.push(`${good}:refs/heads/main`), /up-to-date/);
+    await assert.rejects(harness.push("--atomic", ":main", ":a"), /it is production/);
 
-    await rig.git("reset", "--hard", good);
-    await rig.commit("mended");
-    await rig.push(":a", ":b", "main:b/c", "main:master");
-    assert.deepEqual(await rig.live(), { main: "good", master: "mended", "b/c": "mended" });
-    await assert.rejects(rig.push(`${good}:refs/heads/master`), /non-fast-forward/);
+    await harness.git("reset", "--hard", good);
+    await harness.commit("mended");
+    await harness.push(":a", ":b", "main:b/c", "main:master");
+    assert.deepEqual(await harness.live(), { main: "good", master: "mended", "b/c": "mended" });
+    await assert.rejects(harness.push(`${good}:refs/heads/master`), /non-fast-forward/);
 
-    await rig.world.look();
-    await rig.push("main:a");
-    assert.equal((await rig.live()).a, "mended");
+    await harness.world.look();
+    await harness.push("main:a");
+    assert.equal((await harness.live()).a, "mended");
   });
 
   it("takes several pushes at the same time, also the first ones, and goes on without its repository", async () => {
-    await using rig = await openRig();
-    await rig.commit("one");
-    await rig.git("tag", "v1");
-    await Promise.all(["main", "main", "main:x/y", "main:x-y", "v1"].map((ref) => rig.push(ref)));
-    assert.deepEqual(await rig.live(), { main: "one", "x/y": "one", "x-y": "one" });
-    assert.equal((await rig.world.views.deployments()).length, 3);
-    assert.match(await rig.push("v1"), /up-to-date/);
+    await using harness = await openHarness();
+    await harness.commit("one");
+    await harness.git("tag", "v1");
+    await Promise.all(["main", "main", "main:x/y", "main:x-y", "v1"].map((ref) => harness.push(ref)));
+    assert.deepEqual(await harness.live(), { main: "one", "x/y": "one", "x-y": "one" });
+    assert.equal((await harness.world.views.deployments()).length, 3);
+    assert.match(await harness.push("v1"), /up-to-date/);
 
-    rmSync(join(rig.repositories.pathOf("shop"), "objects"), { recursive: true });
-    await rig.commit("two");
-    await rig.push("main", ":x/y");
-    assert.deepEqual(await rig.live(), { main: "two", "x-y": "one" });
+    rmSync(join(harness.repositories.pathOf("shop"), "objects"), { recursive: true });
+    await harness.commit("two");
+    await harness.push("main", ":x/y");
+    assert.deepEqual(await harness.live(), { main: "two", "x-y": "one" });
   });
 
   it("gives variables to the preview of the branch that is named, where two names have one address", async () => {
-    await using rig = await openRig();
-    await rig.commit("one");
-    for (const ref of ["main:x-y", "main:x/y"]) await rig.push(ref);
-    const variables = new Variables(rig.world.core);
+    await using harness = await openHarness();
+    await harness.commit("one");
+    for (const ref of ["main:x-y", "main:x/y"]) await harness.push(ref);
+    const variables = new Variables(harness.world.core);
     const owner = (environment) => ({ project: "shop", environment });
     await variables.set(owner("x/y"), [{ name: "A", value: "1", isSecret: false }], "Ada");
     assert.equal((await variables.list(owner("x/y"))).length, 1);
@@ -150,28 +150,31 @@ describe("git push", { skip, concurrency: true }, () => {
   });
 
   it("takes one shallow clone after another, and then what came before them", async () => {
-    await using rig = await openRig();
-    const old = await rig.commit("old");
+    await using harness = await openHarness();
+    const old = await harness.commit("old");
     for (const page of ["one", "two"]) {
-      await rig.commit(page);
-      await rig.gitIn(rig.root, "clone", "--depth=1", `file://${rig.root}/own`, page);
-      await rig.gitIn(join(rig.root, page), "push", rig.url, "HEAD:refs/heads/main");
+      await harness.commit(page);
+      await harness.gitIn(harness.root, "clone", "--depth=1", `file://${harness.root}/own`, page);
+      await harness.gitIn(join(harness.root, page), "push", harness.url, "HEAD:refs/heads/main");
     }
-    await rig.push(`${old}:refs/heads/old`);
-    assert.deepEqual(await rig.live(), { main: "two", old: "old" });
+    await harness.push(`${old}:refs/heads/old`);
+    assert.deepEqual(await harness.live(), { main: "two", old: "old" });
   });
 
   it("answers a client without a side band, and refuses what is damaged, incomplete or overtaken", async () => {
-    await using rig = await openRig();
-    const [one, two] = [await rig.commit("one"), await rig.commit("two")];
-    const pack = rig.pack(`${two}\n`, "--revs");
+    await using harness = await openHarness();
+    const [one, two] = [await harness.commit("one"), await harness.commit("two")];
+    const pack = harness.pack(`${two}\n`, "--revs");
     assert.match(
-      await rig.send(NO_OBJECT, two, pack.subarray(0, -30)),
+      await harness.send(NO_OBJECT, two, pack.subarray(0, -30)),
       /unpack git index-pack failed.*\n.*ng /,
     );
-    assert.match(await rig.send(NO_OBJECT, two, rig.pack(`${two}\n`)), /ng .* files of it are missing/);
-    assert.equal(await rig.send(NO_OBJECT, two, pack), "000eunpack ok\n0017ok refs/heads/main\n0000");
-    assert.match(await rig.send(NO_OBJECT, one, pack), /ng .* somebody else has pushed/);
-    assert.deepEqual(await rig.live(), { main: "two" });
+    assert.match(
+      await harness.send(NO_OBJECT, two, harness.pack(`${two}\n`)),
+      /ng .* files of it are missing/,
+    );
+    assert.equal(await harness.send(NO_OBJECT, two, pack), "000eunpack ok\n0017ok refs/heads/main\n0000");
+    assert.match(await harness.send(NO_OBJECT, one, pack), /ng .* somebody else has pushed/);
+    assert.deepEqual(await harness.live(), { main: "two" });
   });
 });

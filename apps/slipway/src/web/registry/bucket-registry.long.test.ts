@@ -7,29 +7,31 @@ import { S3_MISSING, s3Program } from "../../../test-servers/s3-server.ts";
 import { digestOf } from "../../images/manifests.ts";
 import { BucketBlobs } from "../../storage/bucket-blobs.ts";
 import { FolderBlobs } from "../../storage/folder-blobs.ts";
-import { BucketRig } from "../../testing/bucket-rig.ts";
-import { openImages } from "../../testing/image-rig.ts";
+import { BucketHarness } from "../../testing/bucket-harness.ts";
+import { openImages } from "../../testing/image-harness.ts";
 import { makeImage, pushImage } from "../../testing/made-images.ts";
-import { ApiRig } from "../api/testing/api-rig.ts";
+import { ApiHarness } from "../api/testing/api-harness.ts";
 import { RegistryServer } from "./registry-server.ts";
 
 describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING }, () => {
-  const bucket = new BucketRig();
+  const bucket = new BucketHarness();
 
   it("the registry keeps its images in the bucket, and says when that is away", async () => {
-    await using rig = await ApiRig.open({ registry: (request, admit) => server.answer(request, admit) });
-    const { machine, deployments } = rig.world;
+    await using harness = await ApiHarness.open({
+      registry: (request, admit) => server.answer(request, admit),
+    });
+    const { machine, deployments } = harness.world;
     const blobs = new BucketBlobs(bucket.place(), await FolderBlobs.open(new TemporaryDirectory().path));
     const { images } = await openImages({ database: machine.database, blobs });
     Object.assign(machine.images, { canRun: true, adopt: (...given) => images.adopt(...given) });
     const server = new RegistryServer({ images, deployments, limits: {}, onWarning: () => undefined });
     const image = makeImage({ content: "one" });
-    assert.equal((await pushImage(`${rig.url}/v2/shop`, "latest", image)).status, 201);
+    assert.equal((await pushImage(`${harness.url}/v2/shop`, "latest", image)).status, 201);
     assert.equal(bucket.server.objectsIn("slipway").length, image.blobs.length + 1);
 
     const [layer] = image.blobs;
     const pull = () =>
-      fetch(`${rig.url}/v2/shop/blobs/${digestOf(layer)}`, { headers: { range: "bytes=2-9" } });
+      fetch(`${harness.url}/v2/shop/blobs/${digestOf(layer)}`, { headers: { range: "bytes=2-9" } });
     assert.deepEqual(Buffer.from(await (await pull()).arrayBuffer()), Buffer.from(layer).subarray(2, 10));
     bucket.isBusy = true;
     const refused = await pull();

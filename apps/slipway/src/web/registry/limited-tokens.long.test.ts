@@ -6,10 +6,10 @@ import { until } from "@holdfast/testkit";
 import { digestOf } from "../../images/manifests.ts";
 import { UNDER_WAY } from "../../model/deployment-status.ts";
 import { readImageName } from "../../model/image-name.ts";
-import { openImages } from "../../testing/image-rig.ts";
+import { openImages } from "../../testing/image-harness.ts";
 import { makeImage, makeIndex, pushImage } from "../../testing/made-images.ts";
 import { SlipwayClient } from "../api/client.ts";
-import { ApiRig } from "../api/testing/api-rig.ts";
+import { ApiHarness } from "../api/testing/api-harness.ts";
 import { GitServer } from "../git/git-server.ts";
 import { RegistryServer } from "./registry-server.ts";
 
@@ -20,12 +20,12 @@ const secretBlobs = secret.blobs.map(digestOf).filter((each) => !mine.blobs.map(
 /** The project "vault" runs the image `secret`. The token is limited to "shop" and "blog". */
 async function open() {
   const time = { now: 0 };
-  const rig = await ApiRig.open({
+  const harness = await ApiHarness.open({
     host: "127.0.0.1",
     localToken: ADMIN,
     registry: (request, admit) => server.answer(request, admit),
   });
-  const { world, url } = rig;
+  const { world, url } = harness;
   const { host } = new URL(url);
   const { images } = await openImages({
     database: world.machine.database,
@@ -60,7 +60,7 @@ async function open() {
     ask: (method, path, body, password = token) =>
       fetch(new URL(path, `${url}/v2/`), { method, body, headers: as(password) }),
     push: (project, tag, image) => pushImage(`${url}/v2/${project}`, tag, image, as(token)),
-    [Symbol.asyncDispose]: () => rig[Symbol.asyncDispose](),
+    [Symbol.asyncDispose]: () => harness[Symbol.asyncDispose](),
   };
 }
 
@@ -204,12 +204,12 @@ it("a limited token lists and pushes refs only in its projects", async () => {
     return [];
   };
   const git = new GitServer({ target: { refs, accept: assert.fail }, onWarning: assert.fail });
-  await using rig = await ApiRig.open({
+  await using harness = await ApiHarness.open({
     host: "127.0.0.1",
     localToken: ADMIN,
     git: (...given) => git.answer(...given),
   });
-  const { token } = await new SlipwayClient({ url: rig.url, token: ADMIN }).createToken({
+  const { token } = await new SlipwayClient({ url: harness.url, token: ADMIN }).createToken({
     name: "team",
     role: "deploy",
     projects: ["shop"],
@@ -224,7 +224,7 @@ it("a limited token lists and pushes refs only in its projects", async () => {
     ["vault.git", 403],
     ["shop.git.git", 403],
   ]) {
-    const address = `${rig.url}/git/${project}`;
+    const address = `${harness.url}/git/${project}`;
     assert.equal((await fetch(`${address}/info/refs?service=git-receive-pack`, { headers })).status, status);
     assert.equal(
       (await fetch(`${address}/git-receive-pack`, { method: "POST", headers, body: "0000" })).status,

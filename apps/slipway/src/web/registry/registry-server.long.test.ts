@@ -10,10 +10,10 @@ import { digestOf } from "../../images/manifests.ts";
 import { UNDER_WAY } from "../../model/deployment-status.ts";
 import { StoreUnavailableError } from "../../model/interfaces/blobs.ts";
 import { RegistryUnavailableError } from "../../model/interfaces/images.ts";
-import { openImages } from "../../testing/image-rig.ts";
+import { openImages } from "../../testing/image-harness.ts";
 import { makeImage, makeIndex, pushImage } from "../../testing/made-images.ts";
 import { waitingReason } from "../../text/waiting.ts";
-import { ApiRig } from "../api/testing/api-rig.ts";
+import { ApiHarness } from "../api/testing/api-harness.ts";
 import { RegistryServer } from "./registry-server.ts";
 
 const HOUR_MS = 3_600_000;
@@ -22,8 +22,11 @@ const [one, two] = [makeImage({ content: "one" }), makeImage({ content: "two" })
 /** The real registry and the real workflows, with regions that only remember. */
 async function open({ limits = {}, api = {}, canRun = true, previewTags = ["*"] } = {}) {
   const time = { now: 0 };
-  const rig = await ApiRig.open({ ...api, registry: (request, admit) => server.answer(request, admit) });
-  const { world } = rig;
+  const harness = await ApiHarness.open({
+    ...api,
+    registry: (request, admit) => server.answer(request, admit),
+  });
+  const { world } = harness;
   const parts = await openImages({ database: world.machine.database, now: () => time.now, canRun });
   const { images } = parts;
   Object.assign(world.machine.images, { canRun, adopt: (...given) => images.adopt(...given) });
@@ -40,10 +43,10 @@ async function open({ limits = {}, api = {}, canRun = true, previewTags = ["*"] 
       await world.advance("1s");
       return (await world.views.deployments({ status: UNDER_WAY })).length === 0;
     }, "the end of all deployments");
-  const shop = `${rig.url}/v2/shop`;
+  const shop = `${harness.url}/v2/shop`;
   return {
     ...parts,
-    rig,
+    harness,
     world,
     time,
     shop,
@@ -59,7 +62,7 @@ async function open({ limits = {}, api = {}, canRun = true, previewTags = ["*"] 
       return JSON.parse((await rows.where("id", "=", id).executeTakeFirst()).plan);
     },
     live: async () => world.views.deployment((await world.production()).live),
-    [Symbol.asyncDispose]: () => rig[Symbol.asyncDispose](),
+    [Symbol.asyncDispose]: () => harness[Symbol.asyncDispose](),
   };
 }
 
@@ -174,8 +177,8 @@ describe("a push", () => {
     await using own = await open();
     await own.push("latest", one);
     const secret = { apiVersion: "v1", kind: "Secret", metadata: { name: "a" }, data: { key: "hunter2" } };
-    const image = `${new URL(own.rig.url).host}/shop`;
-    await own.rig.client.deploy({ image, settings: { kubernetes: [secret] } });
+    const image = `${new URL(own.harness.url).host}/shop`;
+    await own.harness.client.deploy({ image, settings: { kubernetes: [secret] } });
     await own.settle();
     const rows = JSON.stringify(
       await own.world.machine.database.read.selectFrom("deployment").selectAll().execute(),
@@ -198,7 +201,7 @@ describe("a push", () => {
       assert.match(await refusal(await pushImage(own.shop, "latest", image)), new RegExp(reason));
     assert.match(await refusal(await pushImage(own.shop, two.digest, one)), /DIGEST_INVALID/);
     assert.match(
-      await refusal(await pushImage(`${own.rig.url}/v2/team/api`, "1", one)),
+      await refusal(await pushImage(`${own.harness.url}/v2/team/api`, "1", one)),
       /NAME_INVALID.*"team-api"/,
     );
     assert.equal((await own.ask("HEAD", `/v2/team/api/blobs/${one.digest}`)).status, 404);
@@ -208,7 +211,7 @@ describe("a push", () => {
   it("is refused with the way out where there are no containers", async () => {
     await using own = await open({ canRun: false });
     assert.match(await refusal(await pushImage(own.shop, "latest", one)), /403 DENIED .*--containers/);
-    await assert.rejects(own.rig.client.deploy({ image: "r.example/api" }), /--containers/);
+    await assert.rejects(own.harness.client.deploy({ image: "r.example/api" }), /--containers/);
   });
 
   it("needs a token that may deploy, where tokens are asked for", async () => {
@@ -306,8 +309,8 @@ describe("a deployment of a named image", () => {
   it("keeps the digest that its tag had, also when it is deployed again", async () => {
     await using own = await open();
     await own.push("next", makeImage({ label: '{ "instances": 3, "health": "/up" }' }));
-    const first = await own.rig.client.deploy({
-      image: `${new URL(own.rig.url).host}/shop:next`,
+    const first = await own.harness.client.deploy({
+      image: `${new URL(own.harness.url).host}/shop:next`,
       settings: { instances: 2 },
     });
     await own.settle();
@@ -363,7 +366,7 @@ describe("a deployment of a named image", () => {
     const { adopt } = images;
     const gone = () => Promise.reject(new RegistryUnavailableError("r.example answers 503."));
     const deploy = async () =>
-      (await own.rig.client.deploy({ image: `${new URL(own.rig.url).host}/shop` })).id;
+      (await own.harness.client.deploy({ image: `${new URL(own.harness.url).host}/shop` })).id;
     images.adopt = gone;
     const patient = await deploy();
     await own.world.advance("10m");

@@ -7,46 +7,46 @@ import { after, before, describe, it } from "node:test";
 import { REASON_HEADER, type AuditEntry } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
-import { assertProblem, DEPLOYMENT } from "../../ingress/testing/ingress-rig.ts";
+import { assertProblem, DEPLOYMENT } from "../../ingress/testing/ingress-harness.ts";
 import type { OperatorAction } from "../operator-actions.ts";
 import { readAdminTokens } from "../operators.ts";
-import { AdminRig } from "../testing/admin-rig.ts";
+import { AdminHarness } from "../testing/admin-harness.ts";
 
 const TOKEN = "secret of ada";
 const HASH = createHash("sha256").update(TOKEN).digest("hex");
 const ADA = { authorization: `Bearer ${TOKEN}` };
 const DAY_MS = 86_400_000;
 
-let rig: AdminRig;
+let harness: AdminHarness;
 const logged: OperatorAction[] = [];
 const sweeps: Array<() => Promise<void>> = [];
 before(async () => {
-  rig = await AdminRig.start({
+  harness = await AdminHarness.start({
     tokens: readAdminTokens([`ada:admin=${HASH}`]),
     audit: { keptMs: DAY_MS, entriesMax: 250 },
     onAction: (action) => logged.push(action),
     hourly: (run) => sweeps.push(run),
   });
 });
-after(() => rig.close());
+after(() => harness.close());
 
 /** Its attempts stay open. */
 const order = { service: "Deploy", handler: "run" } as const;
 
 async function entries(query = ""): Promise<readonly AuditEntry[]> {
-  const { status, json, text } = await rig.get(`/audit${query}`, { headers: ADA });
+  const { status, json, text } = await harness.get(`/audit${query}`, { headers: ADA });
   assert.equal(status, 200, text);
   return (json as { items: AuditEntry[] }).items;
 }
 
 function act(method: string, path: string, json?: unknown, reason?: string) {
   const why = reason === undefined ? {} : { [REASON_HEADER]: Buffer.from(reason).toString("latin1") };
-  return rig.send(method, path, json, { headers: { ...ADA, ...why } });
+  return harness.send(method, path, json, { headers: { ...ADA, ...why } });
 }
 
 describe("the record", () => {
   it("has who did what, to what, from where and why, in the same record as the change", async () => {
-    const id = await rig.invoke({ ...order, key: "k" });
+    const id = await harness.invoke({ ...order, key: "k" });
     await act("POST", `/invocations/${id}/kill`, {}, "stuck since the outage – müde");
     const [entry] = await entries();
     const { id: _id, at, ...rest } = entry ?? assert.fail();
@@ -60,24 +60,24 @@ describe("the record", () => {
       outcome: "done",
       reason: "stuck since the outage – müde",
     });
-    assert.equal(Date.parse(at), rig.engine.time);
-    const { body, documents } = rig.engine.log.at(-1) ?? assert.fail();
+    assert.equal(Date.parse(at), harness.engine.time);
+    const { body, documents } = harness.engine.log.at(-1) ?? assert.fail();
     assert.deepEqual([body.kind, documents?.length], ["kill", 1]);
     assert.deepEqual(logged.at(-1), rest, "the server's log says the same");
   });
 
   it("has no entry for what changed nothing: what was refused, done before, tried out or only read", async () => {
-    const id = await rig.invoke({ ...order, key: "quiet" });
+    const id = await harness.invoke({ ...order, key: "quiet" });
     await act("POST", `/invocations/${id}/pause`, {});
     const before = await entries();
     const [first, ...others] = before;
     assert.deepEqual([first?.action, others.length], ["pause", before.length - 1]);
-    const proposed = rig.engine.log.length;
+    const proposed = harness.engine.log.length;
     await act("POST", `/invocations/${id}/purge`, {});
     await act("POST", "/invocations/inv_1nobody/kill", {});
     await act("POST", "/invocations/bulk", { action: "kill", filter: { key: "quiet" }, dryRun: true });
-    await rig.get(`/invocations/${id}`, { headers: ADA });
-    assert.ok(rig.engine.log.length <= proposed + 1, "only the purge was proposed");
+    await harness.get(`/invocations/${id}`, { headers: ADA });
+    assert.ok(harness.engine.log.length <= proposed + 1, "only the purge was proposed");
     await act("POST", `/invocations/${id}/pause`, {});
     assert.deepEqual(await entries(), before);
     assert.deepEqual(
@@ -126,12 +126,12 @@ describe("the record", () => {
     const paged: AuditEntry[] = [];
     let cursor: string | undefined = "";
     while (cursor !== undefined) {
-      const { json } = await rig.get(`/audit?limit=2${cursor && `&cursor=${cursor}`}`, { headers: ADA });
+      const { json } = await harness.get(`/audit?limit=2${cursor && `&cursor=${cursor}`}`, { headers: ADA });
       paged.push(...json.items);
       cursor = json.nextCursor;
     }
     assert.deepEqual(paged, all);
-    assertProblem(await rig.get("/audit?cursor=x", { headers: ADA }), 400, "request-invalid", "admin");
+    assertProblem(await harness.get("/audit?cursor=x", { headers: ADA }), 400, "request-invalid", "admin");
   });
 
   it("takes no reason that is too long", async () => {
@@ -140,7 +140,7 @@ describe("the record", () => {
   });
 
   it("has an action on many, and what it came to", async () => {
-    await rig.invoke({ ...order, key: "many" });
+    await harness.invoke({ ...order, key: "many" });
     const filter = { service: "Deploy", key: "many" };
     const { json } = await act("POST", "/invocations/bulk", { action: "kill", filter }, "wrong version");
     await until(async () => (await entries())[0]?.outcome === "1 done");
@@ -167,16 +167,16 @@ describe("the record", () => {
     await sweep();
     const kept = await entries("?limit=1000");
     assert.deepEqual([kept.length, kept[0]?.target], [250, "p299"]);
-    rig.engine.time += DAY_MS / 2;
+    harness.engine.time += DAY_MS / 2;
     await act("PUT", "/limits/rules", { pattern: "late", concurrency: 1 });
-    rig.engine.time += DAY_MS / 2 + 1;
+    harness.engine.time += DAY_MS / 2 + 1;
     assert.deepEqual(
       (await entries()).map(({ target }) => target),
       ["late"],
       "what is too old is not shown, also before it is removed",
     );
     await sweep();
-    rig.engine.time -= DAY_MS;
+    harness.engine.time -= DAY_MS;
     assert.equal((await entries()).length, 1);
   });
 });
@@ -185,7 +185,7 @@ describe("the record of a server that keeps it for a month", () => {
   it("hides values from viewers, and finds an action on many for a week after the invocation is gone", async () => {
     const viewer = { headers: { authorization: "Bearer of vera" } };
     const hourly: Array<() => Promise<void>> = [];
-    const own = await AdminRig.start({
+    const own = await AdminHarness.start({
       tokens: readAdminTokens([
         `ada:admin=${HASH}`,
         `vera:viewer=${createHash("sha256").update("of vera").digest("hex")}`,

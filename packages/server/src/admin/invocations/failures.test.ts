@@ -5,8 +5,8 @@ import type { FailureReport } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import { value } from "../../engine/testing/fake-engine.ts";
-import { DEPLOYMENT, manifest } from "../../ingress/testing/ingress-rig.ts";
-import { AdminRig } from "../testing/admin-rig.ts";
+import { DEPLOYMENT, manifest } from "../../ingress/testing/ingress-harness.ts";
+import { AdminHarness } from "../testing/admin-harness.ts";
 
 const HOUR_MS = 3_600_000;
 const NEXT = "dp_12nGQpCJkN4m8oJXsKRlVqT";
@@ -15,8 +15,8 @@ function failing(message: string) {
   return () => ({ kind: "failure", failure: { code: 500, message } }) as const;
 }
 
-async function deploy(rig: AdminRig, id: string): Promise<void> {
-  const outcome = await rig.engine.propose({
+async function deploy(harness: AdminHarness, id: string): Promise<void> {
+  const outcome = await harness.engine.propose({
     kind: "register-deployment",
     id,
     url: `http://${id}.example`,
@@ -30,13 +30,13 @@ async function deploy(rig: AdminRig, id: string): Promise<void> {
   assert.ok(outcome.ok);
 }
 
-async function failures(rig: AdminRig, query = ""): Promise<FailureReport> {
-  return (await rig.get(`/invocations/failures${query}`)).json;
+async function failures(harness: AdminHarness, query = ""): Promise<FailureReport> {
+  return (await harness.get(`/invocations/failures${query}`)).json;
 }
 
 describe("failures", () => {
   it("are not attempts that were interrupted, unless they failed before or it happens again", async () => {
-    const rig = await AdminRig.start();
+    const harness = await AdminHarness.start();
     const cases = {
       restarted: ["engine-restarted"],
       crashed: ["engine-crashed", "engine-crashed"],
@@ -45,35 +45,35 @@ describe("failures", () => {
       dying: ["connection-lost", "connection-lost"],
     };
     for (const [key, codes] of Object.entries(cases)) {
-      const id = await rig.invoke({ service: "Deploy", handler: "run", key });
+      const id = await harness.invoke({ service: "Deploy", handler: "run", key });
       for (const code of codes) {
-        const row = () => rig.engine.tables.invocations.get(id) ?? assert.fail();
+        const row = () => harness.engine.tables.invocations.get(id) ?? assert.fail();
         const counted = code === "connection-lost" || code === "handler-error";
         const loss = { code, message: `${key}: ${code}`, counted, pause: false, retryDelayMs: 0 };
-        await rig.engine.propose({ kind: "attempt-lost", id, attempt: row().attempt, ...loss });
+        await harness.engine.propose({ kind: "attempt-lost", id, attempt: row().attempt, ...loss });
         assert.equal(row().status, "running");
       }
     }
-    const { items } = await failures(rig);
+    const { items } = await failures(harness);
     assert.deepEqual(items.map(({ message }) => message).toSorted(), [
       "dying: connection-lost",
       "failing: handler-error",
     ]);
-    await rig.close();
+    await harness.close();
   });
 
   it("are grouped by what went wrong, and say with which deployment they began", async () => {
-    const rig = await AdminRig.start();
-    const { engine } = rig;
+    const harness = await AdminHarness.start();
+    const { engine } = harness;
     const call = async (handler: string, times: number): Promise<void> => {
-      for (let index = 0; index < times; index++) await rig.invoke({ service: "Greeter", handler });
+      for (let index = 0; index < times; index++) await harness.invoke({ service: "Greeter", handler });
     };
     engine.handlers.set("Greeter/greet", () => value("hello"));
     engine.handlers.set("Greeter/fail", failing("seat 12 is taken"));
     await call("greet", 1);
     await call("fail", 1);
     engine.time += HOUR_MS;
-    await deploy(rig, NEXT);
+    await deploy(harness, NEXT);
     const deployedAt = engine.time;
     engine.handlers.set("Greeter/greet", failing("name of guest 7 is null"));
     engine.handlers.set("Greeter/fail", failing("seat 99 is taken"));
@@ -81,9 +81,9 @@ describe("failures", () => {
     await call("greet", 3);
     await call("fail", 1);
     // Outcomes of the fake engine come some turns later.
-    await until(async () => (await failures(rig)).items.reduce((sum, { count }) => sum + count, 0) === 5);
+    await until(async () => (await failures(harness)).items.reduce((sum, { count }) => sum + count, 0) === 5);
 
-    const { items, lastDeployment } = await failures(rig);
+    const { items, lastDeployment } = await failures(harness);
     assert.equal(lastDeployment?.id, NEXT);
     const [created, known] = items;
     assert.deepEqual(created?.newWith, { id: NEXT, at: new Date(deployedAt).toISOString() });
@@ -96,35 +96,35 @@ describe("failures", () => {
     assert.equal(known?.parts.length, 24);
 
     const filter = `failureGroup=${created?.id}`;
-    const listed = (await rig.get(`/invocations?${filter}`)).json.items;
+    const listed = (await harness.get(`/invocations?${filter}`)).json.items;
     assert.deepEqual(
       listed.map(({ handler }: { handler: string }) => handler),
       ["greet", "greet", "greet"],
     );
-    assert.equal((await rig.get(`/invocations/count?${filter}`)).json.total, 3);
-    assert.equal((await failures(rig, "?service=Counter")).items.length, 0);
+    assert.equal((await harness.get(`/invocations/count?${filter}`)).json.total, 3);
+    assert.equal((await failures(harness, "?service=Counter")).items.length, 0);
     const recent = new Date(engine.time - HOUR_MS / 2).toISOString();
-    assert.equal((await failures(rig, `?after=${recent}&handler=fail`)).items[0]?.count, 1);
-    await rig.close();
+    assert.equal((await failures(harness, `?after=${recent}&handler=fail`)).items[0]?.count, 1);
+    await harness.close();
   });
 
   it("claim no beginning where nothing is known of the time before", async () => {
-    const rig = await AdminRig.start();
-    await deploy(rig, NEXT);
-    rig.engine.handlers.set("Greeter/greet", failing("no"));
-    await rig.invoke({ service: "Greeter", handler: "greet" });
-    await until(async () => (await failures(rig)).items.length === 1);
-    assert.equal((await failures(rig)).items[0]?.newWith, undefined);
-    await rig.close();
+    const harness = await AdminHarness.start();
+    await deploy(harness, NEXT);
+    harness.engine.handlers.set("Greeter/greet", failing("no"));
+    await harness.invoke({ service: "Greeter", handler: "greet" });
+    await until(async () => (await failures(harness)).items.length === 1);
+    assert.equal((await failures(harness)).items[0]?.newWith, undefined);
+    await harness.close();
   });
 
   it("say that the newest are missing while the store cannot be written, and refuse a time that is none", async () => {
-    const rig = await AdminRig.start();
-    rig.engine.healthNow = { status: "degraded" };
-    rig.engine.checkpoint = () => new Promise(() => {});
-    assert.equal((await failures(rig)).isOld, true);
+    const harness = await AdminHarness.start();
+    harness.engine.healthNow = { status: "degraded" };
+    harness.engine.checkpoint = () => new Promise(() => {});
+    assert.equal((await failures(harness)).isOld, true);
     for (const query of ["?after=soon", "?after=2030-01-02&until=2030-01-01", "?servce=x"])
-      assert.equal((await rig.get(`/invocations/failures${query}`)).status, 400, query);
-    await rig.close();
+      assert.equal((await harness.get(`/invocations/failures${query}`)).status, 400, query);
+    await harness.close();
   });
 });

@@ -8,15 +8,15 @@ import { encodeInvocation } from "@holdfast/engine/internals";
 import type { InvocationSummary } from "@holdfast/protocol";
 import type { Json } from "@holdfast/testkit";
 
-import { DEPLOYMENT } from "../../ingress/testing/ingress-rig.ts";
-import { AdminRig } from "../testing/admin-rig.ts";
+import { DEPLOYMENT } from "../../ingress/testing/ingress-harness.ts";
+import { AdminHarness } from "../testing/admin-harness.ts";
 import { FILTER_NAMES, findPage } from "./invocation-search.ts";
 
 const hang = { service: "Greeter", handler: "hang" } as const;
 
 describe("lists of invocations", () => {
   it("page through the delayed ones by their start", async () => {
-    const own = await AdminRig.start();
+    const own = await AdminHarness.start();
     const ids: string[] = [];
     for (const hours of [3, 1, 5, 2, 4]) {
       ids[hours] = await own.invoke(hang, {
@@ -41,7 +41,7 @@ describe("lists of invocations", () => {
   });
 
   it("name who holds the slots for which one waits", async () => {
-    const own = await AdminRig.start();
+    const own = await AdminHarness.start();
     await own.send("PUT", "/limits/rules", { pattern: "*", concurrency: 1 });
     await own.invoke(hang, { scope: "other" });
     const [holder, waiting] = [
@@ -55,7 +55,7 @@ describe("lists of invocations", () => {
   });
 
   it("page through memory and store together, newest first, without gaps or repetitions", async () => {
-    const own = await AdminRig.start();
+    const own = await AdminHarness.start();
     const all: string[] = [];
     for (let round = 0; round < 12; round++) {
       own.engine.time += round % 3 === 0 ? 0 : 1_000;
@@ -94,7 +94,7 @@ describe("lists of invocations", () => {
   });
 
   it("are sorted by duration, with pages that stay right while invocations complete", async () => {
-    const own = await AdminRig.start();
+    const own = await AdminHarness.start();
     const ids: string[] = [];
     for (let index = 0; index < 30; index++) ids.push(await own.invoke(hang));
     const expected: string[] = [];
@@ -131,7 +131,7 @@ describe("lists of invocations", () => {
   });
 
   it("are sorted by a text, the newest of each first, and pages go on where the last one ended", async () => {
-    const own = await AdminRig.start();
+    const own = await AdminHarness.start();
     own.engine.handlers.delete("Counter/add");
     const add = { service: "Counter", handler: "add", key: "a" } as const;
     const made: Array<{ readonly service: string; readonly id: string }> = [];
@@ -174,7 +174,7 @@ describe("lists of invocations", () => {
   });
 
   it("have the reason that no process serves them as long as that is so", async () => {
-    const own = await AdminRig.start();
+    const own = await AdminHarness.start();
     const id = await own.invoke(hang);
     await own.engine.checkpoint();
     const counted = async (): Promise<unknown> => (await own.get("/invocations/count?by=reason")).json.items;
@@ -191,7 +191,7 @@ describe("lists of invocations", () => {
   });
 
   it("are counted by status, service, handler and deployment, with the same filters", async () => {
-    const own = await AdminRig.start();
+    const own = await AdminHarness.start();
     own.engine.handlers.delete("Counter/add");
     await own.invoke({ service: "Counter", handler: "add", key: "a" });
     await own.engine.checkpoint();
@@ -246,7 +246,7 @@ describe("lists of invocations", () => {
   });
 
   it("are counted while the disk is full, also if it becomes full during the count", async (t) => {
-    const own = await AdminRig.start();
+    const own = await AdminHarness.start();
     t.after(() => own.close());
     await own.invoke(hang);
     await own.engine.checkpoint();
@@ -265,7 +265,7 @@ describe("lists of invocations", () => {
   });
 
   it("show each one once, also if reading them removes others from memory", async () => {
-    const own = await AdminRig.start();
+    const own = await AdminHarness.start();
     const { engine } = own;
     const first = await own.invoke(hang, { startAt: engine.time + 1_000_000 });
     await engine.checkpoint();
@@ -292,7 +292,7 @@ describe("lists of invocations", () => {
   });
 
   it("are filtered by everything there is a filter for", async () => {
-    const own = await AdminRig.start();
+    const own = await AdminHarness.start();
     own.engine.handlers.delete("Counter/add");
     const start = own.engine.time;
     const a = await own.invoke({ service: "Counter", handler: "add", key: "a" }, { idempotencyKey: "i" });

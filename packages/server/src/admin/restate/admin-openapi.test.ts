@@ -6,9 +6,9 @@ import { after, before, describe, it } from "node:test";
 import { Validator as SchemaValidator, type Schema } from "@cfworker/json-schema";
 import { Validator as DocumentValidator } from "@seriousme/openapi-schema-validator";
 
-import type { Answer } from "../../ingress/testing/ingress-rig.ts";
+import type { Answer } from "../../ingress/testing/ingress-harness.ts";
 import { adminRoutes } from "../admin.ts";
-import { AdminRig } from "../testing/admin-rig.ts";
+import { AdminHarness } from "../testing/admin-harness.ts";
 import { restateRoutes } from "./routes.ts";
 
 type Content = Readonly<Record<string, { readonly schema?: Schema }>>;
@@ -23,13 +23,13 @@ type Described = { readonly method: string; readonly path: string; readonly oper
 const JSON_TYPE = "application/json";
 const TOKEN = "sesame";
 
-let rig: AdminRig;
+let harness: AdminHarness;
 let document: Answer["json"];
 let operations: readonly Described[];
 
 before(async () => {
-  rig = await AdminRig.start();
-  document = (await rig.get("/v4/openapi")).json;
+  harness = await AdminHarness.start();
+  document = (await harness.get("/v4/openapi")).json;
   operations = Object.entries<Record<string, Operation>>(document.paths).flatMap(([path, methods]) =>
     Object.entries(methods).map(([method, operation]) => ({
       method: method.toUpperCase(),
@@ -38,7 +38,7 @@ before(async () => {
     })),
   );
 });
-after(() => rig.close());
+after(() => harness.close());
 
 /** Nothing but what is described: also where that is only described. */
 function strict(schema: unknown): unknown {
@@ -74,7 +74,7 @@ function assertDescribed(id: string, answer: Answer): void {
 describe("the document", () => {
   for (const prefix of ["", "/v2", "/v3", "/v4", "/v5"]) {
     it(`is valid OpenAPI under ${prefix}/openapi, and says where its paths are`, async () => {
-      const { status, json } = await rig.get(`${prefix}/openapi`);
+      const { status, json } = await harness.get(`${prefix}/openapi`);
       assert.equal(status, 200);
       const { valid, errors } = await new DocumentValidator().validate(json);
       assert.ok(valid, JSON.stringify(errors));
@@ -99,17 +99,17 @@ describe("the document", () => {
   });
 
   it("of each service is valid as well", async () => {
-    const { services } = (await rig.get("/v4/services")).json;
+    const { services } = (await harness.get("/v4/services")).json;
     assert.ok(services.length > 2);
     for (const { name } of services) {
-      const { json } = await rig.get(`/v4/services/${name}/openapi`);
+      const { json } = await harness.get(`/v4/services/${name}/openapi`);
       const { valid, errors } = await new DocumentValidator().validate(json);
       assert.ok(valid, `${name}: ${JSON.stringify(errors)}`);
     }
   });
 
   it("asks for a token where there is one", async () => {
-    const guarded = await AdminRig.start({ token: TOKEN });
+    const guarded = await AdminHarness.start({ token: TOKEN });
     const headers = { authorization: `Bearer ${TOKEN}` };
     const { json } = await guarded.get("/v3/openapi", { headers });
     await guarded.close();
@@ -158,13 +158,13 @@ describe("what routes answer is what the document says", () => {
   ];
   for (const [id, request, body] of rows) {
     it(`${request} ${body === undefined ? "" : JSON.stringify(body)}`, async () => {
-      const { deployments } = (await rig.get("/v4/deployments")).json;
-      const invocation = await rig.invoke({ service: "Counter", handler: "add", key: "k" });
-      const served = rig.engine.tables.deployments.get(deployments[0].id);
-      if (served !== undefined) rig.engine.endpoints.set(served.url, served.manifest);
+      const { deployments } = (await harness.get("/v4/deployments")).json;
+      const invocation = await harness.invoke({ service: "Counter", handler: "add", key: "k" });
+      const served = harness.engine.tables.deployments.get(deployments[0].id);
+      if (served !== undefined) harness.engine.endpoints.set(served.url, served.manifest);
       const [method = "", path = ""] = request.split(" ");
       const filled = path.replace("{deployment}", deployments[0].id).replace("{invocation}", invocation);
-      assertDescribed(id, await rig.send(method, `/v5${filled}`, body));
+      assertDescribed(id, await harness.send(method, `/v5${filled}`, body));
     });
   }
 
@@ -173,7 +173,7 @@ describe("what routes answer is what the document says", () => {
     assert.ok(refused.length > 5);
     for (const { method, path, operation } of refused) {
       const filled = path.replaceAll(/\{\w+\}/g, "some");
-      const answer = await rig.send(method, `/v5${filled}`, method === "GET" ? undefined : {});
+      const answer = await harness.send(method, `/v5${filled}`, method === "GET" ? undefined : {});
       assert.equal(answer.status, 501, `${method} ${path}`);
       assertDescribed(operation.operationId, answer);
     }
@@ -193,7 +193,7 @@ describe("what the document says of bodies is what routes read", () => {
   };
 
   it("each field is looked at", async () => {
-    const { deployments } = (await rig.get("/v4/deployments")).json;
+    const { deployments } = (await harness.get("/v4/deployments")).json;
     let fields = 0;
     for (const { method, path, operation } of operations) {
       const reference = operation.requestBody?.content[JSON_TYPE]?.schema?.$ref?.split("/").at(-1);
@@ -205,7 +205,7 @@ describe("what the document says of bodies is what routes read", () => {
       const { items, properties } = document.components.schemas[reference];
       for (const name of Object.keys(properties ?? items.properties)) {
         const given = { ...required[operation.operationId], [name]: NEVER };
-        const refused = await rig.send(method, `/v5${filled}`, items === undefined ? given : [given]);
+        const refused = await harness.send(method, `/v5${filled}`, items === undefined ? given : [given]);
         const status = operation.operationId === "bulk_delete_deployments" ? 400 : 422;
         assert.equal(refused.status, status, `${method} ${path}: ${name}: ${refused.text}`);
         assert.match(refused.json.message, new RegExp(`"(\\[0\\]\\.)?${name}`));

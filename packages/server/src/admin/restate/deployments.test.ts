@@ -4,14 +4,14 @@ import { after, before, describe, it } from "node:test";
 import type { ServiceManifest } from "@holdfast/protocol";
 
 import { manifestOf } from "../../engine/testing/fake-engine.ts";
-import { DEPLOYMENT, type Answer } from "../../ingress/testing/ingress-rig.ts";
-import { AdminRig } from "../testing/admin-rig.ts";
+import { DEPLOYMENT, type Answer } from "../../ingress/testing/ingress-harness.ts";
+import { AdminHarness } from "../testing/admin-harness.ts";
 
-let rig: AdminRig;
+let harness: AdminHarness;
 before(async () => {
-  rig = await AdminRig.start();
+  harness = await AdminHarness.start();
 });
-after(() => rig.close());
+after(() => harness.close());
 
 const plain = (name: string, ...handlers: readonly string[]): ServiceManifest => ({
   name,
@@ -20,11 +20,11 @@ const plain = (name: string, ...handlers: readonly string[]): ServiceManifest =>
 });
 
 function serves(uri: string, ...services: readonly ServiceManifest[]): void {
-  rig.engine.endpoints.set(uri, manifestOf(services));
+  harness.engine.endpoints.set(uri, manifestOf(services));
 }
 
 const register = (body: object, prefix = ""): Promise<Answer> =>
-  rig.send("POST", `${prefix}/deployments`, body);
+  harness.send("POST", `${prefix}/deployments`, body);
 
 function assertRefusal(answer: Answer, status: number, code: string | null, message: RegExp): void {
   assert.equal(answer.status, status, answer.text);
@@ -89,7 +89,7 @@ describe("a deployment that is registered as clients of Restate do it", () => {
     serves("http://localhost:8008/some/where?tenant=7", plain("Eight", "a"));
     const { status, json } = await register({ uri: "http://localhost:8008/some/where/?tenant=7" });
     assert.equal(status, 201, json.message);
-    const shown = (await rig.get(`/v3/deployments/${json.id}`)).json;
+    const shown = (await harness.get(`/v3/deployments/${json.id}`)).json;
     assert.equal(shown.uri, "http://localhost:8008/some/where?tenant=7");
   });
 
@@ -97,7 +97,7 @@ describe("a deployment that is registered as clients of Restate do it", () => {
     serves("http://localhost:8006", plain("Six", "a"));
     const dry = await register({ uri: "http://localhost:8006", dry_run: true });
     assert.deepEqual([dry.status, dry.json.services[0].revision], [201, 1]);
-    assert.equal((await rig.get("/services/Six")).status, 404);
+    assert.equal((await harness.get("/services/Six")).status, 404);
     await register({ uri: "http://localhost:8006" });
     assert.equal((await register({ uri: "http://localhost:8006", dry_run: true })).status, 200);
   });
@@ -113,12 +113,12 @@ describe("a deployment that is registered as clients of Restate do it", () => {
         something_newer: { a: 1 },
       })
     ).json;
-    assert.deepEqual(rig.engine.discovered.at(-1), [
+    assert.deepEqual(harness.engine.discovered.at(-1), [
       "http://localhost:8007",
       { authorization: "canary" },
       { http11Only: true, isLambda: false },
     ]);
-    const shown = await rig.get(`/v3/deployments/${id}`);
+    const shown = await harness.get(`/v3/deployments/${id}`);
     assert.deepEqual(shown.json.additional_headers, { authorization: "(hidden)" });
     assert.deepEqual(shown.json.metadata, { commit: "abc" });
     assert.doesNotMatch(shown.text, /canary/);
@@ -159,7 +159,7 @@ describe("a deployment that is registered as clients of Restate do it", () => {
 describe("deployments", () => {
   it("are listed and shown in Restate's form, under a version and beside ours without one", async () => {
     for (const prefix of ["/v2", "/v3", "/v4", "/v5", ""]) {
-      const { json } = await rig.get(`${prefix}/deployments`);
+      const { json } = await harness.get(`${prefix}/deployments`);
       const shown = json.deployments.find(({ id }: { id: string }) => id === DEPLOYMENT);
       assert.deepEqual([shown.type, shown.uri], ["http", "http://localhost:9080"]);
       assert.equal(shown.protocol_type, "BidiStream");
@@ -169,10 +169,10 @@ describe("deployments", () => {
         { name: "Greeter", revision: 1 },
       );
     }
-    const full = (await rig.get(`/v3/deployments/${DEPLOYMENT}`)).json;
+    const full = (await harness.get(`/v3/deployments/${DEPLOYMENT}`)).json;
     const counter = full.services.find(({ name }: { name: string }) => name === "Counter");
     assert.deepEqual([counter.ty, counter.deployment_id], ["VirtualObject", DEPLOYMENT]);
-    const both = (await rig.get(`/deployments/${DEPLOYMENT}`)).json;
+    const both = (await harness.get(`/deployments/${DEPLOYMENT}`)).json;
     assert.deepEqual([both.uri, both.url, both.status], [full.uri, full.uri, "active"]);
   });
 
@@ -181,13 +181,14 @@ describe("deployments", () => {
     serves(before, plain("Moved", "a", "b"));
     serves(after, plain("Moved", "a"));
     const { id } = (await register({ uri: before })).json;
-    const patch = (body: object, of = id): Promise<Answer> => rig.send("PATCH", `/deployments/${of}`, body);
+    const patch = (body: object, of = id): Promise<Answer> =>
+      harness.send("PATCH", `/deployments/${of}`, body);
     assertRefusal(await patch({ uri: after }), 409, null, /has no Moved\/b/);
     serves(after, plain("Moved", "a", "b", "c"));
     const dry = await patch({ uri: after, dry_run: true, use_http_11: true });
     assert.deepEqual([dry.status, dry.json.uri], [200, after]);
-    assert.deepEqual(rig.engine.discovered.at(-1)?.[2], { http11Only: true, isLambda: false });
-    assert.equal((await rig.get(`/v3/deployments/${id}`)).json.uri, before);
+    assert.deepEqual(harness.engine.discovered.at(-1)?.[2], { http11Only: true, isLambda: false });
+    assert.equal((await harness.get(`/v3/deployments/${id}`)).json.uri, before);
     const moved = await patch({ uri: after, additional_headers: { "X-A": "1" } });
     const names = (answer: Answer): string[] =>
       answer.json.services[0].handlers.map(({ name }: { name: string }) => name);
@@ -195,7 +196,7 @@ describe("deployments", () => {
       [moved.status, moved.json.id, moved.json.uri, names(moved)],
       [200, id, after, ["a", "b"]],
     );
-    assert.deepEqual(rig.engine.tables.deployments.get(id)?.headers, { "x-a": "1" });
+    assert.deepEqual(harness.engine.tables.deployments.get(id)?.headers, { "x-a": "1" });
     const overwritten = await patch({ overwrite: true });
     assert.deepEqual([names(overwritten), overwritten.json.services[0].revision], [["a", "b", "c"], 1]);
 
@@ -210,7 +211,7 @@ describe("deployments", () => {
       mode: "bidirectional",
       http: "2",
     } as const;
-    rig.engine.endpoints.set(
+    harness.engine.endpoints.set(
       after,
       manifestOf([plain("Moved", "a", "b", "c")], { wires: ["restate"], restate }),
     );
@@ -220,15 +221,15 @@ describe("deployments", () => {
   describe("that are changed by two at the same moment", () => {
     /** Endpoints answer the next ones who ask when so many have asked. */
     function answersTogether(count: number): void {
-      const { discover } = rig.engine;
+      const { discover } = harness.engine;
       const waiting: Array<() => void> = [];
-      rig.engine.discover = async (...asked) => {
+      harness.engine.discover = async (...asked) => {
         await new Promise<void>((resolve) => {
           if (waiting.push(resolve) < count) return;
-          rig.engine.discover = discover;
+          harness.engine.discover = discover;
           for (const answer of waiting) answer();
         });
-        return await discover.apply(rig.engine, asked);
+        return await discover.apply(harness.engine, asked);
       };
     }
 
@@ -238,17 +239,17 @@ describe("deployments", () => {
       const { id } = (await register({ uri: before, additional_headers: { "x-old": "1" } })).json;
       answersTogether(2);
       const answers = await Promise.all([
-        rig.send("PATCH", `/deployments/${id}`, { uri: after }),
-        rig.send("PATCH", `/deployments/${id}`, { additional_headers: { "x-new": "1" } }),
+        harness.send("PATCH", `/deployments/${id}`, { uri: after }),
+        harness.send("PATCH", `/deployments/${id}`, { additional_headers: { "x-new": "1" } }),
       ]);
       assert.deepEqual(
         answers.map(({ status }) => status),
         [200, 200],
       );
-      const row = rig.engine.tables.deployments.get(id);
+      const row = harness.engine.tables.deployments.get(id);
       assert.deepEqual([row?.url, row?.headers], [after, { "x-new": "1" }]);
       // Whoever was second asked the endpoint as it is called now.
-      assert.deepEqual(rig.engine.discovered.at(-1)?.slice(0, 2), [after, { "x-new": "1" }]);
+      assert.deepEqual(harness.engine.discovered.at(-1)?.slice(0, 2), [after, { "x-new": "1" }]);
     });
 
     it("keep a change of what a registration does not name", async () => {
@@ -259,13 +260,13 @@ describe("deployments", () => {
       answersTogether(2);
       const answers = await Promise.all([
         register({ uri, force: true }),
-        rig.send("PATCH", `/deployments/${id}`, { additional_headers: { "x-new": "1" } }),
+        harness.send("PATCH", `/deployments/${id}`, { additional_headers: { "x-new": "1" } }),
       ]);
       assert.deepEqual(
         answers.map(({ status }) => status),
         [200, 200],
       );
-      const row = rig.engine.tables.deployments.get(id);
+      const row = harness.engine.tables.deployments.get(id);
       assert.deepEqual(row?.headers, { "x-new": "1" });
       assert.equal(row?.manifest.services[0]?.handlers.length, 2);
     });
@@ -274,36 +275,41 @@ describe("deployments", () => {
       const uri = "http://localhost:8033";
       serves(uri, plain("Busy", "a"));
       const { id } = (await register({ uri })).json;
-      const { discover } = rig.engine;
+      const { discover } = harness.engine;
       let others = 0;
-      rig.engine.discover = async (...asked) => {
-        const manifest = await discover.apply(rig.engine, asked);
+      harness.engine.discover = async (...asked) => {
+        const manifest = await discover.apply(harness.engine, asked);
         const headers = { "x-other": String(++others) };
-        await rig.engine.propose({ kind: "update-deployment", id, url: uri, headers, manifest });
+        await harness.engine.propose({ kind: "update-deployment", id, url: uri, headers, manifest });
         return manifest;
       };
-      const refused = await rig.send("PATCH", `/deployments/${id}`, { overwrite: true });
-      rig.engine.discover = discover;
+      const refused = await harness.send("PATCH", `/deployments/${id}`, { overwrite: true });
+      harness.engine.discover = discover;
       assertRefusal(refused, 409, null, /changed by other requests.* repeat the request/i);
-      assert.deepEqual(rig.engine.tables.deployments.get(id)?.headers, { "x-other": String(others) });
+      assert.deepEqual(harness.engine.tables.deployments.get(id)?.headers, { "x-other": String(others) });
     });
   });
 
   it("are removed when nothing runs on them, and by force", async () => {
     serves("http://localhost:8010", plain("Ten", "a"));
     const { id } = (await register({ uri: "http://localhost:8010" })).json;
-    await rig.invoke({ service: "Ten", handler: "a" });
-    assertRefusal(await rig.send("DELETE", `/v3/deployments/${id}`), 409, null, /live invocation is bound/);
-    const removed = await rig.send("DELETE", `/v3/deployments/${id}?force=true`);
+    await harness.invoke({ service: "Ten", handler: "a" });
+    assertRefusal(
+      await harness.send("DELETE", `/v3/deployments/${id}`),
+      409,
+      null,
+      /live invocation is bound/,
+    );
+    const removed = await harness.send("DELETE", `/v3/deployments/${id}?force=true`);
     assert.deepEqual([removed.status, removed.text], [202, ""]);
-    assertRefusal(await rig.get(`/v3/deployments/${id}`), 404, null, /There is no deployment|not/i);
-    assertRefusal(await rig.get("/v3/deployments/nonsense"), 400, null, /nonsense/);
+    assertRefusal(await harness.get(`/v3/deployments/${id}`), 404, null, /There is no deployment|not/i);
+    assertRefusal(await harness.get("/v3/deployments/nonsense"), 400, null, /nonsense/);
   });
 
   describe("that are removed together", () => {
     const UNKNOWN = "dp_10000000000000000000000";
     const remove = (body: unknown, prefix = ""): Promise<Answer> =>
-      rig.send("POST", `${prefix}/deployments/bulk-delete`, body);
+      harness.send("POST", `${prefix}/deployments/bulk-delete`, body);
 
     it("go each for itself, and what stays is told with its reason", async () => {
       const deploy = async (uri: string): Promise<string> => {
@@ -311,7 +317,7 @@ describe("deployments", () => {
         return (await register({ uri })).json.id;
       };
       const busy = await deploy("http://localhost:8040");
-      await rig.invoke({ service: "Bulk", handler: "a" });
+      await harness.invoke({ service: "Bulk", handler: "a" });
       const drained = await deploy("http://localhost:8041");
       const newest = await deploy("http://localhost:8042");
       const { status, json } = await remove({ deployment_ids: [busy, drained, UNKNOWN, drained, newest] });
@@ -325,10 +331,10 @@ describe("deployments", () => {
         ],
       );
       assert.match(json.failed[0].error, /live invocation is bound/);
-      assert.equal((await rig.get(`/v5/deployments/${drained}`)).status, 404);
+      assert.equal((await harness.get(`/v5/deployments/${drained}`)).status, 404);
       const forced = await remove({ deployment_ids: [newest, busy], force: true }, "/v5");
       assert.deepEqual(forced.json, { succeeded: [newest, busy], failed: [] });
-      assert.equal((await rig.get("/services/Bulk")).status, 404);
+      assert.equal((await harness.get("/services/Bulk")).status, 404);
       assert.deepEqual((await remove({ deployment_ids: [] })).json, { succeeded: [], failed: [] });
     });
 
@@ -345,7 +351,7 @@ describe("deployments", () => {
     for (const [what, body, message] of refusals) {
       it(`are all kept where ${what} is given`, async () => {
         assertRefusal(await remove(body), 400, null, message);
-        assert.equal((await rig.get(`/deployments/${DEPLOYMENT}`)).status, 200);
+        assert.equal((await harness.get(`/deployments/${DEPLOYMENT}`)).status, 200);
       });
     }
   });

@@ -5,40 +5,40 @@ import { HoldfastError, MessageType } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import { value } from "../../engine/testing/fake-engine.ts";
-import { DEPLOYMENT } from "../../ingress/testing/ingress-rig.ts";
-import { AdminRig } from "../testing/admin-rig.ts";
+import { DEPLOYMENT } from "../../ingress/testing/ingress-harness.ts";
+import { AdminHarness } from "../testing/admin-harness.ts";
 
-let rig: AdminRig;
+let harness: AdminHarness;
 const ids: Record<string, string> = {};
 const UNKNOWN = `inv_1${"0".repeat(33)}`;
 const STATES = ["completed", "running", "queued", "scheduled", "paused", "workflow"];
 
 before(async () => {
-  rig = await AdminRig.start();
+  harness = await AdminHarness.start();
 });
-after(() => rig.close());
+after(() => harness.close());
 
 /** To be called in each suite: hooks outside of one would serve the tests of every file. */
 function freshForEachTest(): void {
   beforeEach(async () => {
     const key = `k${Math.random()}`;
-    rig.engine.handlers.delete("Counter/add");
-    ids["completed"] = await rig.invoke({ service: "Greeter", handler: "echo" });
-    ids["running"] = await rig.invoke({ service: "Counter", handler: "add", key });
-    ids["queued"] = await rig.invoke({ service: "Counter", handler: "add", key });
-    ids["scheduled"] = await rig.invoke(
+    harness.engine.handlers.delete("Counter/add");
+    ids["completed"] = await harness.invoke({ service: "Greeter", handler: "echo" });
+    ids["running"] = await harness.invoke({ service: "Counter", handler: "add", key });
+    ids["queued"] = await harness.invoke({ service: "Counter", handler: "add", key });
+    ids["scheduled"] = await harness.invoke(
       { service: "Greeter", handler: "echo" },
-      { startAt: rig.engine.time + 60_000 },
+      { startAt: harness.engine.time + 60_000 },
     );
-    ids["paused"] = await rig.invoke({ service: "Greeter", handler: "hang" });
-    await rig.engine.propose({ kind: "pause", id: ids["paused"] });
-    ids["workflow"] = await rig.invoke({ service: "Deploy", handler: "run", key });
-    await rig.engine.propose({ kind: "kill", id: ids["workflow"] });
+    ids["paused"] = await harness.invoke({ service: "Greeter", handler: "hang" });
+    await harness.engine.propose({ kind: "pause", id: ids["paused"] });
+    ids["workflow"] = await harness.invoke({ service: "Deploy", handler: "run", key });
+    await harness.engine.propose({ kind: "kill", id: ids["workflow"] });
   });
 }
 
 const idOf = (state: string): string => ids[state] ?? UNKNOWN;
-const statusOf = (id: string): string | undefined => rig.engine.tables.invocations.get(id)?.status;
+const statusOf = (id: string): string | undefined => harness.engine.tables.invocations.get(id)?.status;
 
 describe("a change of an invocation", () => {
   freshForEachTest();
@@ -60,7 +60,7 @@ describe("a change of an invocation", () => {
     for (const [index, state] of [...STATES, "unknown"].entries()) {
       it(`${request} of one that is ${state}: ${statuses[index]}`, async () => {
         const [method = "", path = ""] = request.split(" ");
-        const answer = await rig.send(method, `/v3/invocations/${path.replace("{id}", idOf(state))}`);
+        const answer = await harness.send(method, `/v3/invocations/${path.replace("{id}", idOf(state))}`);
         assert.equal(answer.status, statuses[index], answer.text);
         if (answer.status < 300 && !path.includes("restart")) assert.equal(answer.text, "");
         if (answer.status >= 300) assert.deepEqual(Object.keys(answer.json), ["message", "restate_code"]);
@@ -69,15 +69,15 @@ describe("a change of an invocation", () => {
   }
 
   it("does what it says", async () => {
-    await rig.send("PATCH", `/v3/invocations/${idOf("running")}/kill`);
+    await harness.send("PATCH", `/v3/invocations/${idOf("running")}/kill`);
     assert.equal(statusOf(idOf("running")), "completed");
-    await rig.send("PATCH", `/invocations/${idOf("paused")}/resume?deployment=${DEPLOYMENT}`);
+    await harness.send("PATCH", `/invocations/${idOf("paused")}/resume?deployment=${DEPLOYMENT}`);
     assert.equal(statusOf(idOf("paused")), "running");
-    await rig.send("PATCH", `/invocations/${idOf("completed")}/purge-journal`);
-    assert.equal(rig.engine.tables.invocations.get(idOf("completed"))?.journalLength, 0);
-    const gone = await rig.send("PATCH", `/invocations/${idOf("completed")}/restart-as-new`);
+    await harness.send("PATCH", `/invocations/${idOf("completed")}/purge-journal`);
+    assert.equal(harness.engine.tables.invocations.get(idOf("completed"))?.journalLength, 0);
+    const gone = await harness.send("PATCH", `/invocations/${idOf("completed")}/restart-as-new`);
     assert.deepEqual([gone.status, gone.json.restate_code], [410, null]);
-    await rig.send("DELETE", `/invocations/${idOf("completed")}?mode=Purge`);
+    await harness.send("DELETE", `/invocations/${idOf("completed")}?mode=Purge`);
     assert.equal(statusOf(idOf("completed")), undefined);
   });
 
@@ -93,7 +93,7 @@ describe("a change of an invocation", () => {
   for (const [request, what, status] of refusals) {
     it(`is refused for ${what}: ${request} ${status}`, async () => {
       const [method = "", path = ""] = request.split(" ");
-      const answer = await rig.send(
+      const answer = await harness.send(
         method,
         path.replace(/\{(\w+)\}/, (_, state: string) => idOf(state)),
       );
@@ -109,20 +109,23 @@ describe("restarting as new", () => {
   it("takes the deployment as either generation of Restate's clients writes it", async () => {
     for (const deployment of ["keep", "Keep", "latest", "Latest", DEPLOYMENT]) {
       const id = idOf("completed");
-      const answer = await rig.send("PATCH", `/v5/invocations/${id}/restart-as-new?deployment=${deployment}`);
+      const answer = await harness.send(
+        "PATCH",
+        `/v5/invocations/${id}/restart-as-new?deployment=${deployment}`,
+      );
       assert.equal(answer.status, 200, answer.text);
     }
   });
 
   it("keeps the journal up to an entry, whether that is a command or what came of one", async () => {
-    const id = await rig.invoke({ service: "Greeter", handler: "hang" });
+    const id = await harness.invoke({ service: "Greeter", handler: "hang" });
     await until(() => statusOf(id) === "running");
-    rig.engine.send(id, 1, [
+    harness.engine.send(id, 1, [
       { type: MessageType.Run, completionId: 1, name: "build" },
       { type: MessageType.ProposeRunCompletion, completionId: 1, result: value("i1") },
       { type: MessageType.Run, completionId: 2, name: "migrate" },
     ]);
-    await rig.engine.propose({ kind: "kill", id });
+    await harness.engine.propose({ kind: "kill", id });
     for (const [from, entries] of [
       [0, 1],
       [1, 3],
@@ -130,12 +133,12 @@ describe("restarting as new", () => {
       // A step that has no result is executed again.
       [3, 4],
     ] as const) {
-      const answer = await rig.send(
+      const answer = await harness.send(
         "PATCH",
         `/v3/invocations/${id}/restart-as-new?from=${from}&deployment=keep`,
       );
       assert.equal(answer.status, 200, answer.text);
-      const restarted = rig.engine.tables.invocations.get(answer.json.new_invocation_id);
+      const restarted = harness.engine.tables.invocations.get(answer.json.new_invocation_id);
       assert.deepEqual([restarted?.source, restarted?.journalLength], [{ kind: "restart", id }, entries]);
     }
   });
@@ -144,7 +147,7 @@ describe("restarting as new", () => {
 describe("changing many invocations", () => {
   freshForEachTest();
   const batch = (change: string, body: unknown) =>
-    rig.send("POST", `/internal/invocations_batch_operations/${change}`, body);
+    harness.send("POST", `/internal/invocations_batch_operations/${change}`, body);
 
   it("tells for each whether it was done", async () => {
     const asked = [idOf("running"), idOf("queued"), idOf("completed"), UNKNOWN, "nonsense"];
@@ -174,19 +177,19 @@ describe("changing many invocations", () => {
 
   /** One that called another and waits for it. */
   async function calling(): Promise<readonly [caller: string, callee: string]> {
-    const caller = await rig.invoke({ service: "Greeter", handler: "hang" });
+    const caller = await harness.invoke({ service: "Greeter", handler: "hang" });
     await until(() => statusOf(caller) === "running");
     const callee = { service: "Greeter", handler: "hang", key: "", parameter: value(1).value, headers: [] };
     const ids = { invocationIdCompletionId: 1, completionId: 2 };
-    rig.engine.send(caller, 1, [{ type: MessageType.Call, ...callee, ...ids }]);
-    return [caller, rig.engine.tables.invocations.get(caller)?.open.get(2)?.detail ?? assert.fail()];
+    harness.engine.send(caller, 1, [{ type: MessageType.Call, ...callee, ...ids }]);
+    return [caller, harness.engine.tables.invocations.get(caller)?.open.get(2)?.detail ?? assert.fail()];
   }
 
   it("restarts no callee beside the caller that calls it again, and nothing a second time", async () => {
     const [caller, callee] = await calling();
     const failure = { code: 500, message: "payments are down" };
     for (const id of [callee, caller])
-      rig.engine.send(id, 1, [
+      harness.engine.send(id, 1, [
         { type: MessageType.Output, result: { kind: "failure", failure } },
         { type: MessageType.End },
       ]);
@@ -200,7 +203,7 @@ describe("changing many invocations", () => {
 
     const second = (await batch("restart-as-new", { invocation_ids: [caller, callee] })).json;
     assert.deepEqual([second.succeeded.length, second.failed.length], [0, 2]);
-    const alone = await rig.send("PATCH", `/invocations/${callee}/restart-as-new`);
+    const alone = await harness.send("PATCH", `/invocations/${callee}/restart-as-new`);
     assert.equal(alone.status, 200, alone.text);
   });
 
@@ -209,8 +212,8 @@ describe("changing many invocations", () => {
     const { json } = await batch("cancel", { invocation_ids: both });
     assert.deepEqual(json, { succeeded: both, failed: [] });
     for (const id of both) {
-      const row = rig.engine.tables.invocations.get(id) ?? assert.fail();
-      const signals = rig.engine.tables.journal(row).filter(({ type }) => type === MessageType.Signal);
+      const row = harness.engine.tables.invocations.get(id) ?? assert.fail();
+      const signals = harness.engine.tables.journal(row).filter(({ type }) => type === MessageType.Signal);
       assert.equal(signals.length, 1);
     }
   });
@@ -226,9 +229,9 @@ describe("changing many invocations", () => {
   });
 
   it("ends with the server's own trouble as a whole", async () => {
-    rig.engine.refusal = new HoldfastError("disk-full", {});
+    harness.engine.refusal = new HoldfastError("disk-full", {});
     const answer = await batch("kill", { invocation_ids: [idOf("running")] });
-    rig.engine.refusal = undefined;
+    harness.engine.refusal = undefined;
     assert.deepEqual([answer.status, answer.json.restate_code], [507, null]);
   });
 });

@@ -3,17 +3,17 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 
-import type { Answer } from "../../ingress/testing/ingress-rig.ts";
-import { AdminRig } from "../testing/admin-rig.ts";
+import type { Answer } from "../../ingress/testing/ingress-harness.ts";
+import { AdminHarness } from "../testing/admin-harness.ts";
 
-let rig: AdminRig;
+let harness: AdminHarness;
 before(async () => {
-  rig = await AdminRig.start();
+  harness = await AdminHarness.start();
 });
-after(() => rig.close());
+after(() => harness.close());
 
-const put = (rules: unknown): Promise<Answer> => rig.send("PUT", "/limits/rules", rules);
-const remove = (rules: unknown): Promise<Answer> => rig.send("POST", "/limits/rules/bulk-delete", rules);
+const put = (rules: unknown): Promise<Answer> => harness.send("PUT", "/limits/rules", rules);
+const remove = (rules: unknown): Promise<Answer> => harness.send("POST", "/limits/rules/bulk-delete", rules);
 
 describe("PUT /limits/rules", () => {
   it("answers each rule as it is now", async () => {
@@ -24,7 +24,7 @@ describe("PUT /limits/rules", () => {
     const [a, b] = json;
     const { version, last_modified_millis_since_epoch: modified } = a;
     assert.equal(status, 200);
-    assert.ok(version > 0 && modified === rig.engine.time, JSON.stringify(a));
+    assert.ok(version > 0 && modified === harness.engine.time, JSON.stringify(a));
     const common = { version, last_modified_millis_since_epoch: modified };
     assert.deepEqual(a, {
       pattern: "a",
@@ -55,7 +55,7 @@ describe("PUT /limits/rules", () => {
       const refused = await put([{ pattern: "new" }, { pattern: "a", precondition }]);
       assert.deepEqual([refused.status, Object.keys(refused.json)], [409, ["message", "restate_code"]]);
       assert.equal(refused.json.restate_code, null);
-      assert.equal(rig.engine.tables.limitRules.get("new"), undefined);
+      assert.equal(harness.engine.tables.limitRules.get("new"), undefined);
     }
     const taken = await put([
       { pattern: "new", precondition: { type: "does_not_exist" } },
@@ -80,7 +80,7 @@ describe("PUT /limits/rules", () => {
   for (const [rule, reason] of unreadable) {
     it(`is 422 with ${JSON.stringify(rule)}`, async () => {
       for (const path of ["/limits/rules", "/v4/limits/rules"]) {
-        const { status, json } = await rig.send("PUT", path, [rule]);
+        const { status, json } = await harness.send("PUT", path, [rule]);
         assert.deepEqual([status, json.restate_code], [422, null]);
         assert.match(json.message, reason);
       }
@@ -88,7 +88,7 @@ describe("PUT /limits/rules", () => {
   }
 
   it("is 422 with one rule that is in no list, where the version says whose form it is", async () => {
-    assert.equal((await rig.send("PUT", "/v4/limits/rules", { pattern: "a" })).status, 422);
+    assert.equal((await harness.send("PUT", "/v4/limits/rules", { pattern: "a" })).status, 422);
   });
 });
 
@@ -106,7 +106,7 @@ describe("POST /limits/rules/bulk-delete", () => {
     assert.equal((await remove(wrong)).status, 409);
     assert.equal((await remove([{ pattern: "nobody", expected_version: 1 }])).status, 409);
     assert.deepEqual((await remove([{ pattern: "y", expected_version: version }])).json, ["y"]);
-    assert.ok(rig.engine.tables.limitRules.has("z"));
+    assert.ok(harness.engine.tables.limitRules.has("z"));
     assert.equal((await remove(["z"])).status, 422);
   });
 });

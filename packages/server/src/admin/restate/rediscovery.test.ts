@@ -7,7 +7,7 @@ import { after, before, beforeEach, describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { send, type Answer } from "../../ingress/testing/ingress-rig.ts";
+import { send, type Answer } from "../../ingress/testing/ingress-harness.ts";
 import { MANIFEST_V4, scriptedRestateManifest } from "../../invoker/restate/testing/scripted-restate.ts";
 import { loadConfig } from "../../server/config.ts";
 import { startServer, type RunningServer } from "../../server/server.ts";

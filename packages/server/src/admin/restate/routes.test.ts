@@ -3,20 +3,20 @@ import { readFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
 
 import { CLUSTER_NAME } from "../../invoker/restate/cluster-name.ts";
-import { AdminRig } from "../testing/admin-rig.ts";
+import { AdminHarness } from "../testing/admin-harness.ts";
 import { restateRoutes } from "./routes.ts";
 
 const document = readFileSync(new URL("../../../../../docs/restate-admin.md", import.meta.url), "utf8");
 const TOKEN = "sesame";
 
-let rig: AdminRig;
-let guarded: AdminRig;
+let harness: AdminHarness;
+let guarded: AdminHarness;
 before(async () => {
-  rig = await AdminRig.start();
-  guarded = await AdminRig.start({ token: TOKEN });
+  harness = await AdminHarness.start();
+  guarded = await AdminHarness.start({ token: TOKEN });
 });
 after(async () => {
-  await rig.close();
+  await harness.close();
   await guarded.close();
 });
 
@@ -29,32 +29,32 @@ it("docs/restate-admin.md has every route, and no other", () => {
 describe("the server as clients of Restate ask for it", () => {
   for (const prefix of ["/v2", "/v3", "/v4", "/v5"]) {
     it(`is healthy, of a version and a cluster under ${prefix}`, async () => {
-      const health = await rig.get(`${prefix}/health`);
+      const health = await harness.get(`${prefix}/health`);
       assert.deepEqual([health.status, health.text], [200, ""]);
-      assert.deepEqual((await rig.get(`${prefix}/version`)).json, {
+      assert.deepEqual((await harness.get(`${prefix}/version`)).json, {
         version: "0.1.0",
         min_admin_api_version: 2,
         max_admin_api_version: 5,
         ingress_endpoint: "http://localhost:8080/",
         features: {},
       });
-      const cluster = (await rig.get(`${prefix}/cluster-health`)).json;
+      const cluster = (await harness.get(`${prefix}/cluster-health`)).json;
       assert.deepEqual(cluster.metadata_cluster_health, { members: [1] });
       assert.equal(cluster.cluster_name, CLUSTER_NAME);
     });
   }
 
   it("tells its version in both forms where none is in the path", async () => {
-    const { json } = await rig.get("/version");
+    const { json } = await harness.get("/version");
     assert.deepEqual([json.adminApi, json.min_admin_api_version, json.max_admin_api_version], [1, 2, 5]);
-    assert.equal((await rig.get("/health")).status, 200);
-    assert.deepEqual((await rig.get("/cluster-health")).json.metadata_cluster_health, { members: [1] });
+    assert.equal((await harness.get("/health")).status, 200);
+    assert.deepEqual((await harness.get("/cluster-health")).json.metadata_cluster_health, { members: [1] });
   });
 
   it("is not healthy once it has failed", async () => {
-    rig.engine.healthNow = { status: "failed", reason: "the disk is gone" };
-    const health = await rig.get("/v3/health");
-    rig.engine.healthNow = {};
+    harness.engine.healthNow = { status: "failed", reason: "the disk is gone" };
+    const health = await harness.get("/v3/health");
+    harness.engine.healthNow = {};
     assert.deepEqual([health.status, health.json.restate_code], [503, null]);
     assert.match(health.json.message, /the disk is gone/);
   });
@@ -77,7 +77,7 @@ describe("paths", () => {
   for (const [request, status] of rows) {
     it(`${request} is ${status}, said in Restate's form`, async () => {
       const [method = "", path = ""] = request.split(" ");
-      const answer = await rig.send(method, path, method === "GET" ? undefined : {});
+      const answer = await harness.send(method, path, method === "GET" ? undefined : {});
       assert.equal(answer.status, status, answer.text);
       assert.deepEqual(Object.keys(answer.json), ["message", "restate_code"]);
       if (status === 501) assert.match(answer.json.message, /docs\/restate-admin\.md/);
@@ -85,14 +85,14 @@ describe("paths", () => {
   }
 
   it("of subscriptions and of Kafka clusters list none, as there are none", async () => {
-    const { status, json } = await rig.get("/subscriptions");
+    const { status, json } = await harness.get("/subscriptions");
     assert.deepEqual([status, json], [200, { subscriptions: [] }]);
-    assert.deepEqual((await rig.get("/v4/kafka-clusters")).json, { clusters: [] });
+    assert.deepEqual((await harness.get("/v4/kafka-clusters")).json, { clusters: [] });
   });
 
   it("that neither API has are told in ours, with the methods of both", async () => {
-    assert.equal((await rig.get("/nonsense")).json.error, "not-found");
-    const refused = await rig.send("PUT", "/services/Counter", {});
+    assert.equal((await harness.get("/nonsense")).json.error, "not-found");
+    const refused = await harness.send("PUT", "/services/Counter", {});
     assert.deepEqual([refused.status, refused.headers.get("allow")], [405, "GET, PATCH"]);
   });
 });
@@ -107,18 +107,18 @@ describe("what protects the admin API protects these routes", () => {
 
   it("the origin of pages, and the content type of what they may send unasked", async () => {
     const headers = { origin: "http://evil.example" };
-    assert.equal((await rig.send("PATCH", "/v3/services/Counter", {}, { headers })).status, 403);
+    assert.equal((await harness.send("PATCH", "/v3/services/Counter", {}, { headers })).status, 403);
     const form = { body: "{}", headers: { "content-type": "text/plain" } };
     for (const path of [
       "/v3/deployments",
       "/internal/invocations_batch_operations/kill",
       "/services/Counter/state",
     ])
-      assert.equal((await rig.send("POST", path, undefined, form)).status, 415, path);
+      assert.equal((await harness.send("POST", path, undefined, form)).status, 415, path);
   });
 
   it("the size of bodies", async () => {
-    const answer = await rig.send("POST", "/v3/deployments", { uri: "x".repeat(70_000) });
+    const answer = await harness.send("POST", "/v3/deployments", { uri: "x".repeat(70_000) });
     assert.deepEqual([answer.status, answer.json.restate_code], [413, null]);
   });
 });

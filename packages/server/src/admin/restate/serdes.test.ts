@@ -4,9 +4,9 @@ import { after, before, describe, it } from "node:test";
 import { HoldfastError, type RestateEndpoint } from "@holdfast/protocol";
 
 import { manifestOf } from "../../engine/testing/fake-engine.ts";
-import type { Answer } from "../../ingress/testing/ingress-rig.ts";
+import type { Answer } from "../../ingress/testing/ingress-harness.ts";
 import type { WholeAnswer } from "../../invoker/restate/whole-answer.ts";
-import { AdminRig } from "../testing/admin-rig.ts";
+import { AdminHarness } from "../testing/admin-harness.ts";
 
 const restate: RestateEndpoint = {
   minProtocolVersion: 5,
@@ -17,27 +17,27 @@ const restate: RestateEndpoint = {
 const BYTES = { "content-type": "application/x-of-its-own" };
 const JSON_TYPE = { "content-type": "application/json" };
 
-let rig: AdminRig;
+let harness: AdminHarness;
 let older: string;
 let newer: string;
 before(async () => {
-  rig = await AdminRig.start();
+  harness = await AdminHarness.start();
   const services = [{ name: "Theirs", kind: "service", handlers: [{ name: "a", kind: "plain" }] }] as const;
   const manifest = { ...manifestOf(services), wires: ["restate"], restate } as const;
   const register = async (uri: string): Promise<string> => {
-    rig.engine.endpoints.set(uri, manifest);
-    return (await rig.send("POST", "/deployments", { uri })).json.id;
+    harness.engine.endpoints.set(uri, manifest);
+    return (await harness.send("POST", "/deployments", { uri })).json.id;
   };
   older = await register("http://localhost:8001");
   newer = await register("http://localhost:8002");
 });
-after(() => rig.close());
+after(() => harness.close());
 
 function convert(path: string, answer: Partial<WholeAnswer> = {}): Promise<Answer> {
-  rig.engine.asked.length = 0;
-  rig.engine.answerAsked = () =>
+  harness.engine.asked.length = 0;
+  harness.engine.answerAsked = () =>
     Promise.resolve({ status: 200, headers: {}, body: Buffer.from("{}"), ...answer });
-  return rig.send("POST", `/internal/services/${path}`, { n: 1 });
+  return harness.send("POST", `/internal/services/${path}`, { n: 1 });
 }
 
 describe("a value of a handler of Restate's SDK", () => {
@@ -49,18 +49,18 @@ describe("a value of a handler of Restate's SDK", () => {
       const answer = await convert(`Theirs/serdes/encode/a/input${query}`, { headers: BYTES });
       assert.equal(answer.status, 200, answer.text);
       assert.deepEqual(
-        rig.engine.asked.map(([asked, path, body]) => [asked, path, Buffer.from(body).toString()]),
+        harness.engine.asked.map(([asked, path, body]) => [asked, path, Buffer.from(body).toString()]),
         [[id, "/serdes/Theirs/encode/a/input", '{"n":1}']],
       );
     }
   });
 
   it("is found under every version, and by names that a path must escape", async () => {
-    rig.engine.asked.length = 0;
+    harness.engine.asked.length = 0;
     for (const prefix of ["", "/v2", "/v3", "/v4"])
-      await rig.send("POST", `${prefix}/internal/services/Theirs/serdes/decode/a%20b/%3F`, {});
-    const paths = new Set(rig.engine.asked.map(([, path]) => path));
-    assert.deepEqual([rig.engine.asked.length, [...paths]], [4, ["/serdes/Theirs/decode/a%20b/%3F"]]);
+      await harness.send("POST", `${prefix}/internal/services/Theirs/serdes/decode/a%20b/%3F`, {});
+    const paths = new Set(harness.engine.asked.map(([, path]) => path));
+    assert.deepEqual([harness.engine.asked.length, [...paths]], [4, ["/serdes/Theirs/decode/a%20b/%3F"]]);
   });
 
   it("is never answered as something that a browser would show", async () => {
@@ -105,11 +105,11 @@ describe("a value of a handler of Restate's SDK", () => {
   }
 
   it("is refused where the deployment does not answer", async () => {
-    rig.engine.answerAsked = () =>
+    harness.engine.answerAsked = () =>
       Promise.reject(
         new HoldfastError("deployment-unreachable", { url: "http://h", reason: "nobody is there" }),
       );
-    const answer = await rig.send("POST", "/internal/services/Theirs/serdes/decode/x", {});
+    const answer = await harness.send("POST", "/internal/services/Theirs/serdes/decode/x", {});
     assert.deepEqual([answer.status, answer.json.restate_code], [500, "META0003"]);
     assert.match(answer.json.message, /nobody is there/);
   });

@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 
 import { manifestOf } from "../../engine/testing/fake-engine.ts";
-import { DEPLOYMENT } from "../../ingress/testing/ingress-rig.ts";
-import { AdminRig } from "../testing/admin-rig.ts";
+import { DEPLOYMENT } from "../../ingress/testing/ingress-harness.ts";
+import { AdminHarness } from "../testing/admin-harness.ts";
 
-let rig: AdminRig;
+let harness: AdminHarness;
 before(async () => {
-  rig = await AdminRig.start();
+  harness = await AdminHarness.start();
 });
-after(() => rig.close());
+after(() => harness.close());
 
 /** What a service has that says nothing otherwise. */
 const DEFAULTS = {
@@ -31,7 +31,7 @@ const ANY = { input_description: "JSON or nothing", output_description: "JSON or
 
 describe("services in Restate's form", () => {
   it("have their type, their revision and every option that is in force", async () => {
-    const { status, json } = await rig.get("/v3/services/Counter");
+    const { status, json } = await harness.get("/v3/services/Counter");
     assert.equal(status, 200);
     assert.deepEqual(json, {
       name: "Counter",
@@ -45,22 +45,22 @@ describe("services in Restate's form", () => {
       revision: 1,
       ...DEFAULTS,
     });
-    const names = (await rig.get("/v2/services")).json.services.map(({ name }: { name: string }) => name);
+    const names = (await harness.get("/v2/services")).json.services.map(({ name }: { name: string }) => name);
     assert.deepEqual(names, ["Counter", "Deploy", "Foreign", "Greeter", "Secret"]);
   });
 
   it("tell a workflow's retention, and no type for handlers of a plain service", async () => {
-    const deploy = (await rig.get("/v4/services/Deploy")).json;
+    const deploy = (await harness.get("/v4/services/Deploy")).json;
     assert.equal(deploy.workflow_completion_retention, "1d");
     const [run, status] = deploy.handlers;
     assert.deepEqual([run.ty, run.workflow_completion_retention], ["Workflow", "1d"]);
     assert.deepEqual([status.ty, status.workflow_completion_retention], ["Shared", undefined]);
-    const greet = (await rig.get("/v3/services/Greeter/handlers/greet")).json;
+    const greet = (await harness.get("/v3/services/Greeter/handlers/greet")).json;
     assert.deepEqual(
       [greet.name, greet.ty, greet.input_json_schema.required],
       ["greet", undefined, ["name"]],
     );
-    const { handlers } = (await rig.get("/services/Greeter/handlers")).json;
+    const { handlers } = (await harness.get("/services/Greeter/handlers")).json;
     assert.deepEqual(
       handlers.map(({ name }: { name: string }) => name),
       ["echo", "fail", "greet", "hang", "hidden"],
@@ -68,7 +68,7 @@ describe("services in Restate's form", () => {
   });
 
   it("come beside our form where no version is in the path", async () => {
-    const both = (await rig.get("/services/Counter")).json;
+    const both = (await harness.get("/services/Counter")).json;
     assert.deepEqual([both.kind, both.ty], ["object", "VirtualObject"]);
     assert.deepEqual([both.deployment, both.deployment_id], [DEPLOYMENT, DEPLOYMENT]);
     const [add] = both.handlers;
@@ -76,17 +76,17 @@ describe("services in Restate's form", () => {
       [add.name, add.kind, add.ty, add.abortTimeoutMs],
       ["add", "exclusive", "Exclusive", 600_000],
     );
-    const list = (await rig.get("/services")).json;
+    const list = (await harness.get("/services")).json;
     assert.equal(list.items.length, list.services.length);
   });
 
   it("that are unknown are 404 in the form that was asked for", async () => {
-    const theirs = await rig.get("/v3/services/Nobody");
+    const theirs = await harness.get("/v3/services/Nobody");
     assert.deepEqual([theirs.status, theirs.json.restate_code], [404, null]);
     assert.match(theirs.json.message, /"Nobody" is not registered/);
-    assert.equal((await rig.get("/services/Nobody/handlers")).status, 404);
-    assert.equal((await rig.get("/services/Greeter/handlers/nobody")).status, 404);
-    assert.equal((await rig.get("/services/Nobody")).json.error, "service-not-found");
+    assert.equal((await harness.get("/services/Nobody/handlers")).status, 404);
+    assert.equal((await harness.get("/services/Greeter/handlers/nobody")).status, 404);
+    assert.equal((await harness.get("/services/Nobody")).json.error, "service-not-found");
   });
 });
 
@@ -102,7 +102,7 @@ describe("a service's OpenAPI document", () => {
   const operations = async (
     service: string,
   ): Promise<Record<string, { readonly post: Operation; readonly get?: Operation }>> => {
-    const { json } = await rig.get(`/services/${service}/openapi`);
+    const { json } = await harness.get(`/services/${service}/openapi`);
     assert.deepEqual([json.openapi, json.servers], ["3.1.0", [{ url: "http://localhost:8080" }]]);
     // Everything that is referred to is there.
     for (const [, path = ""] of JSON.stringify(json).matchAll(/"\$ref":"#\/([^"]*)"/g)) {
@@ -175,10 +175,10 @@ describe("services of Restate's SDKs", () => {
       mode: "request-response",
       http: "2",
     } as const;
-    rig.engine.endpoints.set(uri, manifestOf(services, { wires: ["restate"], restate }));
-    const registered = (await rig.send("POST", "/deployments", { uri })).json;
+    harness.engine.endpoints.set(uri, manifestOf(services, { wires: ["restate"], restate }));
+    const registered = (await harness.send("POST", "/deployments", { uri })).json;
     assert.deepEqual([registered.min_protocol_version, registered.max_protocol_version], [5, 7]);
-    const shown = (await rig.get(`/v3/deployments/${registered.id}`)).json;
+    const shown = (await harness.get(`/v3/deployments/${registered.id}`)).json;
     assert.deepEqual([shown.protocol_type, shown.http_version], ["RequestResponse", "HTTP/2.0"]);
     const [anything, paint] = shown.services[0].handlers;
     assert.deepEqual([anything.input_description, anything.output_description], ["anything", "anything"]);
@@ -189,9 +189,9 @@ describe("services of Restate's SDKs", () => {
     assert.equal(paint.input_description, "a body of content-type text/plain");
     assert.equal(paint.output_description, "a body of content-type image/png");
     assert.deepEqual(paint.input_json_schema, { type: "string" });
-    const [, ours] = (await rig.get("/services/Painter")).json.handlers;
+    const [, ours] = (await harness.get("/services/Painter")).json.handlers;
     assert.deepEqual([ours.inputSchema, ours.inputContentType], [{ type: "string" }, "text/plain"]);
-    const { paths } = (await rig.get("/services/Painter/openapi")).json;
+    const { paths } = (await harness.get("/services/Painter/openapi")).json;
     const { requestBody, responses } = paths["/restate/call/Painter/paint"].post;
     assert.deepEqual(requestBody, {
       required: true,
@@ -204,16 +204,19 @@ describe("services of Restate's SDKs", () => {
 
 describe("changing a service", () => {
   it("opens a private one, and closes it again, for all its handlers", async () => {
-    const opened = await rig.send("PATCH", "/services/Secret", { public: true });
+    const opened = await harness.send("PATCH", "/services/Secret", { public: true });
     assert.deepEqual([opened.status, opened.json.public, opened.json.handlers[0].public], [200, true, true]);
-    assert.equal((await rig.get("/services/Secret")).json.public, true);
-    const closed = await rig.send("PATCH", "/v3/services/Secret", { public: false });
+    assert.equal((await harness.get("/services/Secret")).json.public, true);
+    const closed = await harness.send("PATCH", "/v3/services/Secret", { public: false });
     assert.deepEqual([closed.json.public, closed.json.handlers[0].public], [false, false]);
   });
 
   it("sets durations in either way of writing them, and leaves the others as they are", async () => {
-    await rig.send("PATCH", "/v3/services/Deploy", { workflow_completion_retention: "PT2H", public: false });
-    const { json } = await rig.send("PATCH", "/v3/services/Deploy", {
+    await harness.send("PATCH", "/v3/services/Deploy", {
+      workflow_completion_retention: "PT2H",
+      public: false,
+    });
+    const { json } = await harness.send("PATCH", "/v3/services/Deploy", {
       idempotency_retention: "30s",
       journal_retention: "0s",
       inactivity_timeout: "1h 30m",
@@ -225,7 +228,10 @@ describe("changing a service", () => {
       [json.idempotency_retention, json.journal_retention, json.inactivity_timeout, json.abort_timeout],
       ["30s", "0s", "1h 30m", "1d"],
     );
-    assert.equal(rig.engine.tables.handlerSettings(DEPLOYMENT, "Deploy", "run").abortTimeoutMs, 86_400_000);
+    assert.equal(
+      harness.engine.tables.handlerSettings(DEPLOYMENT, "Deploy", "run").abortTimeoutMs,
+      86_400_000,
+    );
   });
 
   const refusals: ReadonlyArray<readonly [string, string, unknown, number, RegExp]> = [
@@ -254,7 +260,7 @@ describe("changing a service", () => {
   ];
   for (const [what, path, body, status, message] of refusals) {
     it(`is refused for ${what}: ${status}`, async () => {
-      const answer = await rig.send("PATCH", path, body);
+      const answer = await harness.send("PATCH", path, body);
       assert.deepEqual([answer.status, answer.json.restate_code], [status, null]);
       assert.match(answer.json.message, message);
     });
@@ -264,14 +270,14 @@ describe("changing a service", () => {
 describe("replacing state", () => {
   const bytes = (text: string): number[] => [...Buffer.from(text)];
   const replace = (body: unknown, service = "Counter") =>
-    rig.send("POST", `/services/${service}/state`, body);
+    harness.send("POST", `/services/${service}/state`, body);
 
   it("takes the bytes of each value, and all of the old state is gone", async () => {
     const first = await replace({ object_key: "a", new_state: { total: bytes("1"), name: bytes('"x"') } });
     assert.deepEqual([first.status, first.text], [202, ""]);
-    assert.deepEqual((await rig.get("/services/Counter/state/a")).json.entries, { total: 1, name: "x" });
+    assert.deepEqual((await harness.get("/services/Counter/state/a")).json.entries, { total: 1, name: "x" });
     await replace({ object_key: "a", new_state: { total: bytes("2") }, version: "1", scope: null });
-    assert.deepEqual((await rig.get("/services/Counter/state/a")).json.entries, { total: 2 });
+    assert.deepEqual((await harness.get("/services/Counter/state/a")).json.entries, { total: 2 });
   });
 
   const refusals: ReadonlyArray<readonly [string, unknown, string, number]> = [

@@ -10,7 +10,7 @@ import { after, before, describe, it } from "node:test";
 import { object, serve, service, shared, type ServedEndpoint } from "@holdfast/sdk";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { send, type Answer } from "../../ingress/testing/ingress-rig.ts";
+import { send, type Answer } from "../../ingress/testing/ingress-harness.ts";
 import { loadConfig } from "../../server/config.ts";
 import { startServer, type RunningServer } from "../../server/server.ts";
 

@@ -6,7 +6,7 @@ import { until } from "@holdfast/testkit";
 
 import { documentText } from "../../engine/documents.ts";
 import { AuditLog } from "../audit/audit-log.ts";
-import { AdminRig } from "../testing/admin-rig.ts";
+import { AdminHarness } from "../testing/admin-harness.ts";
 import { orderDocument } from "./roll-back-order.ts";
 import { RollBacks } from "./roll-backs.ts";
 
@@ -21,9 +21,9 @@ test("an order of release 0.1.0 is read whole, and survives a round trip in the 
 });
 
 test("an unreadable order is reported and kept, and the other orders are resumed", async (t) => {
-  const rig = await AdminRig.start();
-  t.after(() => rig.close());
-  const { engine } = rig;
+  const harness = await AdminHarness.start();
+  t.after(() => harness.close());
+  const { engine } = harness;
   const [newer, released] = ["roll-back/0", `roll-back/${JSON.parse(VERSION_1).audit.id}`];
   await engine.propose({ kind: "keep-documents" }, [
     { key: newer, text: '{"version":99}' },

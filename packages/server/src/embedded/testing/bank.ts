@@ -8,7 +8,7 @@ import type { BulkOrder } from "../../admin/actions/bulk-job.ts";
 import { performAction } from "../../admin/actions/invocation-actions.ts";
 import { AuditLog } from "../../admin/audit/audit-log.ts";
 import type { TestEngine } from "../test-engine.ts";
-import { rowOf } from "./semantics-rig.ts";
+import { rowOf } from "./semantics-harness.ts";
 
 export const FROM_FAILED: ActionRequest = { action: "restart", fromCommand: "failed" };
 

@@ -3,7 +3,7 @@ import { service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { createTestEngine } from "../test-engine.ts";
-import { statusOf } from "./semantics-rig.ts";
+import { statusOf } from "./semantics-harness.ts";
 import { openPool } from "./user-pool.ts";
 
 /** `connect` opens a pool or a query builder, as `openPool` does. */

@@ -10,18 +10,23 @@ import { listen, type Listener } from "../../http/testing/loopback.ts";
 import { answersIn, exchangeRaw } from "../../http/testing/raw-http.ts";
 import { authenticationOf } from "../../server/authentication-settings.ts";
 import { loadConfig } from "../../server/config.ts";
-import { assertProblem, IngressRig, settings as rigSettings, type Answer } from "../testing/ingress-rig.ts";
+import {
+  assertProblem,
+  IngressHarness,
+  settings as harnessSettings,
+  type Answer,
+} from "../testing/ingress-harness.ts";
 import { AUDIENCE, ISSUER, keySetDocument, publicJwk, tokenOf } from "../testing/jwt-issuer.ts";
 
 const TOKENS = { ada: "ada-secret-0123456789", bob: "bob-secret-0123456789" };
 
-let rig: IngressRig;
+let harness: IngressHarness;
 let warnings: string[];
 
-async function startWith(given: Record<string, unknown>): Promise<IngressRig> {
+async function startWith(given: Record<string, unknown>): Promise<IngressHarness> {
   const { values } = loadConfig({ arguments: given });
   warnings = [];
-  return IngressRig.start((engine) => ({
+  return IngressHarness.start((engine) => ({
     authenticate: authenticationOf(
       values,
       { now: () => engine.now(), elapsed: () => engine.now() },
@@ -30,7 +35,7 @@ async function startWith(given: Record<string, unknown>): Promise<IngressRig> {
   }));
 }
 
-function startWithTokens(given: Record<string, unknown> = {}): Promise<IngressRig> {
+function startWithTokens(given: Record<string, unknown> = {}): Promise<IngressHarness> {
   const tokens = Object.entries(TOKENS).map(([name, token]) => `${name}=${sha256(token)}`);
   return startWith({ "ingress.auth": "token", "ingress.tokens": tokens, ...given });
 }
@@ -44,14 +49,14 @@ function as(token: string | undefined): { headers: Record<string, string> } {
 }
 
 async function echo(token: string | undefined, more: Record<string, string> = {}): Promise<Answer> {
-  return rig.request("/Greeter/echo", { json: 1, headers: { ...as(token).headers, ...more } });
+  return harness.request("/Greeter/echo", { json: 1, headers: { ...as(token).headers, ...more } });
 }
 
 describe("an ingress with tokens", () => {
   beforeEach(async () => {
-    rig = await startWithTokens();
+    harness = await startWithTokens();
   });
-  afterEach(() => rig.close());
+  afterEach(() => harness.close());
 
   it("lets their owners in and tells the handler who they are", async () => {
     const answer = await echo(TOKENS.ada);
@@ -86,7 +91,7 @@ describe("an ingress with tokens", () => {
   for (const [what, authorization] of wrong) {
     it(`answers ${what} with the same 401 on every path, and starts nothing`, async () => {
       const headers: Record<string, string> = authorization === undefined ? {} : { authorization };
-      const before = rig.engine.proposed.length;
+      const before = harness.engine.proposed.length;
       const bodies = new Set<string>();
       const paths = [
         "/Greeter/echo",
@@ -97,13 +102,13 @@ describe("an ingress with tokens", () => {
         "/%ff",
       ];
       for (const path of paths) {
-        const answer = await rig.request(path, { headers, json: 1 });
+        const answer = await harness.request(path, { headers, json: 1 });
         assertProblem(answer, 401, "unauthorized");
         assert.equal(answer.headers.get("www-authenticate"), "Bearer");
         bodies.add(answer.text);
       }
       assert.equal(bodies.size, 1);
-      assert.equal(rig.engine.proposed.length, before);
+      assert.equal(harness.engine.proposed.length, before);
     });
   }
 
@@ -117,18 +122,18 @@ describe("an ingress with tokens", () => {
       line("wrong", unusual),
       line(TOKENS.ada, unusual),
     ].join("");
-    const statuses = answersIn(await exchangeRaw(rig.server.port, sent)).map(({ status }) => status);
+    const statuses = answersIn(await exchangeRaw(harness.server.port, sent)).map(({ status }) => status);
     assert.deepEqual(statuses, [200, 401, 401, 200]);
     const twice = `POST /Greeter/echo HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer wrong\r\nAuthorization: Bearer ${TOKENS.ada}\r\nContent-Length: 0\r\n\r\n`;
     assert.deepEqual(
-      answersIn(await exchangeRaw(rig.server.port, twice)).map(({ status }) => status),
+      answersIn(await exchangeRaw(harness.server.port, twice)).map(({ status }) => status),
       [401],
     );
   });
 
   it("keeps no token in the journal", async () => {
     await echo(TOKENS.ada);
-    const written = rig.engine.proposed.map((record) =>
+    const written = harness.engine.proposed.map((record) =>
       record.kind === "invoke" ? Buffer.from(record.input).toString("latin1") + JSON.stringify(record) : "",
     );
     assert.ok(written.some((text) => text.includes("ada")));
@@ -137,16 +142,16 @@ describe("an ingress with tokens", () => {
 });
 
 describe("limits on callers", () => {
-  afterEach(() => rig.close());
+  afterEach(() => harness.close());
 
   it("stop wrong tokens of one address after a while, and never good ones", async () => {
-    rig = await startWithTokens({ "ingress.authFailuresMax": 5 });
+    harness = await startWithTokens({ "ingress.authFailuresMax": 5 });
     for (let n = 0; n < 5; n++) assert.equal((await echo(`wrong-${n}`)).status, 401);
     const answer = await echo("wrong-again");
     assertProblem(answer, 429, "rate-limited");
     assert.ok(answer.headers.get("retry-after"));
     assert.equal((await echo(TOKENS.ada)).status, 200);
-    rig.engine.time += 60_000;
+    harness.engine.time += 60_000;
     assert.equal((await echo("wrong-again")).status, 401);
   });
 
@@ -155,7 +160,7 @@ describe("limits on callers", () => {
     ["192.168.0.1", true],
   ] as const) {
     it(`${isShared ? "count for the proxy" : "count for the caller behind the proxy"} with ${proxies} trusted`, async () => {
-      rig = await startWithTokens({ "ingress.authFailuresMax": 1, "ingress.trustedProxies": proxies });
+      harness = await startWithTokens({ "ingress.authFailuresMax": 1, "ingress.trustedProxies": proxies });
       // The caller chooses the first address. The others are those that the proxies saw.
       const failed = async (address: string, forged: string) =>
         (await echo(`wrong-${forged}`, { "x-forwarded-for": `${forged}, ${address}, 10.1.2.3` })).status;
@@ -166,11 +171,11 @@ describe("limits on callers", () => {
   }
 
   it("keep one principal from taking the place of the others", async () => {
-    rig = await startWithTokens({ "ingress.principalRateMax": 3 });
+    harness = await startWithTokens({ "ingress.principalRateMax": 3 });
     for (let n = 0; n < 3; n++) assert.equal((await echo(TOKENS.ada)).status, 200);
     assertProblem(await echo(TOKENS.ada), 429, "rate-limited");
     assert.equal((await echo(TOKENS.bob)).status, 200);
-    rig.engine.time += 1_000;
+    harness.engine.time += 1_000;
     assert.equal((await echo(TOKENS.ada)).status, 200);
   });
 });
@@ -182,7 +187,7 @@ describe("an ingress with JWT", () => {
   beforeEach(async () => {
     answer = (response) => response.end(JSON.stringify(keySetDocument()));
     issuer = await listen(createServer((_req, response) => answer(response)));
-    rig = await startWith({
+    harness = await startWith({
       "ingress.auth": "jwt",
       "ingress.jwt.jwksUrl": `${issuer.url}/keys`,
       "ingress.jwt.issuer": ISSUER,
@@ -191,17 +196,17 @@ describe("an ingress with JWT", () => {
     });
   });
   afterEach(async () => {
-    await rig.close();
+    await harness.close();
     await issuer.close();
   });
 
   it("fetches the issuer's keys and lets its tokens in, with and without a body that is still coming", async () => {
-    const token = tokenOf("ES256", rig.engine.now());
+    const token = tokenOf("ES256", harness.engine.now());
     const large = "x".repeat(50_000);
     const answers = await Promise.all([
       echo(token),
-      rig.request("/Greeter/echo", { ...as(token), json: large }),
-      rig.request("/Greeter/echo", as(tokenOf("RS256", rig.engine.now()))),
+      harness.request("/Greeter/echo", { ...as(token), json: large }),
+      harness.request("/Greeter/echo", as(tokenOf("RS256", harness.engine.now()))),
     ]);
     assert.deepEqual(
       answers.map(({ status }) => status),
@@ -212,15 +217,16 @@ describe("an ingress with JWT", () => {
 
   it("answers 401 to others, and 429 when there are too many of them", async () => {
     assertProblem(await echo(tokenOf("ES256", 0)), 401, "unauthorized");
-    const forged = (): string => tokenOf("EdDSA", rig.engine.now(), { signature: () => new Uint8Array(64) });
+    const forged = (): string =>
+      tokenOf("EdDSA", harness.engine.now(), { signature: () => new Uint8Array(64) });
     for (let n = 0; n < 4; n++) assertProblem(await echo(forged()), 401, "unauthorized");
     assertProblem(await echo(forged()), 429, "rate-limited");
   });
 
   it("lets tokens in that were good before, also after a minute and from an address with too many wrong ones", async () => {
-    const token = tokenOf("ES256", rig.engine.now());
+    const token = tokenOf("ES256", harness.engine.now());
     assert.equal((await echo(token)).status, 200);
-    rig.engine.time += 61_000;
+    harness.engine.time += 61_000;
     for (let n = 0; n < 5; n++) assertProblem(await echo("forged"), 401, "unauthorized");
     assertProblem(await echo("forged"), 429, "rate-limited");
     assert.equal((await echo(token)).status, 200);
@@ -228,13 +234,13 @@ describe("an ingress with JWT", () => {
   });
 
   it("holds up a token that was good before once it has expired or its key is gone", async () => {
-    const expiring = tokenOf("ES256", rig.engine.now());
-    const withdrawn = tokenOf("EdDSA", rig.engine.now(), {
-      claims: { exp: rig.engine.now() / 1_000 + 3_600 },
+    const expiring = tokenOf("ES256", harness.engine.now());
+    const withdrawn = tokenOf("EdDSA", harness.engine.now(), {
+      claims: { exp: harness.engine.now() / 1_000 + 3_600 },
     });
     for (const token of [expiring, withdrawn]) assert.equal((await echo(token)).status, 200);
     answer = (response) => response.end(JSON.stringify({ keys: [publicJwk("ES256")] }));
-    rig.engine.time += 11 * 60_000;
+    harness.engine.time += 11 * 60_000;
     // The first verification finds that its key is gone; afterwards it is a wrong token like any other.
     assertProblem(await echo(withdrawn), 401, "unauthorized");
     for (let n = 0; n < 4; n++) assertProblem(await echo("forged"), 401, "unauthorized");
@@ -247,7 +253,7 @@ describe("an ingress with JWT", () => {
     assert.equal(warnings.length, 2);
     assert.match(warnings[0] ?? "", /refused with 401: its exp has passed/);
     assert.doesNotMatch(warnings.join("\n"), new RegExp(`forged|${expired.split(".").join("|")}`));
-    rig.engine.time += 60_000;
+    harness.engine.time += 60_000;
     await echo("forged");
     assert.equal(warnings.length, 3);
   });
@@ -261,7 +267,7 @@ describe("an ingress with JWT", () => {
     ];
     const called: Array<{ token: string; id: string }> = [];
     for (const sub of names) {
-      const token = tokenOf("ES256", rig.engine.now(), { claims: { sub } });
+      const token = tokenOf("ES256", harness.engine.now(), { claims: { sub } });
       const answer = await echo(token, { "idempotency-key": "same" });
       assert.deepEqual(answer.json.headers.at(-1), ["x-holdfast-principal", sub]);
       called.push({ token, id: answer.headers.get("x-restate-id") ?? "" });
@@ -269,7 +275,7 @@ describe("an ingress with JWT", () => {
     assert.equal(new Set(called.map(({ id }) => id)).size, names.length);
     for (const { token } of called) {
       for (const { token: owner, id } of called) {
-        const { status } = await rig.request(`/restate/output/${id}`, { ...as(token), method: "GET" });
+        const { status } = await harness.request(`/restate/output/${id}`, { ...as(token), method: "GET" });
         assert.equal(status, token === owner ? 200 : 404);
       }
     }
@@ -292,7 +298,7 @@ describe("an ingress with JWT", () => {
   for (const [what, give] of bad) {
     it(`answers 503 when the issuer answers with ${what}`, async () => {
       answer = give;
-      const refused = await echo(tokenOf("ES256", rig.engine.now()));
+      const refused = await echo(tokenOf("ES256", harness.engine.now()));
       assertProblem(refused, 503, "authentication-unavailable");
       assert.doesNotMatch(refused.text, /secret|html/);
     });
@@ -339,6 +345,6 @@ describe("a configuration of authentication that cannot work", () => {
       authenticationOf(loadConfig().values, systemClock, () => {}),
       undefined,
     );
-    assert.equal(rigSettings.authenticate, undefined);
+    assert.equal(harnessSettings.authenticate, undefined);
   });
 });

@@ -17,7 +17,7 @@ import {
 } from "@holdfast/protocol";
 
 import { frameOf } from "./testing/scripted-restate.ts";
-import { entry, input, open, signal, slept } from "./testing/session-rig.ts";
+import { entry, input, open, signal, slept } from "./testing/session-harness.ts";
 
 const AWAITING_ON = 0x0006;
 const version = 7;

@@ -7,7 +7,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { decodeMessage, encodeMessage, MessageType, type SuspensionMessage } from "@holdfast/protocol";
 
 import { frameOf } from "./testing/scripted-restate.ts";
-import { entry, input, open, signal, slept } from "./testing/session-rig.ts";
+import { entry, input, open, signal, slept } from "./testing/session-harness.ts";
 
 const DRAIN_TIMEOUT_MS = 5_000;
 

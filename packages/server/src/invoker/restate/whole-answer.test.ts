@@ -11,7 +11,7 @@ import { networkRules } from "../network-rules.ts";
 import type { ExchangeRequest } from "./exchange.ts";
 import { askOnWire, RestateWire } from "./restate-wire.ts";
 import { ManualClock } from "./testing/manual-clock.ts";
-import { FakeExchange } from "./testing/session-rig.ts";
+import { FakeExchange } from "./testing/session-harness.ts";
 import { askWhole } from "./whole-answer.ts";
 
 const TIMEOUT_MS = 1_000;

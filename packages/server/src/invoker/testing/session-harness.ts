@@ -15,7 +15,7 @@ import { systemClock, type Clock } from "../../base/clock.ts";
 import { LocalClient } from "../../embedded/local-client.ts";
 import { Engine, type EngineLimits } from "../../engine/engine.ts";
 import { listen } from "../../http/testing/loopback.ts";
-import { registration, StagedLog, turns } from "../../partition/testing/partition-rig.ts";
+import { registration, StagedLog, turns } from "../../partition/testing/partition-harness.ts";
 import type { SpanSink } from "../../tracing/invocation-tracer.ts";
 import { EndpointAddresses } from "../endpoint-address.ts";
 import { networkRules } from "../network-rules.ts";

@@ -5,7 +5,7 @@ import type { TestContext } from "node:test";
 import { handler, object, service, TerminalError, workflow, type Servable } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { QueryRig } from "./query-rig.ts";
+import { QueryHarness } from "./query-harness.ts";
 
 /** Keeps an attempt running. */
 const forever = new Promise<string>(() => undefined);
@@ -52,10 +52,10 @@ export const worldServices: readonly Servable[] = [flow, counter, approval];
 
 /** `ids`: of the invocations, by their fate. */
 export async function startWorld(t: Pick<TestContext, "after">) {
-  const rig = await QueryRig.start(t, worldServices, { "session.inactivityTimeout": "50ms" });
+  const harness = await QueryHarness.start(t, worldServices, { "session.inactivityTimeout": "50ms" });
   const started = async (path: string, status: string, input: unknown = null): Promise<string> => {
-    const id = await rig.send(path, input);
-    await rig.until(id, status);
+    const id = await harness.send(path, input);
+    await harness.until(id, status);
     return id;
   };
   const holding = await started("/counter/k/hold", "running");
@@ -67,10 +67,10 @@ export async function startWorld(t: Pick<TestContext, "after">) {
     suspended: await started("/flow/nap", "suspended"),
     backingOff: await started("/flow/stumble", "backing-off"),
     paused: await started("/flow/giveUp", "paused"),
-    scheduled: await rig.send("/flow/later", null, "?delay=1h"),
+    scheduled: await harness.send("/flow/later", null, "?delay=1h"),
     holding,
     queued: await started("/counter/k/add", "queued", 1),
     workflow: await started("/approval/a1/run", "suspended"),
   };
-  return { rig, ids };
+  return { harness, ids };
 }

@@ -4,7 +4,7 @@ import { PassThrough } from "node:stream";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { styleOf } from "../../text/style.ts";
-import { ApiRig } from "../../web/api/testing/api-rig.ts";
+import { ApiHarness } from "../../web/api/testing/api-harness.ts";
 import type { Caller } from "../caller.ts";
 import { runCommandLine } from "../program.ts";
 
@@ -15,20 +15,20 @@ export interface Outcome {
 }
 
 /** Commands in this process, for a Slipway without processes. */
-export class CommandRig implements AsyncDisposable {
-  readonly api: ApiRig;
+export class CommandHarness implements AsyncDisposable {
+  readonly api: ApiHarness;
   /** Where the caller is. It has an application, "shop". */
   readonly folder = new TemporaryDirectory();
   isTerminal = false;
 
-  private constructor(api: ApiRig) {
+  private constructor(api: ApiHarness) {
     this.api = api;
     mkdirSync(this.folder.file("shop"));
     writeFileSync(this.folder.file("shop/server.js"), "");
   }
 
-  static async open(options: Parameters<typeof ApiRig.open>[0] = {}): Promise<CommandRig> {
-    return new CommandRig(await ApiRig.open(options));
+  static async open(options: Parameters<typeof ApiHarness.open>[0] = {}): Promise<CommandHarness> {
+    return new CommandHarness(await ApiHarness.open(options));
   }
 
   run(...words: readonly string[]): Promise<Outcome> {

@@ -171,24 +171,24 @@ export async function slowStore(
   };
 }
 
-export const rigManifest: EndpointManifest = {
+export const harnessManifest: EndpointManifest = {
   wires: ["in-process"],
-  sdk: "rig",
-  runtime: "rig",
+  sdk: "harness",
+  runtime: "harness",
   services: [
     { name: "greeter", kind: "service", handlers: [{ name: "greet", kind: "plain" }] },
     { name: "counter", kind: "object", handlers: [{ name: "add", kind: "exclusive" }] },
   ],
 };
 
-export type RigOptions = Partial<ProcessorOptions> & {
+export type HarnessOptions = Partial<ProcessorOptions> & {
   readonly logMemory?: LogMemory;
   readonly storeMemory?: StoreMemory;
   /** Runs while the partition is starting. */
-  readonly whileStarting?: (rig: PartitionRig) => Promise<void>;
+  readonly whileStarting?: (harness: PartitionHarness) => Promise<void>;
 };
 
-export class PartitionRig {
+export class PartitionHarness {
   clock!: VirtualClock;
   log!: StagedLog;
   storeMemory!: StoreMemory;
@@ -202,32 +202,32 @@ export class PartitionRig {
 
   #nextId = 1;
 
-  /** Recovers a partition and starts it, with the rig's deployment registered. */
-  static async open(options: RigOptions = {}): Promise<PartitionRig> {
-    const rig = new PartitionRig();
-    rig.clock = (options.clock as VirtualClock | undefined) ?? new VirtualClock(START_TIME);
-    rig.log = await StagedLog.open(options.logMemory);
-    rig.storeMemory = options.storeMemory ?? new StoreMemory();
-    rig.processor = await PartitionProcessor.recover({
-      clock: rig.clock,
-      log: rig.log,
-      store: await MemoryStore.open({ memory: rig.storeMemory }),
+  /** Recovers a partition and starts it, with the harness's deployment registered. */
+  static async open(options: HarnessOptions = {}): Promise<PartitionHarness> {
+    const harness = new PartitionHarness();
+    harness.clock = (options.clock as VirtualClock | undefined) ?? new VirtualClock(START_TIME);
+    harness.log = await StagedLog.open(options.logMemory);
+    harness.storeMemory = options.storeMemory ?? new StoreMemory();
+    harness.processor = await PartitionProcessor.recover({
+      clock: harness.clock,
+      log: harness.log,
+      store: await MemoryStore.open({ memory: harness.storeMemory }),
       settings: defaultFoldSettings,
       checkpoints: defaultCheckpointThresholds,
       batchBytesMax: 1024 * 1024,
       pendingBytesMax: 64 * 1024 * 1024,
       afterCrash: { crashesMax: 20, holdMs: 30_000 },
-      onFailed: (reason) => rig.failures.push(reason),
-      onWarning: (message) => rig.warnings.push(message),
+      onFailed: (reason) => harness.failures.push(reason),
+      onWarning: (message) => harness.warnings.push(message),
       ...options,
     });
-    await rig.#start(options);
-    return rig;
+    await harness.#start(options);
+    return harness;
   }
 
-  async #start({ whileStarting, afterCrash }: RigOptions): Promise<void> {
+  async #start({ whileStarting, afterCrash }: HarnessOptions): Promise<void> {
     const wasCrash = afterCrash !== undefined;
-    await this.processor.propose(registration("dp_rig", "in-process:rig", rigManifest));
+    await this.processor.propose(registration("dp_harness", "in-process:harness", harnessManifest));
     const started = this.processor.start(
       {
         perform: (effect) => this.performed.push(effect),
@@ -242,10 +242,10 @@ export class PartitionRig {
   }
 
   /** Abandons the partition, and opens another on what is durable. */
-  reopen(options: RigOptions = {}): Promise<PartitionRig> {
+  reopen(options: HarnessOptions = {}): Promise<PartitionHarness> {
     this.processor.abandon();
     const { clock, log, storeMemory } = this;
-    return PartitionRig.open({ clock, logMemory: log.memory, storeMemory, ...options });
+    return PartitionHarness.open({ clock, logMemory: log.memory, storeMemory, ...options });
   }
 
   status(id: string): string | undefined {

@@ -10,7 +10,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 import { S3Server } from "../../test-servers/s3-server.ts";
 import type { BucketPlace } from "../storage/bucket-place.ts";
 
-export class BucketRig {
+export class BucketHarness {
   server!: S3Server;
   /** That of the front. */
   endpoint = "";

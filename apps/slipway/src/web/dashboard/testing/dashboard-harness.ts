@@ -10,12 +10,12 @@ import { launch } from "../../../../../../packages/console/src/testing/browser.t
 import { findHardToUse, openTab } from "../../../../../../packages/console/src/testing/tabs.ts";
 import { World } from "../../../testing/world.ts";
 import { ApiServer } from "../../api/api-server.ts";
-import { productOf } from "../../api/testing/api-rig.ts";
+import { productOf } from "../../api/testing/api-harness.ts";
 import { dashboardPage } from "../dashboard-page.ts";
 
 const ROOT = join(import.meta.dirname, "../../../../../..");
 
-export class DashboardRig implements AsyncDisposable {
+export class DashboardHarness implements AsyncDisposable {
   readonly world: World;
   readonly browser: Browser;
   readonly #logs = new TemporaryDirectory();
@@ -30,12 +30,12 @@ export class DashboardRig implements AsyncDisposable {
     this.#server = serverOf(world, this.#logs.path);
   }
 
-  static async start(): Promise<DashboardRig> {
+  static async start(): Promise<DashboardHarness> {
     execFileSync(process.execPath, [join(ROOT, "tools/package/library.mjs"), "dashboard"]);
-    const rig = new DashboardRig(await World.open(), await launch());
-    rig.#port = await freePort();
-    await rig.openServer();
-    return rig;
+    const harness = new DashboardHarness(await World.open(), await launch());
+    harness.#port = await freePort();
+    await harness.openServer();
+    return harness;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -12,8 +12,8 @@ import {
   send,
   startEngine,
   type Answer,
-  type RigRequest,
-} from "../../ingress/testing/ingress-rig.ts";
+  type HarnessRequest,
+} from "../../ingress/testing/ingress-harness.ts";
 import type { AdminSettings } from "../admin-settings.ts";
 import { createAdmin, STREAMED_PATHS } from "../admin.ts";
 
@@ -38,7 +38,7 @@ export const adminSettings: AdminSettings = {
   config: [],
 };
 
-export class AdminRig {
+export class AdminHarness {
   readonly engine: FakeEngine;
   readonly server: HttpServer;
   readonly #defects: readonly unknown[];
@@ -49,7 +49,7 @@ export class AdminRig {
     this.#defects = defects;
   }
 
-  static async start(settings: Partial<AdminSettings> = {}): Promise<AdminRig> {
+  static async start(settings: Partial<AdminSettings> = {}): Promise<AdminHarness> {
     const engine = await startEngine();
     const defects: unknown[] = [];
     const handler = createAdmin(engine, { ...adminSettings, ...settings }, (error) => defects.push(error));
@@ -58,7 +58,7 @@ export class AdminRig {
       source: "admin",
       streamedPaths: STREAMED_PATHS,
     });
-    return new AdminRig(engine, server, defects);
+    return new AdminHarness(engine, server, defects);
   }
 
   async close(): Promise<void> {
@@ -66,11 +66,11 @@ export class AdminRig {
     assert.deepEqual(this.#defects, []);
   }
 
-  get(path: string, init: RigRequest = {}): Promise<Answer> {
+  get(path: string, init: HarnessRequest = {}): Promise<Answer> {
     return send(this.server.url + path, { method: "GET", ...init });
   }
 
-  send(method: string, path: string, json?: unknown, init: RigRequest = {}): Promise<Answer> {
+  send(method: string, path: string, json?: unknown, init: HarnessRequest = {}): Promise<Answer> {
     return send(this.server.url + path, { method, ...init, ...(json === undefined ? {} : { json }) });
   }
 

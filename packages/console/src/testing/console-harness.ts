@@ -27,7 +27,7 @@ export const TOKEN_SETTINGS = {
   HOLDFAST_ADMIN_TOKENS: HASHED.join(","),
 } as const;
 
-export class ConsoleRig {
+export class ConsoleHarness {
   /** These are there from the first `before` of the tests on. */
   handlers!: ServedEndpoint;
   server!: EngineProcess;

@@ -57,7 +57,7 @@ export class ServedRegion implements RegionView {
   }
 }
 
-export class EdgeRig implements AsyncDisposable {
+export class EdgeHarness implements AsyncDisposable {
   readonly fra = new ServedRegion("fra");
   readonly iad = new ServedRegion("iad");
   readonly edge: EdgeServer;
@@ -69,10 +69,10 @@ export class EdgeRig implements AsyncDisposable {
     this.edge = new EdgeServer([this.fra, this.iad], new VisitorServer(), all);
   }
 
-  static async open(settings: Partial<FrontSettings> = {}): Promise<EdgeRig> {
-    const rig = new EdgeRig(settings);
-    rig.port = await rig.edge.listen(0);
-    return rig;
+  static async open(settings: Partial<FrontSettings> = {}): Promise<EdgeHarness> {
+    const harness = new EdgeHarness(settings);
+    harness.port = await harness.edge.listen(0);
+    return harness;
   }
 
   /** An application. Returns its port. */

@@ -9,7 +9,7 @@ import { KubernetesCluster } from "../../../../test-servers/kubernetes-cluster.t
 import { KubernetesNode } from "../../../../test-servers/kubernetes-node.ts";
 import { REGISTRY_LOGIN, startRegistry } from "../../../testing/docker-registry.ts";
 import { makeImage, pushImage } from "../../../testing/made-images.ts";
-import { HOST } from "../../local/testing/region-rig.ts";
+import { HOST } from "../../local/testing/region-harness.ts";
 import { KubernetesRegion, type KubernetesRegionOptions } from "../kubernetes-region.ts";
 
 const SOURCE = join(import.meta.dirname, "../../../testing/step-app/main.go");
@@ -32,7 +32,7 @@ export async function startCluster() {
 }
 
 /** A region in a namespace of its own, which it has to make. */
-export function openClusterRig(
+export function openClusterHarness(
   t: TestContext,
   { cluster, image }: { readonly cluster: KubernetesCluster; readonly image: string },
   options: Partial<KubernetesRegionOptions> = {},

@@ -13,7 +13,7 @@ import { startServer, type RunningServer } from "../../server/server.ts";
 // oxlint-disable-next-line typescript/no-explicit-any
 export type Row = Readonly<Record<string, any>>;
 
-export class QueryRig {
+export class QueryHarness {
   readonly server: RunningServer;
   readonly directory: string;
 
@@ -26,7 +26,7 @@ export class QueryRig {
     t: Pick<TestContext, "after">,
     services: readonly Servable[] = [],
     settings: Readonly<Record<string, unknown>> = {},
-  ): Promise<QueryRig> {
+  ): Promise<QueryHarness> {
     const directory = new TemporaryDirectory().path;
     const config = loadConfig({
       arguments: { data: directory, "ingress.port": 0, "admin.port": 0, ...settings },
@@ -35,7 +35,7 @@ export class QueryRig {
     t.after(async () => {
       await server.close();
     });
-    return new QueryRig(server, directory);
+    return new QueryHarness(server, directory);
   }
 
   post(body: unknown, headers: Readonly<Record<string, string>> = {}, path = "/query"): Promise<Response> {

@@ -52,12 +52,12 @@ export async function served(
   return Object.assign(endpoint, { [Symbol.asyncDispose]: () => endpoint.close() });
 }
 
-type RigOptions = Omit<EngineOptions, "data"> & {
+type HarnessOptions = Omit<EngineOptions, "data"> & {
   /** The admin token of its client and its commands. */
   readonly token?: string;
 };
 
-export class CommandRig {
+export class CommandHarness {
   readonly directory = new TemporaryDirectory();
   readonly data = this.directory.file("data");
   readonly commands = commandsWith(() => this.variables);
@@ -66,24 +66,24 @@ export class CommandRig {
   server!: EngineProcess;
   client!: Client;
   variables: Variables = {};
-  readonly #options: RigOptions;
+  readonly #options: HarnessOptions;
 
-  private constructor(handlers: ServedEndpoint, options: RigOptions) {
+  private constructor(handlers: ServedEndpoint, options: HarnessOptions) {
     this.handlers = handlers;
     this.#options = options;
   }
 
   /** For all tests of a file, with the services registered. It ends after them. */
-  static async open(services: readonly Servable[], options: RigOptions = {}): Promise<CommandRig> {
-    const rig = new CommandRig(await served(services), options);
+  static async open(services: readonly Servable[], options: HarnessOptions = {}): Promise<CommandHarness> {
+    const harness = new CommandHarness(await served(services), options);
     after(async () => {
-      await rig.server.kill();
-      await rig.handlers.close();
-      rig.directory[Symbol.dispose]();
+      await harness.server.kill();
+      await harness.handlers.close();
+      harness.directory[Symbol.dispose]();
     });
-    await rig.start(rig.data);
-    await rig.commands.text("deployments", "register", rig.handlers.url);
-    return rig;
+    await harness.start(harness.data);
+    await harness.commands.text("deployments", "register", harness.handlers.url);
+    return harness;
   }
 
   /** Starts a server on this data directory. The one before has to have ended. */

@@ -5,7 +5,7 @@ import { gunzipSync } from "node:zlib";
 
 import { storedImageName } from "../../model/image-name.ts";
 import type { Built } from "../../model/interfaces/builder.ts";
-import { openImages } from "../../testing/image-rig.ts";
+import { openImages } from "../../testing/image-harness.ts";
 import { copyShell } from "../../testing/shell-files.ts";
 import type { BuildLimits } from "../build-limits.ts";
 import { FolderCaches } from "../folder-caches.ts";

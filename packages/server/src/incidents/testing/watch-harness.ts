@@ -19,7 +19,7 @@ export const START = Date.parse("2030-01-07T09:00:00Z");
  */
 const DENSE_MS = 10 * MINUTE;
 
-export class WatchRig {
+export class WatchHarness {
   /** What the receiver has taken, and the status with which it answers. */
   readonly taken = [];
   status = 200;
@@ -33,25 +33,25 @@ export class WatchRig {
   #url: string;
   #sparse = { from: 0, to: 0 };
 
-  static async start(t: TestContext, services): Promise<WatchRig> {
-    const rig = new WatchRig();
+  static async start(t: TestContext, services): Promise<WatchHarness> {
+    const harness = new WatchHarness();
     const take = async (request, response) => {
       const body = JSON.parse(Buffer.concat(await request.toArray()).toString());
-      rig.asked += 1;
-      if (rig.status === 200) rig.taken.push(body);
-      response.writeHead(rig.status, { connection: "close" }).end();
+      harness.asked += 1;
+      if (harness.status === 200) harness.taken.push(body);
+      response.writeHead(harness.status, { connection: "close" }).end();
     };
     const receiver = createServer((request, response) => void take(request, response));
     await new Promise((listening) => receiver.listen(0, "127.0.0.1", listening));
-    rig.#url = `http://127.0.0.1:${receiver.address().port}/secret-path`;
-    rig.past = new Past(START, () => ({ freeBytes: rig.freeBytes(), usedBytes: 0 }));
+    harness.#url = `http://127.0.0.1:${receiver.address().port}/secret-path`;
+    harness.past = new Past(START, () => ({ freeBytes: harness.freeBytes(), usedBytes: 0 }));
     t.after(async () => {
-      await rig.#stop();
-      await rig.past.close();
+      await harness.#stop();
+      await harness.past.close();
       receiver.close();
     });
-    await rig.release("first", services);
-    return rig;
+    await harness.release("first", services);
+    return harness;
   }
 
   /** Starts the engine again, with this code. */

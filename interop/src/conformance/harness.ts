@@ -23,7 +23,7 @@ export type Victim = "handler" | "server";
 
 export type Blow = Omit<Strike, "kill"> & { readonly victim: Victim };
 
-export class Rig implements AsyncDisposable {
+export class Harness implements AsyncDisposable {
   readonly #directory = new TemporaryDirectory();
   readonly #options: EngineOptions;
   readonly program: ServedProgram;
@@ -44,20 +44,20 @@ export class Rig implements AsyncDisposable {
   }
 
   /** Resolves when the server has registered the program. */
-  static async start(language: Language, mode: Mode): Promise<Rig> {
-    const rig = new Rig(language, mode);
-    await rig.program.start();
-    rig.#engine = await EngineProcess.start(rig.#options);
-    rig.#relays = {
-      handlers: await Relay.to(() => rig.program.port),
-      ingress: await Relay.to(() => portOf(rig.#engine.ingressUrl)),
-      admin: await Relay.to(() => portOf(rig.#engine.adminUrl)),
+  static async start(language: Language, mode: Mode): Promise<Harness> {
+    const harness = new Harness(language, mode);
+    await harness.program.start();
+    harness.#engine = await EngineProcess.start(harness.#options);
+    harness.#relays = {
+      handlers: await Relay.to(() => harness.program.port),
+      ingress: await Relay.to(() => portOf(harness.#engine.ingressUrl)),
+      admin: await Relay.to(() => portOf(harness.#engine.adminUrl)),
     };
     try {
-      await rig.program.whenReady(async () => (await rig.tester(false).register("")) !== undefined);
-      return rig;
+      await harness.program.whenReady(async () => (await harness.tester(false).register("")) !== undefined);
+      return harness;
     } catch (error) {
-      await rig[Symbol.asyncDispose]();
+      await harness[Symbol.asyncDispose]();
       throw error;
     }
   }

@@ -35,7 +35,7 @@ export function receiversOf(...entries: string[]): Receiver[] {
   return readReceivers("", entries);
 }
 
-export class AlertsRig {
+export class AlertsHarness {
   readonly clock = new VirtualClock(Date.parse("2030-01-07T09:00:00Z"));
   /** By the key of their row. */
   readonly documents = new Map<string, string>();

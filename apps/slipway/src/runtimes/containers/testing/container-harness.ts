@@ -6,7 +6,7 @@ import { until } from "@holdfast/testkit";
 import { podmanMissing, type Podman } from "../../../../test-servers/podman.ts";
 import type { Images } from "../../../model/interfaces/images.ts";
 import type { RegionsOptions } from "../../local/open-regions.ts";
-import { HOST, openRig } from "../../local/testing/region-rig.ts";
+import { HOST, openHarness } from "../../local/testing/region-harness.ts";
 import { Containers } from "../containers.ts";
 
 export const goMissing = spawnSync("go", ["version"]).status !== 0 && "go is not installed";
@@ -16,7 +16,7 @@ export const skip = podmanMissing() ?? goMissing;
 const AS_NAMED: Images = { pullOf: (reference) => Promise.resolve({ reference }) };
 
 /** A region whose deployments have this image of `step-app`. */
-export async function openContainerRig(
+export async function openContainerHarness(
   t: TestContext,
   {
     podman,
@@ -26,19 +26,19 @@ export async function openContainerRig(
   options: Partial<RegionsOptions> = {},
 ) {
   const settings = { socket: podman.address.slice("unix://".length), network: podman.network, images };
-  const rig = await openRig(t, options, (dataDirectory) => ({
+  const harness = await openHarness(t, options, (dataDirectory) => ({
     containers: new Containers({ ...settings, dataDirectory }),
   }));
   const containers = async (): Promise<string> =>
-    (await podman.run("ps", "--all", "--quiet", `--filter=label=slipway.data=${rig.root}`)).trim();
+    (await podman.run("ps", "--all", "--quiet", `--filter=label=slipway.data=${harness.root}`)).trim();
   return {
-    ...rig,
+    ...harness,
     containers,
     program: "/app",
     appOf: (deployment: string, steps: string) =>
       Promise.resolve({ deployment, host: HOST, artifact: "", image, start: steps && `/app ${steps}` }),
     async untilNothingRuns(): Promise<void> {
-      await rig.untilNothingRuns();
+      await harness.untilNothingRuns();
       await until(async () => (await containers()) === "", "the removal of all containers");
     },
   };

@@ -8,11 +8,11 @@ import { FakeEngine, manifestOf, value } from "../../engine/testing/fake-engine.
 import type { HttpHandler } from "../../http/exchange.ts";
 import { HttpServer, type HttpServerOptions } from "../../http/http-server.ts";
 import { ReceiveBudget } from "../../http/receive-budget.ts";
-import { registration } from "../../partition/testing/partition-rig.ts";
+import { registration } from "../../partition/testing/partition-harness.ts";
 import type { IngressSettings } from "../ingress-settings.ts";
 import { createIngress } from "../ingress.ts";
 
-export type RigRequest = RequestInit & { readonly json?: unknown };
+export type HarnessRequest = RequestInit & { readonly json?: unknown };
 
 export type Answer = {
   readonly status: number;
@@ -85,7 +85,7 @@ export const manifest = manifestOf([
   { name: "Foreign", kind: "workflow", handlers: [{ name: "run", kind: "run" }] },
 ]);
 
-export class IngressRig {
+export class IngressHarness {
   readonly engine: FakeEngine;
   readonly server: HttpServer;
   /** Errors that the server reported as its own defects. */
@@ -100,11 +100,11 @@ export class IngressRig {
   /** `change` returns settings to override. It gets the engine, for its clock. */
   static async start(
     change: (engine: FakeEngine) => Partial<IngressSettings> = () => ({}),
-  ): Promise<IngressRig> {
+  ): Promise<IngressHarness> {
     const engine = await startEngine();
     const defects: unknown[] = [];
     const handler = createIngress(engine, { ...settings, ...change(engine) }, (error) => defects.push(error));
-    return new IngressRig(engine, await HttpServer.listen(listenOptions(handler)), defects);
+    return new IngressHarness(engine, await HttpServer.listen(listenOptions(handler)), defects);
   }
 
   /** Closes the server and asserts that no request or defect is left. */
@@ -114,7 +114,7 @@ export class IngressRig {
     assert.equal(this.engine.listenerCount, 0, "every waiter is freed");
   }
 
-  async request(path: string, init: RigRequest = {}): Promise<Answer> {
+  async request(path: string, init: HarnessRequest = {}): Promise<Answer> {
     return send(this.server.url + path, init);
   }
 
@@ -129,7 +129,7 @@ export class IngressRig {
   }
 }
 
-export async function send(url: string, init: RigRequest = {}): Promise<Answer> {
+export async function send(url: string, init: HarnessRequest = {}): Promise<Answer> {
   const { json, ...rest } = init;
   const headers = new Headers(rest.headers);
   if (json !== undefined) headers.set("content-type", "application/json");
@@ -201,7 +201,7 @@ export function listenOptions(handler: HttpHandler): HttpServerOptions {
   };
 }
 
-/** A fake engine on which the rig's services are registered. */
+/** A fake engine on which the harness's services are registered. */
 export async function startEngine(): Promise<FakeEngine> {
   const engine = await FakeEngine.open();
   addHandlers(engine);

@@ -21,7 +21,7 @@ export const HOST = "shop.localhost";
 const HEALTH_TIMEOUT_MS = 60_000;
 
 /** A region on a data directory of its own. `more` gives the options that depend on that directory. */
-export async function openRig(
+export async function openHarness(
   t: TestContext,
   options: Partial<RegionsOptions> = {},
   more: (root: string) => Partial<RegionsOptions> = () => ({}),

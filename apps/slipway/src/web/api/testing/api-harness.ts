@@ -12,7 +12,7 @@ import { SlipwayClient } from "../client.ts";
 import type { Product } from "../product.ts";
 
 /** The API over a Slipway without processes, on a port of its own. */
-export class ApiRig implements AsyncDisposable {
+export class ApiHarness implements AsyncDisposable {
   readonly world: World;
   readonly url: string;
   readonly client: SlipwayClient;
@@ -29,7 +29,7 @@ export class ApiRig implements AsyncDisposable {
     this.#server = server;
   }
 
-  static async open(options: Partial<ApiOptions> = {}): Promise<ApiRig> {
+  static async open(options: Partial<ApiOptions> = {}): Promise<ApiHarness> {
     const world = await World.open();
     const logs = join(new TemporaryDirectory().path, "deployments");
     const server = new ApiServer({
@@ -40,7 +40,7 @@ export class ApiRig implements AsyncDisposable {
       git: (_, actor) => Promise.resolve(new Response(actor)),
       ...options,
     });
-    return new ApiRig(world, server, await server.listen(0), logs);
+    return new ApiHarness(world, server, await server.listen(0), logs);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
