@@ -104,7 +104,9 @@ export function scheduleSentence(finding: ScheduleFinding): string {
   return `Schedule ${finding.name} is ${findingText(finding)}`;
 }
 
-function findingText({ kind, at, place, reason }: CheckGroup | ScheduleFinding): string {
+function findingText({ kind, cause, at, place, reason }: CheckGroup | ScheduleFinding): string {
   const where = `${at === undefined ? "" : ` at ${at}`}${place === undefined ? "" : ` (${place})`}`;
-  return `${kind === "stops" ? "incompatible" : "unknown"}${where}: ${reason}.`;
+  // No code has replayed the invocations of a deployment that is gone.
+  const stopped = cause === "unreachable" || cause === "removed" ? "stopped" : "incompatible";
+  return `${kind === "stops" ? stopped : "unknown"}${where}: ${reason}.`;
 }

@@ -113,7 +113,7 @@ export function warningsOf(
       : []),
     ...(isCurrentHealthy
       ? [
-          `The current release, ${history.current.info.name}, looks healthy: ${history.current.info.healthReason}.`,
+          `Release ${history.current.info.name} looks healthy: ${history.current.info.healthReason}. Rejected requests are not counted.`,
         ]
       : []),
     ...staying,
