@@ -43,6 +43,7 @@ const PAUSE_SHARE_MIN = 0.9;
 /** Handlers whose failures one check reads, and how many of each. */
 const HANDLERS_MAX = 20;
 const ROWS = 200;
+const CALL_DEPTH_MAX = 10;
 /** The server does not know which steps have an undo. */
 const KILLED_ADVICE =
   '. Calls were killed when their retries ran out (whenExhausted: "kill"), so no undo step ran. If their completed steps have an undo, reverse them manually';
@@ -147,16 +148,26 @@ async function readFailures(survey: Survey, of: Handler, surge: Surge) {
       tags: extras?.tags,
       createdAt,
       isExpired: hasExpired(row),
-      forbidsPause: isLostInPause(row) || mayBeHandled(tables, row),
+      forbidsPause: isLostInPause(row) || pauseHarmsCallers(tables, row),
       isKilled: wasKilledByPolicy(tables, row),
     });
   }
   return cancelled > read.length && read.length < FAILED_MIN ? undefined : read;
 }
 
-/** True if the calling invocation has not failed too. It may have a fallback, and would wait during a pause. */
-function mayBeHandled({ invocations }: Tables, { source }: Row): boolean {
-  return source.kind === "invocation" && invocations.get(source.id)?.result?.kind !== "failure";
+/**
+ * During a pause, the callers of a call wait instead of failing. That harms a caller that has not failed, because it may have a
+ * fallback. It also harms other calls if the waiting caller holds their key, or is a singleton that drops them.
+ */
+function pauseHarmsCallers(tables: Tables, row: Row): boolean {
+  let { source } = row;
+  for (let depth = 0; source.kind === "invocation"; depth++) {
+    const caller = depth < CALL_DEPTH_MAX ? tables.invocations.get(source.id) : undefined;
+    if (caller?.result?.kind !== "failure" || sharesKeys(tables, caller.target) || isLostInPause(caller))
+      return true;
+    ({ source } = caller);
+  }
+  return false;
 }
 
 function wasKilledByPolicy(tables: Tables, row: Row): boolean {

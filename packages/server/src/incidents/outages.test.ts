@@ -261,3 +261,12 @@ test("a paused handler gets no retry and no forecast of its retries", async (t) 
     [1, "The handler is paused. Retries continue when the pause ends"],
   );
 });
+
+test("a pause is not suggested if an indirect caller would hold a key that other handlers need", async (t) => {
+  const auth = service("auth", { run: () => Promise.reject(new TerminalError("502")) });
+  const payments = service("payments", { charge: (ctx) => ctx.call(auth.run) });
+  const basket = object("basket", { pay: (ctx) => ctx.call(payments.charge), add: async () => {} });
+  const harness = await WatchHarness.start(t, [auth, payments, basket]);
+  await repeat(6, (n) => harness.past.client.send(basket.pay, `key${n}`));
+  assert.deepEqual(await actionsOf(harness, 2), ["open"]);
+});

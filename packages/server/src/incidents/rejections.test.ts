@@ -81,3 +81,19 @@ test("rejections at their normal rate are no incident, and a surge without a cha
   const [{ severity, title, actions }] = await post(harness, 30, OLD_BODY);
   assert.deepEqual([severity, title.includes("after release"), actions.length], ["ticket", false, 1]);
 });
+
+test("an incident that continued after a restart is resolved when requests succeed", async (t) => {
+  const harness = await WatchHarness.start(t, [STRICT]);
+  await post(harness, 8, OLD_BODY);
+  await harness.after(2);
+  await harness.release("first", [STRICT]);
+  assert.equal((await post(harness, 30, OLD_BODY)).length, 1);
+  assert.deepEqual(await post(harness, 10, NEW_BODY), []);
+});
+
+test("a release is not blamed for requests that the previous release rejects too", async (t) => {
+  const harness = await WatchHarness.start(t, [LENIENT]);
+  await harness.release("second", [signup(z.object({ email: z.string(), note: z.string().optional() }))]);
+  const [{ severity, title }] = await post(harness, 8, {});
+  assert.deepEqual([severity, title.includes("after release")], ["ticket", false]);
+});

@@ -6,7 +6,7 @@
 import { counted, HOUR, MINUTE, sentenceTime } from "@holdfast/protocol";
 
 import { OTHER } from "../metrics/handler-meters.ts";
-import { ALL_HANDLERS } from "../metrics/rejected-requests.ts";
+import { ALL_HANDLERS, type RejectedBody } from "../metrics/rejected-requests.ts";
 import { openAction } from "./actions.ts";
 import { nameOf, pageOf, short, type Finding, type Handler } from "./finding.ts";
 import { contractChangeOf } from "./release.ts";
@@ -27,11 +27,14 @@ type Traffic = Handler & {
   /** The handler's count of accepted calls at the last check. */
   accepted: number;
   message: string;
+  samples: readonly RejectedBody[];
 };
 
 export class RejectionWatch {
   readonly #traffic = new Map<string, Traffic>();
   readonly #startedAt: number;
+  /** The identities that this process has found. Its own counts decide when they are resolved. */
+  readonly #found = new Set<string>();
 
   constructor(now: number) {
     this.#startedAt = now;
@@ -55,7 +58,8 @@ export class RejectionWatch {
       const surge = surgeIn(traffic.recent, [traffic.usual], shareWithoutPast, known);
       if (surge !== undefined) findings.set(identity, findingOf(survey, identity, traffic, surge));
     }
-    return [...findings.values(), ...this.#unconfirmed(survey, findings)];
+    for (const identity of findings.keys()) this.#found.add(identity);
+    return [...findings.values(), ...this.#unconfirmed(survey)];
   }
 
   #count({ engine: { meters }, now }: Survey): void {
@@ -66,14 +70,19 @@ export class RejectionWatch {
       if (!this.#traffic.has(name) && this.#traffic.size >= HANDLERS_MAX) continue;
       // The accepted calls of this handler are counted together with others, so its share is unknown.
       if (hasUnmetered && !accepted.has(name) && handler !== ALL_HANDLERS) continue;
-      const empty = { service, handler, recent: [], usual: sumOf([]), accepted: 0, message: "" };
+      const empty = { service, handler, recent: [], usual: sumOf([]), accepted: 0, message: "", samples: [] };
       const traffic = this.#traffic.get(name) ?? empty;
       this.#traffic.set(name, traffic);
-      const { count: failed = 0, message = traffic.message } = rejected.get(name) ?? {};
+      const {
+        count: failed = 0,
+        message = traffic.message,
+        samples = traffic.samples,
+      } = rejected.get(name) ?? {};
       const total = accepted.get(name)?.accepted ?? 0;
       const added = { at: now, ended: total - traffic.accepted + failed, failed };
       traffic.accepted = total;
       traffic.message = message;
+      traffic.samples = samples;
       if (added.ended === 0) continue;
       const open =
         now - (traffic.recent.at(-1)?.at ?? -Infinity) < INTERVAL_MS ? traffic.recent.splice(-1) : [];
@@ -82,10 +91,11 @@ export class RejectionWatch {
   }
 
   /** The incidents of an earlier process stay open until requests succeed, or for the length of the window. */
-  #unconfirmed({ known, now, engine }: Survey, found: ReadonlyMap<string, Finding>): Finding[] {
+  #unconfirmed({ known, now, engine }: Survey): Finding[] {
     if (now - this.#startedAt >= WINDOW_MS) return [];
     return [...known].flatMap(([identity, { finding, since }]) => {
-      if (!identity.startsWith(IDENTITY_PREFIX) || found.has(identity) || since > this.#startedAt) return [];
+      if (!identity.startsWith(IDENTITY_PREFIX) || this.#found.has(identity) || since > this.#startedAt)
+        return [];
       const { ended, failed } = sumOf(
         this.#traffic.get(identity.slice(IDENTITY_PREFIX.length))?.recent ?? [],
       );
@@ -106,7 +116,7 @@ function expire(traffic: Traffic, now: number, known = Infinity): void {
 function findingOf({ engine }: Survey, identity: string, traffic: Traffic, surge: Surge): Finding {
   const { service, handler, message } = traffic;
   const isService = handler === ALL_HANDLERS;
-  const change = contractChangeOf(engine, traffic, surge.at + INTERVAL_MS);
+  const change = contractChangeOf(engine, traffic, surge.at + INTERVAL_MS, traffic.samples);
   const percent = (share: number): string => `${Math.round(100 * share)}%`;
   const normally = surge.usualShare === undefined ? "" : `, normally ${percent(surge.usualShare)}`;
   const inspect = isService

@@ -261,3 +261,50 @@ test("a rollback warns of a schedule that stops, although its handler keeps anot
     ["The schedule plain/go/us stops, because the target does not declare it."],
   );
 });
+
+test("only a dry run is suggested if the broken release of an object may have written state", async (t) => {
+  const { harness, send, incident } = await start(t);
+  await harness.after(1);
+  const keyed = object("keyed", {
+    go: handler({ retry }, () => Promise.reject(stalls)),
+    earn: async () => {},
+  });
+  await harness.release("broken", [keyed]);
+  await harness.past.client.send(keyed.earn, "ada");
+  await send(4, "key");
+  const { kinds, actions } = await incident();
+  assert.ok(!kinds.includes("roll-back"));
+  assert.equal(actions[0].command, "holdfast services rollback keyed --to release-1 --dry-run");
+  assert.match(actions[0].caution, /^1 call that may have written state/);
+});
+
+test("a rollback after which another handler failed is not suggested again", async (t) => {
+  const { harness, send, rollBack, serveAt, incident } = await start(t);
+  const plainWith = (go, earn) => [service("plain", { go: handler({ retry }, go), earn }), code().keyed];
+  const [succeed, fail] = [async () => {}, () => Promise.reject(stalls)];
+  const completed = () => harness.past.engine.meters.count("completed");
+  await harness.release("old", plainWith(succeed, succeed));
+  await send(25);
+  await serveAt(
+    "old",
+    plainWith(succeed, () => Promise.reject(rejects)),
+  );
+  await harness.release("new", plainWith(fail, succeed));
+  await serveAt("new", plainWith(fail, succeed));
+  const failOnNew = async () => {
+    await send(6);
+    await until(() => harness.past.engine.meters.count("backing-off") === 6, "the calls fail");
+  };
+  await failOnNew();
+  assert.equal((await incident()).kinds[0], "roll-back");
+
+  const before = completed();
+  const { from } = (await rollBack()).releases;
+  await harness.past.client.send(plainWith(succeed, succeed)[0].earn);
+  await until(() => completed() === before + 7, "the calls complete");
+  await rollBack({ to: from.name });
+  await failOnNew();
+  const { kinds, actions } = await incident();
+  assert.ok(!kinds.includes("roll-back"));
+  assert.match(actions[0].caution, /^Calls failed after the rollback to release-3 at/);
+});

@@ -1,6 +1,7 @@
 /** Finds the first release on which a handler was broken, and suggests a rollback if one is possible and would help. */
 
 import {
+  counted,
   DAY,
   formatDuration,
   HoldfastError,
@@ -14,6 +15,8 @@ import { lastHealthyBefore, verifyServed } from "../admin/versions/roll-back-tar
 import type { Engine } from "../engine/engine.ts";
 import type { HandlerHealth } from "../history/handler-health.ts";
 import { releasesOf, type JudgedRelease, type ServiceReleases } from "../history/releases.ts";
+import { checkInput } from "../ingress/input-check.ts";
+import type { RejectedBody } from "../metrics/rejected-requests.ts";
 import { openAction } from "./actions.ts";
 import { command, pageOf, short, type AlertCause, type Handler } from "./finding.ts";
 import type { Survey } from "./survey.ts";
@@ -72,10 +75,8 @@ export async function beginningOf(
   const isUntested = blocksKeys && !history.isRolledBack && healthOn(current, handler)?.verdict !== "healthy";
   const needsRollback = current === failingOn || isFailing(current, handler) || isUntested;
   const target = needsRollback ? await targetOf(engine, history, first, handler) : undefined;
-  return {
-    words,
-    ...(target && { rollBack: rollBackAction(engine, history, target, `${handler} is failing`) }),
-  };
+  if (target === undefined) return { words };
+  return { words, rollBack: rollBackAction(engine, history, target, `${handler} is failing`) };
 }
 
 /** Undefined unless the handler has failed since the latest change, which was a rollback, and began to fail before it or soon after it. */
@@ -103,6 +104,7 @@ export function contractChangeOf(
   engine: Engine,
   { service, handler }: Handler,
   since: number,
+  samples: readonly RejectedBody[],
 ): { readonly words: string; readonly review?: IncidentAction } | undefined {
   const { current, previous, changes, isRolledBack } = releasesOf(engine, service) ?? {};
   const afterMs = since - (changes?.at(-1)?.at ?? 0);
@@ -110,19 +112,24 @@ export function contractChangeOf(
   const words = `${isRolledBack === true ? "the rollback to" : "release"} ${current.info.name}`;
   // The manifest of code that was overwritten or removed is gone, so only the time links the release to the rejections.
   if (previous.info.status !== "standby") return afterMs <= SOON_MS ? { words } : undefined;
-  const contractOn = ({ info }: JudgedRelease): string => {
-    const served = engine.tables.deployments
-      .get(info.deployment)
-      ?.manifest.services.find(({ name }) => name === service);
+  const [now, before] = [current, previous].map(({ info }) => {
+    const services = engine.tables.deployments.get(info.deployment)?.manifest.services;
+    const served = services?.find(({ name }) => name === service);
     const found = served?.handlers.find(({ name }) => name === handler);
-    return JSON.stringify([
-      found?.kind,
-      found?.certain?.input,
-      found?.inputRule,
-      found?.ingressPrivate ?? served?.ingressPrivate,
-    ]);
+    const isPublic = found !== undefined && (found.ingressPrivate ?? served?.ingressPrivate) !== true;
+    return isPublic ? { kind: found.kind, certain: found.certain?.input, rule: found.inputRule } : undefined;
+  });
+  if (before === undefined || JSON.stringify(now) === JSON.stringify(before)) return undefined;
+  const wasAccepted = ({ body, contentType }: RejectedBody): boolean => {
+    try {
+      checkInput(body, contentType, { what: { service, handler }, certain: before.certain }, Infinity);
+      return true;
+    } catch (error) {
+      if (error instanceof HoldfastError) return false;
+      throw error;
+    }
   };
-  if (contractOn(current) === contractOn(previous)) return undefined;
+  if (before.rule === undefined && samples.length > 0 && !samples.some(wasAccepted)) return undefined;
   return {
     words,
     review: dryRunAction(`Show what a return to ${previous.info.name} would do`, service, previous),
@@ -224,6 +231,9 @@ function rollBackAction(
   reason: string,
 ): IncidentAction {
   const { service, current } = history;
+  const risk = failedRollbackOf(history, target) ?? writtenStateOf(engine, history, target);
+  if (risk !== undefined)
+    return { ...dryRunAction(`Review a rollback to ${target.info.name}`, service, target), caution: risk };
   const to = engine.tables.deployments.get(target.info.deployment);
   const others = (to === undefined ? [] : legsOf(engine, history, target, to).slice(1))
     .map((leg) => leg.history)
@@ -240,6 +250,34 @@ function rollBackAction(
     command: command("services", "rollback", service, "--to", target.reference, "--reason", reason),
     caution: `${also}Data is not rolled back, so the earlier code must be able to read the state and the data that later releases have written.`,
   };
+}
+
+/** A caution if the service has been on `target` again since the current release was registered, and calls failed there. */
+function failedRollbackOf({ changes, current }: ServiceReleases, target: JudgedRelease): string | undefined {
+  const at = changes.findLast(({ release }) => release === target.stored.number)?.at ?? 0;
+  if (
+    at <= current.stored.registeredAt ||
+    target.handlers.every(({ outcomes }) => outcomes.lastFailureAt < at)
+  )
+    return undefined;
+  return `Calls failed after the rollback to ${target.info.name} at ${sentenceTime(at)}. Do not repeat it unless their cause is fixed.`;
+}
+
+/** A caution if later releases may have changed the shape of an object's state. A rollback would then break handlers that work. */
+function writtenStateOf(
+  { tables }: Engine,
+  { service, releases }: ServiceReleases,
+  target: JudgedRelease,
+): string | undefined {
+  const handlers = tables.service(service)?.handlers;
+  const writes = releases
+    .slice(releases.indexOf(target) + 1)
+    .filter(({ info }) => info.health !== "rolled-back")
+    .flatMap((release) => release.handlers)
+    .filter(({ outcomes }) => handlers?.get(outcomes.handler)?.kind === "exclusive")
+    .reduce((sum, { outcomes }) => sum + outcomes.succeeded, 0);
+  if (writes === 0) return undefined;
+  return `${counted(writes, "call")} that may have written state succeeded on later releases. Repeat the command without --dry-run only if ${target.info.name} can read that state.`;
 }
 
 function targetBefore(history: ServiceReleases, broken: JudgedRelease): JudgedRelease | undefined {

@@ -71,7 +71,6 @@ export function handleCall(
   const startAt = query === "" ? 0 : startOf(query, mode, engine.now());
   if (mode === "call") context.waiting.requirePlace();
   const refuse = (error: unknown): void => {
-    engine.meters.rejected.note(error);
     sendError(res, error, "ingress", context.onDefect);
   };
   const limit = { bytesMax: settings.bodyBytesMax, name: "ingress.bodyBytesMax", budget: settings.budget };
@@ -85,6 +84,7 @@ export function handleCall(
         call(context, res, record, { ...outputTypeOf(address.row, handler.name), isRepeated });
       else send(context, res, record);
     } catch (error) {
+      engine.meters.rejected.note(error, { body, contentType: req.headers["content-type"] });
       refuse(error);
     }
   };

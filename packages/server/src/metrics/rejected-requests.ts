@@ -5,12 +5,21 @@ import { HoldfastError, shortText } from "@holdfast/protocol";
 type Handler = { readonly service: string; readonly handler: string };
 
 /** `handler` is `ALL_HANDLERS` if the service is not registered. */
-export type Rejections = Handler & { readonly count: number; readonly message: string };
+export type Rejections = Handler & {
+  readonly count: number;
+  readonly message: string;
+  readonly samples: readonly RejectedBody[];
+};
+
+/** Shows whether an earlier release would have accepted the request. It stays in memory, and is never shown. */
+export type RejectedBody = { readonly body: Uint8Array; readonly contentType: string | undefined };
 
 export const ALL_HANDLERS = "*";
 
 const HANDLERS_MAX = 100;
 const MESSAGE_LENGTH_MAX = 400;
+const SAMPLES_MAX = 3;
+const SAMPLE_BYTES_MAX = 16 * 1024;
 const UNKNOWN_NAME = new Set(["service-not-found", "handler-not-found"]);
 const MISFIT = new Set(["input-invalid", "content-type-mismatch", "service-private"]);
 
@@ -24,7 +33,7 @@ export class RejectedRequests {
   }
 
   /** Ignores all other errors. */
-  note(error: unknown): void {
+  note(error: unknown, request?: RejectedBody): void {
     if (!(error instanceof HoldfastError)) return;
     const { service, handler = ALL_HANDLERS, promise, awakeable } = error.details;
     if (typeof service !== "string" || typeof handler !== "string" || (promise ?? awakeable) !== undefined)
@@ -32,10 +41,20 @@ export class RejectedRequests {
     if (UNKNOWN_NAME.has(error.code) ? !this.#wasCalled({ service, handler }) : !MISFIT.has(error.code))
       return;
     const key = `${service}/${handler}`;
-    const count = this.#byHandler.get(key)?.count ?? 0;
+    const { count = 0, samples = [] } = this.#byHandler.get(key) ?? {};
     if (count === 0 && this.#byHandler.size >= HANDLERS_MAX) return;
     const message = shortText(error.message, MESSAGE_LENGTH_MAX);
-    this.#byHandler.set(key, { service, handler, count: count + 1, message });
+    const isKept =
+      request !== undefined && samples.length < SAMPLES_MAX && request.body.length <= SAMPLE_BYTES_MAX;
+    // The copy releases the connection's buffer.
+    const added = isKept ? [{ ...request, body: new Uint8Array(request.body) }] : [];
+    this.#byHandler.set(key, {
+      service,
+      handler,
+      count: count + 1,
+      message,
+      samples: [...samples, ...added],
+    });
   }
 
   /** The rejections since the last call, by "service/handler". */
