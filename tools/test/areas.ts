@@ -71,7 +71,7 @@ export const AREAS: readonly Area[] = [
   {
     name: "package",
     minutes: 5,
-    paths: ["tools/package/", "deploy/", "package.json", "package-lock.json"],
+    paths: ["tools/package/", "tools/supply-chain.", "deploy/", "package.json", "package-lock.json"],
     dependsOn: ["packages/cli/bin/", "packages/cli/src/init/"],
   },
   {
