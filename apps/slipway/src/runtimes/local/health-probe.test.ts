@@ -60,6 +60,10 @@ it("a gRPC server is as healthy as its health service says, and healthy without 
   assert.deepEqual(await ask(), { kind: "healthy", address: { host: "127.0.0.1", port, protocol: "h2c" } });
   serving = 2;
   assert.equal((await ask()).kind, "unhealthy");
+  page = 415;
+  server.once("session", (session) => session.destroy());
+  assert.equal((await ask()).kind, "unhealthy", "the first connection of the check fails");
+  page = 0;
   for (const [status, kind] of Object.entries({ 12: "healthy", 16: "healthy", 14: "unhealthy" })) {
     code = status;
     assert.equal((await ask()).kind, kind, status);

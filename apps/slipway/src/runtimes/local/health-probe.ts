@@ -3,7 +3,12 @@ import { connect } from "node:tls";
 
 import type { Address } from "../../model/interfaces/region.ts";
 import { HEADERS_BYTES_MAX } from "../../network/headers-limit.ts";
-import { checkGrpcHealth, getWithHttp2, type Question } from "../../network/http2-question.ts";
+import {
+  checkGrpcHealth,
+  getWithHttp2,
+  type GrpcHealth,
+  type Question,
+} from "../../network/http2-question.ts";
 
 const PROBE_TIMEOUT_MS = 2_000;
 const STATUS_OK = 200;
@@ -125,15 +130,18 @@ function acceptsTls({ host, port }: Address): Promise<boolean> {
 
 async function ask(address: Address, hostHeader: string, path: string | undefined): Promise<number | string> {
   if (path !== undefined) return get(address, path, hostHeader);
-  const grpc =
-    address.protocol === "h2c"
-      ? await checkGrpcHealth(questionTo(address, hostHeader)).catch(() => undefined)
-      : undefined;
+  let hasCallFailed = false;
+  const askGrpc = (): Promise<GrpcHealth | undefined> =>
+    checkGrpcHealth(questionTo(address, hostHeader)).catch(() => void (hasCallFailed = true));
+  const grpc = address.protocol === "h2c" ? await askGrpc() : undefined;
   if (grpc?.isKnown === true) return grpc.status;
   const first = await get(address, "/healthz", hostHeader);
   const status = first === STATUS_NOT_FOUND ? await get(address, "/", hostHeader) : first;
   // A server that knows only gRPC may reset other requests. It has answered the call.
-  return typeof status === "string" ? (grpc?.status ?? status) : status;
+  if (typeof status === "string") return grpc?.status ?? status;
+  // The server may have begun to listen after the call. Its response to a GET, usually 415, says nothing about its health.
+  const repeated = hasCallFailed ? await askGrpc() : undefined;
+  return repeated?.isKnown === true ? repeated.status : status;
 }
 
 function questionTo(address: Address, hostHeader: string): Question {
