@@ -56,7 +56,9 @@ export async function checkVersion(
   if (row === undefined || plan?.image === undefined) return [];
   const web = webSpecOf(machine, row, plan);
   const release = row.status === "queued" || row.status === "building" ? plan.release : undefined;
-  const replacesLive = row.liveId !== null && (await hasToEndFirst(machine.regions, row.liveId, plan));
+  const replacesLive =
+    row.liveId !== null &&
+    (await hasToEndFirst(machine.regions, { live: row.liveId, environment: row.environmentId }, plan));
   const results = new Map<string, CheckResult>();
   const hasProblems = (): boolean => [...results.values()].some(({ problems }) => problems.length > 0);
   const isOptional = plan.settings.ready === "all but one" && plan.regions.length > 1;

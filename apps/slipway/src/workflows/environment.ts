@@ -126,7 +126,8 @@ async function look(machine: Machine, claim: Claim): Promise<View> {
   const isBegun = replacingId !== null || isHandingOver === 1;
   const plan = await storedPlan(machine, request.deployment);
   const isRunning = rows.some(({ id }) => id === liveId);
-  if (!isBegun && !(isRunning && (await hasToEndFirst(regions, liveId, plan)))) return { isUp };
+  if (!isBegun && !(isRunning && (await hasToEndFirst(regions, { live: liveId, environment }, plan))))
+    return { isUp };
   const lingering = rows.filter(({ id, status }) => status === "ready" && id !== liveId).map(({ id }) => id);
   return { isUp, ending: liveId, lingering };
 }

@@ -16,7 +16,7 @@ export async function refuseLeavingFiles({ database, regions }: Machine, deploym
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
     .innerJoin("deployment as live", "live.id", "environment.liveId")
-    .select(["deployment.plan", "live.id as live", "live.plan as livePlan"])
+    .select(["deployment.plan", "live.id as live", "live.plan as livePlan", "deployment.environmentId"])
     .where("deployment.id", "=", deployment)
     .executeTakeFirst();
   const plan = parsePlan(row?.plan ?? null);
@@ -25,7 +25,7 @@ export async function refuseLeavingFiles({ database, regions }: Machine, deploym
   const cluster = plan?.regions.find((name) => !local.some((region) => region.name === name));
   if (
     cluster !== undefined &&
-    (await Promise.all(local.map((each) => each.keepsFiles(row.live)))).includes(true)
+    (await Promise.all(local.map((each) => each.keepsFiles(row.live, row.environmentId)))).includes(true)
   ) {
     throw new TerminalError(
       `${row.live} keeps files on this machine, in DATA_DIR or its folder. No pod in ${cluster} would see them.`,

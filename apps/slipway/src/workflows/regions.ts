@@ -25,13 +25,13 @@ export function commandsOf(regions: readonly Region[], deployment: string): read
  */
 export async function hasToEndFirst(
   regions: readonly Region[],
-  live: string,
+  { live, environment }: { readonly live: string; readonly environment: string },
   next: Plan | undefined,
 ): Promise<boolean> {
   if (next?.settings.keepsFiles !== undefined) return next.settings.keepsFiles;
   const local = regions.filter(({ takes }) => takes !== "images"); // What a pod writes is lost anyway.
   if (commandsOf(local, live).length > 0) return true;
-  return (await Promise.all(regions.map((region) => region.keepsFiles(live)))).includes(true);
+  return (await Promise.all(regions.map((region) => region.keepsFiles(live, environment)))).includes(true);
 }
 
 export async function untilStopped({ regions }: Machine, deployment: string): Promise<void> {

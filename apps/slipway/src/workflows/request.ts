@@ -114,7 +114,11 @@ async function awaitTurn(
   const plan = await storedPlan(machine, deployment);
   // A cluster does not know whether a stopped version keeps files.
   const isUnknown = replacingId !== null || (kind !== "deploy" && liveStatus !== "ready");
-  if (liveId === null || !(isUnknown || (await hasToEndFirst(regions, liveId, plan)))) return "start";
+  if (
+    liveId === null ||
+    !(isUnknown || (await hasToEndFirst(regions, { live: liveId, environment: claim.environment }, plan)))
+  )
+    return "start";
   return kind === "deploy" || plan?.image === undefined ? "none" : "fetch";
 }
 

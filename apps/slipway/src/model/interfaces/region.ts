@@ -222,8 +222,8 @@ export interface Region {
   unsavedFiles?(deployment: string): Promise<readonly string[]>;
   /** Removes the images that this region has pulled and that are not in `needed`. */
   pruneImages?(needed: () => Promise<ReadonlySet<string>>): Promise<void>;
-  /** Whether the deployment has written files that have to be there after the next deployment. */
-  keepsFiles(deployment: string): Promise<boolean>;
+  /** Whether the deployment has written files that have to be there after the next deployment. `environment` is its environment's id. */
+  keepsFiles(deployment: string, environment: string): Promise<boolean>;
   /** Those of them that are in the folder that it runs in, as paths of files and folders. No container would see them. */
   filesInFolder(deployment: string): Promise<readonly string[]>;
   /** Ends all instances, or with `keep` leaves them to the next Slipway. A cluster always keeps them. */

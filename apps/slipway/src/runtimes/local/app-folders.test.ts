@@ -318,3 +318,10 @@ describe("the files of an environment", () => {
     assert.equal(existsSync(join(app("v2"), "notes.db")), false);
   });
 });
+
+it("knows restored files before the folder of the live version is unpacked", async (t) => {
+  const { directory, folders } = open(t);
+  assert.equal(await folders.keepsFiles("v1", "shop"), false);
+  write(join(directory, "files", "shop", "app"), { "shop.db": SQLITE });
+  assert.equal(await folders.keepsFiles("v1", "shop"), true);
+});

@@ -150,9 +150,12 @@ export class AppFolders {
     );
   }
 
-  /** Whether the deployment or one before it has written files that the next one has to get. */
-  async keepsFiles(deployment: string): Promise<boolean> {
-    const files = this.filesOf(deployment);
+  /**
+   * Whether the deployment or one before it has written files that the next one has to get. After a restore, only `environment` leads
+   * to the files, until the deployment's folder is unpacked.
+   */
+  async keepsFiles(deployment: string, environment?: string): Promise<boolean> {
+    const files = this.filesOf(deployment) ?? environment;
     if (files === undefined) return false;
     if (await new EnvironmentFiles(this.#files, files).hasAny()) return true;
     return (await this.filesInFolder(deployment)).length > 0;

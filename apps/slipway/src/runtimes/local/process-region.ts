@@ -216,8 +216,8 @@ export class ProcessRegion implements Region {
     await this.#options.containers?.prune(needed);
   }
 
-  keepsFiles(deployment: string): Promise<boolean> {
-    return this.#options.folders.keepsFiles(deployment);
+  keepsFiles(deployment: string, environment?: string): Promise<boolean> {
+    return this.#options.folders.keepsFiles(deployment, environment);
   }
 
   filesInFolder(deployment: string): Promise<readonly string[]> {

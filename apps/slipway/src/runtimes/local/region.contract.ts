@@ -202,13 +202,13 @@ function files(open: Open, it: It): void {
     const careful = await appOf("shop-1", "'careful=$DATA_DIR/note' serve");
     region.apply({ generation: 1, instances: [{ ...careful, files: "shop", graceMs: 60_000 }] });
     await region.whenHealthy("shop-1", signal);
-    assert.equal(await region.keepsFiles("shop-1"), false);
+    assert.equal(await region.keepsFiles("shop-1", "shop"), false);
     await region.close({ keep: true });
 
     const next = openRegion();
     next.apply({ generation: 1, instances: [{ ...(await appOf("shop-2", "serve")), files: "shop" }] });
     assert.equal(await get(await next.whenHealthy("shop-2", signal), "/?read=$DATA_DIR/note"), "x");
-    assert.equal(await next.keepsFiles("shop-2"), true);
+    assert.equal(await next.keepsFiles("shop-2", "shop"), true);
   });
 
   it("runs as many instances as are asked for, and workers, which all see the same files", async (t) => {
