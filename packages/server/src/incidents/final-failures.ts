@@ -43,7 +43,6 @@ const PAUSE_SHARE_MIN = 0.9;
 /** Handlers whose failures one check reads, and how many of each. */
 const HANDLERS_MAX = 20;
 const ROWS = 200;
-const CALL_DEPTH_MAX = 10;
 /** The server does not know which steps have an undo. */
 const KILLED_ADVICE =
   '. Calls were killed when their retries ran out (whenExhausted: "kill"), so no undo step ran. If their completed steps have an undo, reverse them manually';
@@ -148,26 +147,12 @@ async function readFailures(survey: Survey, of: Handler, surge: Surge) {
       tags: extras?.tags,
       createdAt,
       isExpired: hasExpired(row),
-      forbidsPause: isLostInPause(row) || pauseHarmsCallers(tables, row),
+      // A calling invocation would wait instead of failing. It may have a fallback, or hold a key or a slot that other calls need.
+      forbidsPause: isLostInPause(row) || row.source.kind === "invocation",
       isKilled: wasKilledByPolicy(tables, row),
     });
   }
   return cancelled > read.length && read.length < FAILED_MIN ? undefined : read;
-}
-
-/**
- * During a pause, the callers of a call wait instead of failing. That harms a caller that has not failed, because it may have a
- * fallback. It also harms other calls if the waiting caller holds their key, or is a singleton that drops them.
- */
-function pauseHarmsCallers(tables: Tables, row: Row): boolean {
-  let { source } = row;
-  for (let depth = 0; source.kind === "invocation"; depth++) {
-    const caller = depth < CALL_DEPTH_MAX ? tables.invocations.get(source.id) : undefined;
-    if (caller?.result?.kind !== "failure" || sharesKeys(tables, caller.target) || isLostInPause(caller))
-      return true;
-    ({ source } = caller);
-  }
-  return false;
 }
 
 function wasKilledByPolicy(tables: Tables, row: Row): boolean {

@@ -188,18 +188,6 @@ test("a call that is paused by another error is sent, although its handler's inc
 const actionsOf = async (harness: WatchHarness, minutes: number) =>
   (await harness.after(minutes)).open[0].actions.map(({ kind }) => kind);
 
-for (const hasFallback of [true, false]) {
-  test(`a pause is ${hasFallback ? "not " : ""}suggested if the callers ${hasFallback ? "succeed" : "fail too"}`, async (t) => {
-    const sms = service("sms", { send: () => Promise.reject(new TerminalError("suspended")) });
-    const code = (ctx) =>
-      ctx.call(sms.send).catch((error) => (hasFallback ? "by mail" : Promise.reject(error)));
-    const login = service("login", { code });
-    const harness = await WatchHarness.start(t, [sms, login]);
-    await repeat(6, () => harness.past.client.send(login.code));
-    assert.equal((await actionsOf(harness, 2)).includes("pause"), !hasFallback);
-  });
-}
-
 test("a pause that would block other handlers of a key is not suggested, and reports the calls that it blocks", async (t) => {
   const cart = object("cart", { pay: () => Promise.reject(new TerminalError("502")), add: async () => {} });
   const harness = await WatchHarness.start(t, [cart]);
@@ -262,7 +250,7 @@ test("a paused handler gets no retry and no forecast of its retries", async (t) 
   );
 });
 
-test("a pause is not suggested if an indirect caller would hold a key that other handlers need", async (t) => {
+test("a pause is not suggested for permanent failures if calling invocations would then wait", async (t) => {
   const auth = service("auth", { run: () => Promise.reject(new TerminalError("502")) });
   const payments = service("payments", { charge: (ctx) => ctx.call(auth.run) });
   const basket = object("basket", { pay: (ctx) => ctx.call(payments.charge), add: async () => {} });

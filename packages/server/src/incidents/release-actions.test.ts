@@ -4,6 +4,7 @@ import { test, type TestContext } from "node:test";
 import type { RollBack, Servable } from "@holdfast/protocol";
 import { handler, object, serve, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
+import { z } from "zod";
 
 import { judgeMoves } from "../admin/actions/judge-moves.ts";
 import { serveAdmin } from "./testing/harness-admin.ts";
@@ -275,7 +276,7 @@ test("only a dry run is suggested if the broken release of an object may have wr
   const { kinds, actions } = await incident();
   assert.ok(!kinds.includes("roll-back"));
   assert.equal(actions[0].command, "holdfast services rollback keyed --to release-1 --dry-run");
-  assert.match(actions[0].caution, /^1 call that may have written state/);
+  assert.match(actions[0].caution, /earn does not exist on .* 1 call to keyed may have written state/);
 });
 
 test("a rollback after which another handler failed is not suggested again", async (t) => {
@@ -303,8 +304,25 @@ test("a rollback after which another handler failed is not suggested again", asy
   await harness.past.client.send(plainWith(succeed, succeed)[0].earn);
   await until(() => completed() === before + 7, "the calls complete");
   await rollBack({ to: from.name });
+  await harness.past.client.send(plainWith(succeed, succeed)[0].earn);
+  await until(() => completed() === before + 8, "the call succeeds");
   await failOnNew();
   const { kinds, actions } = await incident();
   assert.ok(!kinds.includes("roll-back"));
-  assert.match(actions[0].caution, /^Calls failed after the rollback to release-3 at/);
+  assert.match(actions[0].caution, /^plain\/earn works on release-5, but its last calls on release-3 failed/);
+});
+
+test("the risks for a service that is rolled back too make the suggestion a dry run, and are in the plan", async (t) => {
+  const { harness, send, rollBack, incident } = await start(t);
+  await harness.after(1);
+  const keyed = object("keyed", { go: handler({ input: z.string().optional() }, async () => {}) });
+  await harness.release("broken", [code(stalls).plain, keyed]);
+  await harness.past.client.send(keyed.go, "ada");
+  await send(6);
+  const { kinds, actions } = await incident();
+  assert.ok(!kinds.includes("roll-back"));
+  const risks =
+    /keyed\/go accepts different requests on release-1\. .* 1 call to keyed may have written state/;
+  assert.match(actions[0].caution, risks);
+  assert.match((await rollBack({ dryRun: true })).warnings.join(" "), risks);
 });

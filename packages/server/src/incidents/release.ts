@@ -1,7 +1,6 @@
 /** Finds the first release on which a handler was broken, and suggests a rollback if one is possible and would help. */
 
 import {
-  counted,
   DAY,
   formatDuration,
   HoldfastError,
@@ -11,6 +10,7 @@ import {
 } from "@holdfast/protocol";
 
 import { legOf, legsOf } from "../admin/versions/roll-back-plan.ts";
+import { contractOn, risksOf } from "../admin/versions/roll-back-risks.ts";
 import { lastHealthyBefore, verifyServed } from "../admin/versions/roll-back-target.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { HandlerHealth } from "../history/handler-health.ts";
@@ -112,24 +112,21 @@ export function contractChangeOf(
   const words = `${isRolledBack === true ? "the rollback to" : "release"} ${current.info.name}`;
   // The manifest of code that was overwritten or removed is gone, so only the time links the release to the rejections.
   if (previous.info.status !== "standby") return afterMs <= SOON_MS ? { words } : undefined;
-  const [now, before] = [current, previous].map(({ info }) => {
-    const services = engine.tables.deployments.get(info.deployment)?.manifest.services;
-    const served = services?.find(({ name }) => name === service);
-    const found = served?.handlers.find(({ name }) => name === handler);
-    const isPublic = found !== undefined && (found.ingressPrivate ?? served?.ingressPrivate) !== true;
-    return isPublic ? { kind: found.kind, certain: found.certain?.input, rule: found.inputRule } : undefined;
-  });
-  if (before === undefined || JSON.stringify(now) === JSON.stringify(before)) return undefined;
+  const [now, before] = [current, previous].map((release) =>
+    contractOn(engine.tables, release, { service, handler }),
+  );
+  if (before === undefined || before.isPrivate || JSON.stringify(now) === JSON.stringify(before))
+    return undefined;
   const wasAccepted = ({ body, contentType }: RejectedBody): boolean => {
     try {
-      checkInput(body, contentType, { what: { service, handler }, certain: before.certain }, Infinity);
+      checkInput(body, contentType, { what: { service, handler }, certain: before.certain?.input }, Infinity);
       return true;
     } catch (error) {
       if (error instanceof HoldfastError) return false;
       throw error;
     }
   };
-  if (before.rule === undefined && samples.length > 0 && !samples.some(wasAccepted)) return undefined;
+  if (before.inputRule === undefined && samples.length > 0 && !samples.some(wasAccepted)) return undefined;
   return {
     words,
     review: dryRunAction(`Show what a return to ${previous.info.name} would do`, service, previous),
@@ -231,11 +228,15 @@ function rollBackAction(
   reason: string,
 ): IncidentAction {
   const { service, current } = history;
-  const risk = failedRollbackOf(history, target) ?? writtenStateOf(engine, history, target);
-  if (risk !== undefined)
-    return { ...dryRunAction(`Review a rollback to ${target.info.name}`, service, target), caution: risk };
   const to = engine.tables.deployments.get(target.info.deployment);
-  const others = (to === undefined ? [] : legsOf(engine, history, target, to).slice(1))
+  const legs = to === undefined ? [] : legsOf(engine, history, target, to);
+  const risks = risksOf(engine.tables, legs);
+  if (risks.length > 0) {
+    const caution = `${short(risks.join(" "))} If the rollback is safe, repeat the command without --dry-run.`;
+    return { ...dryRunAction(`Review a rollback to ${target.info.name}`, service, target), caution };
+  }
+  const others = legs
+    .slice(1)
     .map((leg) => leg.history)
     .filter((other) => other.current.info.deployment !== target.info.deployment)
     .map((other) => other.service);
@@ -250,34 +251,6 @@ function rollBackAction(
     command: command("services", "rollback", service, "--to", target.reference, "--reason", reason),
     caution: `${also}Data is not rolled back, so the earlier code must be able to read the state and the data that later releases have written.`,
   };
-}
-
-/** A caution if the service has been on `target` again since the current release was registered, and calls failed there. */
-function failedRollbackOf({ changes, current }: ServiceReleases, target: JudgedRelease): string | undefined {
-  const at = changes.findLast(({ release }) => release === target.stored.number)?.at ?? 0;
-  if (
-    at <= current.stored.registeredAt ||
-    target.handlers.every(({ outcomes }) => outcomes.lastFailureAt < at)
-  )
-    return undefined;
-  return `Calls failed after the rollback to ${target.info.name} at ${sentenceTime(at)}. Do not repeat it unless their cause is fixed.`;
-}
-
-/** A caution if later releases may have changed the shape of an object's state. A rollback would then break handlers that work. */
-function writtenStateOf(
-  { tables }: Engine,
-  { service, releases }: ServiceReleases,
-  target: JudgedRelease,
-): string | undefined {
-  const handlers = tables.service(service)?.handlers;
-  const writes = releases
-    .slice(releases.indexOf(target) + 1)
-    .filter(({ info }) => info.health !== "rolled-back")
-    .flatMap((release) => release.handlers)
-    .filter(({ outcomes }) => handlers?.get(outcomes.handler)?.kind === "exclusive")
-    .reduce((sum, { outcomes }) => sum + outcomes.succeeded, 0);
-  if (writes === 0) return undefined;
-  return `${counted(writes, "call")} that may have written state succeeded on later releases. Repeat the command without --dry-run only if ${target.info.name} can read that state.`;
 }
 
 function targetBefore(history: ServiceReleases, broken: JudgedRelease): JudgedRelease | undefined {

@@ -13,6 +13,7 @@ import {
 } from "../../history/releases.ts";
 import { callsWithoutHandler } from "../deployments/calls-without-handler.ts";
 import { schedulesOfService } from "../schedules/left-running.ts";
+import { risksOf } from "./roll-back-risks.ts";
 
 /** The rollback of one service. */
 export type Leg = {
@@ -103,17 +104,22 @@ export function warningsOf(
   const isCurrentHealthy =
     history.current !== target &&
     history.current.info.health === "healthy" &&
-    history.current.handlers.every(({ failingStreak }) => failingStreak === 0) &&
+    legs.every(
+      ({ history: { current } }) =>
+        current.info.health !== "failing" &&
+        current.handlers.every(({ failingStreak }) => failingStreak === 0),
+    ) &&
     engine.health().deploymentsUnreachable?.includes(left) !== true;
   return [
     ...legs.flatMap((leg) => healthWarnings(leg, leg === legs[0])),
     ...unprovenHandlers(legs[0]),
+    ...risksOf(tables, legs),
     ...(isNameLost
       ? [`${target.info.url} no longer reports a release name, so other code may be running there.`]
       : []),
     ...(isCurrentHealthy
       ? [
-          `Release ${history.current.info.name} looks healthy: ${history.current.info.healthReason}. Rejected requests are not counted.`,
+          `Release ${history.current.info.name} of ${history.service} looks healthy: ${history.current.info.healthReason}. Rejected requests are not counted.`,
         ]
       : []),
     ...staying,
@@ -145,7 +151,9 @@ function healthWarnings(
 ): readonly string[] {
   const subject = `Release ${info.name} of ${service}`;
   if (info.health === "unproven" && !isNamed) return [];
-  if (info.health === "rolled-back") return [`${subject} may be broken: ${info.healthReason}.`];
+  const hasFailed = handlers.some(({ outcomes }) => outcomes.failed + outcomes.stalled > 0);
+  if (info.health === "rolled-back")
+    return [`${subject}${hasFailed ? " may be broken" : ""}: ${info.healthReason}.`];
   if (info.health !== "healthy") return [`${subject} is ${info.health}: ${info.healthReason}.`];
   return handlers.flatMap(({ outcomes, verdict, failingStreak }) => {
     const calls = `of ${service}/${outcomes.handler}`;
