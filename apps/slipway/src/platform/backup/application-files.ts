@@ -48,7 +48,7 @@ export async function snapshotFiles(wanted: FilesWanted): Promise<Snapshot> {
   const files = new EnvironmentFiles(join(dataDirectory, "files"), environment);
   const place = `files/${basename(files.path)}`;
   // An administrator may have put a link to another disk there.
-  for (const name of ["data", "volumes", "aside"])
+  for (const name of ["data", "volumes", "volume-seeds", "aside"])
     await snapshot.add(bytesOf(join(files.path, name)), `${place}/${name}`, stat);
 
   const all = await createdIn(files, versions);

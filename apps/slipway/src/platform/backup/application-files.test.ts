@@ -1,0 +1,22 @@
+import assert from "node:assert/strict";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { test } from "node:test";
+
+import { TemporaryDirectory } from "@holdfast/testkit";
+
+import { snapshotFiles } from "./application-files.ts";
+
+test("a backup has the record of what each volume was filled with", async () => {
+  using folder = new TemporaryDirectory();
+  mkdirSync(folder.file("files/shop/volume-seeds"), { recursive: true });
+  writeFileSync(folder.file("files/shop/volume-seeds/db"), "{}");
+  const wanted = {
+    dataDirectory: folder.path,
+    environment: "shop",
+    live: null,
+    scratch: folder.path,
+    goOn() {},
+  };
+  const entries = await Array.fromAsync((await snapshotFiles(wanted)).entries());
+  assert.ok(entries.some(({ path }) => String(path) === "files/shop/volume-seeds/db"));
+});
