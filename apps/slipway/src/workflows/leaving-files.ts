@@ -36,7 +36,7 @@ export async function refuseLeavingFiles({ database, regions }: Machine, deploym
     );
   }
   if (parsePlan(row.livePlan)?.image !== undefined) return;
-  const found = await Promise.all(regions.map((region) => region.filesInFolder(row.live)));
+  const found = await Promise.all(regions.map((region) => region.filesInFolder(row.live, row.environmentId)));
   const paths = [...new Set(found.flat())];
   if (paths.length === 0) return;
   const shown = [...paths.slice(0, SHOWN_MAX), ...(paths.length > SHOWN_MAX ? ["…"] : [])].join(", ");

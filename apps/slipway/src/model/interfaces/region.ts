@@ -225,7 +225,7 @@ export interface Region {
   /** Whether the deployment has written files that have to be there after the next deployment. `environment` is its environment's id. */
   keepsFiles(deployment: string, environment: string): Promise<boolean>;
   /** Those of them that are in the folder that it runs in, as paths of files and folders. No container would see them. */
-  filesInFolder(deployment: string): Promise<readonly string[]>;
+  filesInFolder(deployment: string, environment: string): Promise<readonly string[]>;
   /** Ends all instances, or with `keep` leaves them to the next Slipway. A cluster always keeps them. */
   close(options?: { readonly keep?: boolean }): Promise<void>;
 }

@@ -76,6 +76,7 @@ export class KubernetesRegion implements Region {
   readonly takes = "images";
   readonly #options: KubernetesRegionOptions;
   readonly #site: Site;
+  readonly #firstApply = Promise.withResolvers<void>();
   readonly #closing = new AbortController();
   readonly #memory: MemoryFile;
   readonly #namespace: Namespace;
@@ -141,6 +142,7 @@ export class KubernetesRegion implements Region {
     // Neither of them fails.
     if (this.#desired === undefined) void Promise.all([this.#namespace.run(signal), this.#tick(signal)]);
     this.#desired = desired;
+    this.#firstApply.resolve();
     this.#programs = desired.instances.map((spec) =>
       programOf(this.#site, spec, spec.worker === undefined ? "web" : "worker"),
     );
@@ -365,9 +367,11 @@ export class KubernetesRegion implements Region {
   }
 
   /** Most volumes are for one node at a time, and most programs want their files for themselves. */
-  keepsFiles(deployment: string): Promise<boolean> {
+  async keepsFiles(deployment: string): Promise<boolean> {
+    // After a restart, a workflow can ask before the region knows its programs.
+    await this.#firstApply.promise;
     const references = referencesOf(this.#webOf(deployment)?.spec.cluster?.patch ?? []);
-    return Promise.resolve(references.some(({ kind }) => kind === "PersistentVolumeClaim"));
+    return references.some(({ kind }) => kind === "PersistentVolumeClaim");
   }
 
   filesInFolder(): Promise<readonly string[]> {

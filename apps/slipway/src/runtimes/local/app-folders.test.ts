@@ -324,4 +324,5 @@ it("knows restored files before the folder of the live version is unpacked", asy
   assert.equal(await folders.keepsFiles("v1", "shop"), false);
   write(join(directory, "files", "shop", "app"), { "shop.db": SQLITE });
   assert.equal(await folders.keepsFiles("v1", "shop"), true);
+  assert.deepEqual(await folders.filesInFolder("v1", "shop"), ["shop.db"]);
 });

@@ -161,12 +161,14 @@ export class AppFolders {
     return (await this.filesInFolder(deployment)).length > 0;
   }
 
-  /** What has been created in its folder, without folders that are empty. */
-  async filesInFolder(deployment: string): Promise<readonly string[]> {
+  /** What has been created in its folder, without folders that are empty. With `environment`, also the files that wait for its next start. */
+  async filesInFolder(deployment: string, environment?: string): Promise<readonly string[]> {
     const version = this.#versionOf(deployment);
     const paths: string[] = [];
     for (const path of await createdBy(version)) if (await hasFile(join(version.app, path))) paths.push(path);
-    return paths;
+    return environment === undefined
+      ? paths
+      : [...paths, ...(await new EnvironmentFiles(this.#files, environment).waiting())];
   }
 
   /** Size of an environment's files in bytes, wherever they are at the moment. */

@@ -39,6 +39,14 @@ export class EnvironmentFiles {
     return (await hasFile(this.data)) || (await hasFile(join(this.path, "volumes"))) || hasFile(this.#app);
   }
 
+  /** The files and non-empty folders that wait for a version to start, as they do after a restore. */
+  async waiting(): Promise<readonly string[]> {
+    const names: string[] = [];
+    for (const { name } of await entriesOf(this.#app))
+      if (await hasFile(join(this.#app, name))) names.push(name);
+    return names;
+  }
+
   /** Moves the files into the folder of a version that is about to start. No instance uses files of this environment. */
   async moveInto(version: VersionFolder): Promise<void> {
     await mkdir(this.data, PRIVATE);

@@ -220,8 +220,8 @@ export class ProcessRegion implements Region {
     return this.#options.folders.keepsFiles(deployment, environment);
   }
 
-  filesInFolder(deployment: string): Promise<readonly string[]> {
-    return this.#options.folders.filesInFolder(deployment);
+  filesInFolder(deployment: string, environment?: string): Promise<readonly string[]> {
+    return this.#options.folders.filesInFolder(deployment, environment);
   }
 
   async close({ keep = false }: { readonly keep?: boolean } = {}): Promise<void> {
