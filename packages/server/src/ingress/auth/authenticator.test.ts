@@ -40,3 +40,12 @@ test("a burst of valid tokens from one address is accepted, in order", async () 
     assert.deepEqual(verified.splice(0), tokens);
   }
 });
+
+test("concurrent requests with one token share a verification, also while it waits for a slot", async () => {
+  const { verified, send } = start();
+  const order = [];
+  const others = Array.from({ length: 2 * VERIFICATIONS_MAX }, (_, n) => send(`valid${n}`));
+  await Promise.all([...others, ...[1, 2, 3].map((n) => send("valid-shared").then(() => order.push(n)))]);
+  assert.deepEqual(order, [1, 2, 3]);
+  assert.equal(verified.filter((token) => token === "valid-shared").length, 1);
+});

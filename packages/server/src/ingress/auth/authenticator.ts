@@ -35,6 +35,8 @@ export function authenticator(options: AuthenticatorOptions): Authenticate {
   const rates = new Rates(options.principalRateMax, SECOND, now);
   const failures = new Rates(options.failuresMax, MINUTE, now);
   const slots = new AddressSlots(VERIFICATIONS_MAX);
+  /** Verifications that are waiting or in flight, by address and token. Later requests join them, so that none overtakes. */
+  const pending = new Map<string, Promise<string>>();
   const admit = (principal: string): string => {
     if (!rates.allows(principal)) {
       throw tooMany(
@@ -58,18 +60,23 @@ export function authenticator(options: AuthenticatorOptions): Authenticate {
     // The address may have reached the limit while this request was waiting.
     requireAllowance(token, address);
     const principal = await (verifier.known(token) ?? verifier.verify(token));
-    if (principal !== undefined) return admit(principal);
+    if (principal !== undefined) return principal;
     failures.count(address);
     throw unauthorized();
   };
   return (req) => {
     const token = BEARER.exec(req.headers.authorization ?? "")?.[1];
     if (token === undefined) throw unauthorized();
+    const joined = pending.size === 0 ? undefined : pending.get(`${options.addressOf(req)} ${token}`);
+    if (joined !== undefined) return joined.then(admit);
     const known = verifier.known(token);
     if (known !== undefined) return admit(known);
     const address = options.addressOf(req);
     requireAllowance(token, address);
-    return slots.run(address, () => verify(token, address));
+    const key = `${address} ${token}`;
+    const verification = slots.run(address, () => verify(token, address)).finally(() => pending.delete(key));
+    pending.set(key, verification);
+    return verification.then(admit);
   };
 }
 
