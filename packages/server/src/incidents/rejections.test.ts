@@ -40,6 +40,8 @@ test("a stricter schema pages, survives a restart, and is resolved when requests
   assert.equal(actions[0].command, "holdfast services rollback signup --to release-1 --dry-run");
   assert.deepEqual(await harness.sent(1), ["began rejected page"]);
 
+  assert.equal((await post(harness, 3, {}))[0].title, title);
+
   await harness.release("second", [STRICT]);
   assert.equal((await harness.after(10)).open[0]?.id, id);
   assert.deepEqual(await post(harness, 10, NEW_BODY), []);

@@ -27,7 +27,9 @@ type Traffic = Handler & {
   /** The handler's count of accepted calls at the last check. */
   accepted: number;
   message: string;
+  /** Rejected bodies. They are replaced by newer ones until they implicate a release. */
   samples: readonly RejectedBody[];
+  isReleaseBlamed: boolean;
 };
 
 export class RejectionWatch {
@@ -56,7 +58,9 @@ export class RejectionWatch {
       await survey.engine.pause();
       const shareWithoutPast = known === undefined ? SHARE_WITHOUT_PAST : SHARE_MIN;
       const surge = surgeIn(traffic.recent, [traffic.usual], shareWithoutPast, known);
-      if (surge !== undefined) findings.set(identity, findingOf(survey, identity, traffic, surge));
+      const finding = surge && findingOf(survey, identity, traffic, surge);
+      traffic.isReleaseBlamed = finding?.severity === "page";
+      if (finding !== undefined) findings.set(identity, finding);
     }
     for (const identity of findings.keys()) this.#found.add(identity);
     return [...findings.values(), ...this.#unconfirmed(survey)];
@@ -70,7 +74,16 @@ export class RejectionWatch {
       if (!this.#traffic.has(name) && this.#traffic.size >= HANDLERS_MAX) continue;
       // The accepted calls of this handler are counted together with others, so its share is unknown.
       if (hasUnmetered && !accepted.has(name) && handler !== ALL_HANDLERS) continue;
-      const empty = { service, handler, recent: [], usual: sumOf([]), accepted: 0, message: "", samples: [] };
+      const empty = {
+        service,
+        handler,
+        recent: [],
+        usual: sumOf([]),
+        accepted: 0,
+        message: "",
+        samples: [],
+        isReleaseBlamed: false,
+      };
       const traffic = this.#traffic.get(name) ?? empty;
       this.#traffic.set(name, traffic);
       const {
@@ -82,7 +95,7 @@ export class RejectionWatch {
       const added = { at: now, ended: total - traffic.accepted + failed, failed };
       traffic.accepted = total;
       traffic.message = message;
-      traffic.samples = samples;
+      if (!traffic.isReleaseBlamed) traffic.samples = samples;
       if (added.ended === 0) continue;
       const open =
         now - (traffic.recent.at(-1)?.at ?? -Infinity) < INTERVAL_MS ? traffic.recent.splice(-1) : [];

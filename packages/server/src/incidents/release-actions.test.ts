@@ -276,7 +276,7 @@ test("only a dry run is suggested if the broken release of an object may have wr
   const { kinds, actions } = await incident();
   assert.ok(!kinds.includes("roll-back"));
   assert.equal(actions[0].command, "holdfast services rollback keyed --to release-1 --dry-run");
-  assert.match(actions[0].caution, /earn does not exist on .* 1 call to keyed may have written state/);
+  assert.match(actions[0].caution, /^1 call to keyed may have written state.* keyed\/earn does not exist on/);
 });
 
 test("a rollback after which another handler failed is not suggested again", async (t) => {
@@ -313,16 +313,19 @@ test("a rollback after which another handler failed is not suggested again", asy
 });
 
 test("the risks for a service that is rolled back too make the suggestion a dry run, and are in the plan", async (t) => {
-  const { harness, send, rollBack, incident } = await start(t);
+  const { harness, send, rollBack, serveAt, incident } = await start(t);
+  const taking = (...kinds) => object("keyed", { go: handler({ input: z.enum(kinds) }, async () => {}) });
+  await harness.release("narrow", [code().plain, taking("car")]);
+  await send(25);
+  await serveAt("narrow", [code().plain, taking("car")]);
   await harness.after(1);
-  const keyed = object("keyed", { go: handler({ input: z.string().optional() }, async () => {}) });
+  const keyed = taking("car", "van");
   await harness.release("broken", [code(stalls).plain, keyed]);
-  await harness.past.client.send(keyed.go, "ada");
+  await harness.past.client.send(keyed.go, "ada", "van");
   await send(6);
   const { kinds, actions } = await incident();
   assert.ok(!kinds.includes("roll-back"));
-  const risks =
-    /keyed\/go accepts different requests on release-1\. .* 1 call to keyed may have written state/;
+  const risks = /1 call to keyed may have written state.* keyed\/go accepts different requests on/;
   assert.match(actions[0].caution, risks);
   assert.match((await rollBack({ dryRun: true })).warnings.join(" "), risks);
 });

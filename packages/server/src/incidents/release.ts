@@ -28,6 +28,7 @@ const BLAMED_MS = DAY;
 /** How long the result of asking a target's address is reused, and how long one check for incidents waits for it. */
 const PROBE_KEPT_MS = 30_000;
 const PROBE_WAIT_MS = 2_000;
+const RISKS_SHOWN = 3;
 
 export type Beginning = {
   /** "since release v2 of …", or "since …". */
@@ -232,7 +233,8 @@ function rollBackAction(
   const legs = to === undefined ? [] : legsOf(engine, history, target, to);
   const risks = risksOf(engine.tables, legs);
   if (risks.length > 0) {
-    const caution = `${short(risks.join(" "))} If the rollback is safe, repeat the command without --dry-run.`;
+    const more = risks.length > RISKS_SHOWN ? ` The dry run lists ${risks.length - RISKS_SHOWN} more.` : "";
+    const caution = `${risks.slice(0, RISKS_SHOWN).map(short).join(" ")}${more} If the rollback is safe, repeat the command without --dry-run.`;
     return { ...dryRunAction(`Review a rollback to ${target.info.name}`, service, target), caution };
   }
   const others = legs

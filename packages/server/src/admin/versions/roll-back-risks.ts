@@ -7,15 +7,16 @@ import type { JudgedRelease, ServiceReleases } from "../../history/releases.ts";
 
 type Leg = { readonly history: ServiceReleases; readonly target: JudgedRelease };
 
-/** One sentence for each risk. A service that is already on its target has none. */
+/** One text for each risk, the most serious first. A service that is already on its target has none. */
 export function risksOf(tables: Tables, legs: readonly Leg[]): readonly string[] {
-  return legs
-    .filter(({ history, target }) => history.current.info.deployment !== target.info.deployment)
-    .flatMap((leg) => [
-      ...repairedHandlers(leg),
-      ...changedContracts(tables, leg),
-      ...writtenState(tables, leg),
-    ]);
+  const moving = legs.filter(
+    ({ history, target }) => history.current.info.deployment !== target.info.deployment,
+  );
+  return [
+    ...moving.flatMap((leg) => writtenState(tables, leg)),
+    ...moving.flatMap(repairedHandlers),
+    ...moving.flatMap((leg) => changedContracts(tables, leg)),
+  ];
 }
 
 /** What decides whether the ingress accepts a request. Undefined if the release lacks the handler. */
@@ -72,7 +73,11 @@ function changedContracts(tables: Tables, leg: Leg): readonly string[] {
     const [now, then] = [current, leg.target].map((release) =>
       contractOn(tables, release, { service, handler }),
     );
-    if (JSON.stringify(now) === JSON.stringify(then)) return [];
+    const inputOf = (contract: typeof now): string =>
+      JSON.stringify([contract?.certain, contract?.inputRule]);
+    const acceptsInput = (then?.certain ?? then?.inputRule) === undefined || inputOf(then) === inputOf(now);
+    const isReachable = then !== undefined && then.kind === now?.kind && (!then.isPrivate || now.isPrivate);
+    if (isReachable && acceptsInput) return [];
     const change = then === undefined ? "does not exist" : "accepts different requests";
     return [
       `${service}/${handler} ${change} on ${leg.target.info.name}. Requests that succeed now may be rejected.`,
@@ -80,14 +85,14 @@ function changedContracts(tables: Tables, leg: Leg): readonly string[] {
   });
 }
 
-/** Later releases may have changed the shape of an object's state. */
+/** Later releases may have changed the shape of an object's state. State that a failed call has written stays too. */
 function writtenState(tables: Tables, { history: { service, releases }, target }: Leg): readonly string[] {
   const handlers = tables.service(service)?.handlers;
   const calls = releases
     .filter(({ stored, info }) => stored.number > target.stored.number && info.health !== "rolled-back")
     .flatMap((release) => release.handlers)
     .filter(({ outcomes }) => handlers?.get(outcomes.handler)?.kind === "exclusive")
-    .reduce((sum, { outcomes }) => sum + outcomes.succeeded, 0);
+    .reduce((sum, { outcomes }) => sum + outcomes.succeeded + outcomes.failed, 0);
   if (calls === 0) return [];
   return [
     `${counted(calls, "call")} to ${service} may have written state on later releases. ${target.info.name} must be able to read that state.`,
