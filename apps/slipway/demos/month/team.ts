@@ -27,7 +27,7 @@ const CAUSES: Partial<Record<Flaw, string>> = {
   build: "This build fails.",
   migration: "This migration fails.",
   start: "This version cannot start.",
-  "front page": "answers 500",
+  "front page": "returned 500 for GET /",
 };
 
 /**
