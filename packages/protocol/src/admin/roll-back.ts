@@ -94,7 +94,8 @@ export function rollBackSentences(rollBack: RollBack, now: number): readonly str
 }
 
 function targetSentences({ to, services, releases }: RollBack, now: number): ReadonlyArray<string | false> {
-  const [named, ...others] = services;
+  const [named, ...rest] = services;
+  const others = rest.filter(({ wasBack }) => !wasBack);
   const registered = withClockTimes(sentenceTime(Date.parse(releases?.to.registeredAt ?? to.createdAt)), now);
   const target = `${releases?.to.name ?? "deployment"} (${to.id} at ${to.url}, registered ${registered})`;
   return [

@@ -95,9 +95,13 @@ export function isPaused(tables: Tables, { service, handler }: Handler): boolean
   return pausesOf(tables, { service, handler, key: "", kind: "plain" }).length > 0;
 }
 
-/** A pause is not suggested for a handler with such calls, because new ones would expire or be dropped. */
-export function isLostInPause({ extras }: Readonly<Invocation>): boolean {
-  return extras?.queueing?.expireAfterMs !== undefined || extras?.queueing?.singleton === "drop";
+/** A pause is not suggested for a handler with such calls, because new ones would expire, be dropped, or be skipped by their schedule. */
+export function isLostInPause({ extras, source }: Readonly<Invocation>): boolean {
+  return (
+    source.kind === "schedule" ||
+    extras?.queueing?.expireAfterMs !== undefined ||
+    extras?.queueing?.singleton === "drop"
+  );
 }
 
 /** True if a call that waits for the end of a pause would block other handlers of its key. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 
 import type { RollBack, Servable } from "@holdfast/protocol";
-import { handler, object, serve, service, TerminalError } from "@holdfast/sdk";
+import { handler, object, serve, service, TerminalError, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
@@ -230,7 +230,7 @@ test("a rollback names the other services that it affects, and a hotfix is neith
   await send(10);
   assert.match(
     (await incident()).actions[0].caution,
-    /^This also rolls back keyed\. Data is not rolled back/,
+    /^This also rolls back keyed\. Only the code is rolled back/,
   );
   await release("hotfix");
   assert.deepEqual((await incident()).kinds, ["open"]);
@@ -328,4 +328,71 @@ test("the risks for a service that is rolled back too make the suggestion a dry 
   const risks = /1 call to keyed may have written state.* keyed\/go accepts different requests on/;
   assert.match(actions[0].caution, risks);
   assert.match((await rollBack({ dryRun: true })).warnings.join(" "), risks);
+});
+
+const succeed = async () => {};
+const priced = (field: string) =>
+  handler({ output: z.object({ [field]: z.number() }) }, async () => ({ [field]: 1 }));
+const trip = () => workflow("trip", { run: succeed, status: succeed });
+/** Each release has the service "plain" with these further handlers, and these further services. */
+for (const [name, { old, next, call, expected }] of Object.entries({
+  "a changed output": {
+    old: [{ get: priced("cents") }],
+    next: [{ get: priced("total") }],
+    call: (client, [plain]) => client.send(plain.get),
+    expected: /^plain\/get returns a different result on/,
+  },
+  "a new schedule": {
+    old: [{}],
+    next: [{ sweep: handler({ schedule: { cron: "@yearly" } }, succeed) }],
+    call: succeed,
+    expected: /^The schedule plain\/sweep stops/,
+  },
+  "a workflow's state": {
+    old: [{}, trip()],
+    next: [{}, trip()],
+    call: (client, [, flow]) => client.send(flow, "ada"),
+    expected: /^1 call to trip may have written state/,
+  },
+})) {
+  test(`only a dry run of the rollback is suggested after ${name}`, async (t) => {
+    const { harness, send, serveAt, incident } = await start(t);
+    const release = ([more, ...others], go) => [
+      service("plain", { go: handler({ retry }, go), ...more }),
+      ...others,
+    ];
+    await harness.release("old", release(old, succeed));
+    await send(25);
+    await serveAt("old", release(old, succeed));
+    const broken = release(next, () => Promise.reject(stalls));
+    await harness.release("broken", broken);
+    await call(harness.past.client, broken);
+    await send(6);
+    const { actions } = await incident();
+    assert.match(actions[0].command, /--dry-run$/);
+    assert.match(actions[0].caution, expected);
+  });
+}
+
+test("only a dry run is suggested if another service has removed a handler since the target was replaced", async (t) => {
+  const { harness, send, release, incident } = await start(t);
+  const stock = service("stock", { old: succeed, fresh: succeed });
+  await harness.release("stock", [stock]);
+  await harness.past.client.send(stock.old);
+  await release("broken", stalls);
+  await send(6);
+  assert.equal((await incident()).kinds[0], "roll-back");
+  await harness.release("contracted", [service("stock", { fresh: succeed })]);
+  assert.match(
+    (await incident()).actions[0].caution,
+    /^stock\/old does not exist since release-2\. release-1 fails if/,
+  );
+});
+
+test("a rollback to a release that was current all along has no undo", async (t) => {
+  const { release, serveAt, rollBack } = await start(t);
+  await release("second");
+  await serveAt("second");
+  const { releases } = await rollBack({ dryRun: true, to: "release-1" });
+  assert.deepEqual((await rollBack({ to: releases.from.id })).undo, []);
 });

@@ -17,6 +17,7 @@ class Releases {
   readonly down = new Set<string>();
   readonly #engine = {
     tables: this.w.tables,
+    store: { countInvocations: () => [] },
     now: () => this.w.now,
     discover: async (url: string) => {
       if (this.down.has(url)) throw new HoldfastError("deployment-unreachable", { url, reason: "refused" });

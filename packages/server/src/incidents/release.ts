@@ -9,7 +9,7 @@ import {
   type IncidentAction,
 } from "@holdfast/protocol";
 
-import { legOf, legsOf } from "../admin/versions/roll-back-plan.ts";
+import { legOf, legsOf, stoppedWork } from "../admin/versions/roll-back-plan.ts";
 import { contractOn, risksOf } from "../admin/versions/roll-back-risks.ts";
 import { lastHealthyBefore, verifyServed } from "../admin/versions/roll-back-target.ts";
 import type { Engine } from "../engine/engine.ts";
@@ -231,7 +231,9 @@ function rollBackAction(
   const { service, current } = history;
   const to = engine.tables.deployments.get(target.info.deployment);
   const legs = to === undefined ? [] : legsOf(engine, history, target, to);
-  const risks = risksOf(engine.tables, legs);
+  const stopped =
+    to === undefined ? [] : legs.flatMap((leg) => stoppedWork(engine, leg.history.service, to.manifest));
+  const risks = [...risksOf(engine, legs), ...stopped];
   if (risks.length > 0) {
     const more = risks.length > RISKS_SHOWN ? ` The dry run lists ${risks.length - RISKS_SHOWN} more.` : "";
     const caution = `${risks.slice(0, RISKS_SHOWN).map(short).join(" ")}${more} If the rollback is safe, repeat the command without --dry-run.`;
@@ -251,7 +253,7 @@ function rollBackAction(
     label: target.info.name === target.info.id ? "Roll back" : `Roll back to ${target.info.name}`,
     page: pageOf(["services", service]),
     command: command("services", "rollback", service, "--to", target.reference, "--reason", reason),
-    caution: `${also}Data is not rolled back, so the earlier code must be able to read the state and the data that later releases have written.`,
+    caution: `${also}Only the code is rolled back. It must still work with today's data, credentials and other services.`,
   };
 }
 

@@ -71,7 +71,9 @@ export function undoOf(legs: readonly Leg[]): RollBack["undo"] {
   const undo = new Map<string, { readonly service: string; readonly left: JudgedRelease }>();
   for (const leg of legs) {
     const left = leftBy(leg);
-    const isPossible = left !== leg.target && ["current", "standby"].includes(left.info.status);
+    // A service that was already on the target has something to undo only if a rollback put it there.
+    const hasChanged = leg.history.current !== leg.target || leg.history.isRolledBack;
+    const isPossible = hasChanged && left !== leg.target && ["current", "standby"].includes(left.info.status);
     if (isPossible && !undo.has(left.info.deployment))
       undo.set(left.info.deployment, { service: leg.history.service, left });
   }
@@ -113,7 +115,7 @@ export function warningsOf(
   return [
     ...legs.flatMap((leg) => healthWarnings(leg, leg === legs[0])),
     ...unprovenHandlers(legs[0]),
-    ...risksOf(tables, legs),
+    ...risksOf(engine, legs),
     ...(isNameLost
       ? [`${target.info.url} no longer reports a release name, so other code may be running there.`]
       : []),
@@ -128,7 +130,11 @@ export function warningsOf(
 }
 
 /** The calls that have not started and the declared schedules that the target cannot run. */
-function stoppedWork(engine: ReleaseSource, service: string, found: EndpointManifest): readonly string[] {
+export function stoppedWork(
+  engine: ReleaseSource,
+  service: string,
+  found: EndpointManifest,
+): readonly string[] {
   const next = found.services.find(({ name }) => name === service);
   const served = (handler: string) => next?.handlers.find(({ name }) => name === handler);
   const schedules = [...engine.tables.schedules.declared()].filter(
