@@ -2,7 +2,7 @@
 
 export interface Area {
   readonly name: string;
-  /** On two idle cores. To measure it: npm run test:long -- --area NAME --shard 1/5 */
+  /** An estimate for two idle cores. To measure it: npm run test:long -- --area NAME --shard 1/5 */
   readonly minutes: number;
   /** Prefixes of the area's sources and tests. A file belongs to the area with the longest matching prefix. */
   readonly paths: readonly string[];
@@ -46,7 +46,7 @@ export const AREAS: readonly Area[] = [
   },
   {
     name: "server",
-    minutes: 7,
+    minutes: 10,
     paths: ["packages/server/"],
     dependsOn: ["packages/sdk/", "packages/engine/", "packages/protocol/"],
   },
@@ -64,7 +64,7 @@ export const AREAS: readonly Area[] = [
   },
   {
     name: "console",
-    minutes: 8,
+    minutes: 11,
     paths: ["packages/console/"],
     dependsOn: [`${SERVER}admin/`, `${SERVER}incidents/`, `${SERVER}history/`],
   },
@@ -102,7 +102,7 @@ export const AREAS: readonly Area[] = [
   { name: "slipway", minutes: 8, paths: ["apps/slipway/"], dependsOn: [`${SERVER}embedded/`] },
   {
     name: "slipway-demos",
-    minutes: 8,
+    minutes: 10,
     paths: ["apps/slipway/demos/"],
     dependsOn: [
       `${SLIPWAY}workflows/`,
