@@ -348,6 +348,12 @@ for (const [name, { old, next, call, expected }] of Object.entries({
     call: succeed,
     expected: /^The schedule plain\/sweep stops/,
   },
+  "a changed schedule": {
+    old: [{ sweep: handler({ schedule: { cron: "@monthly" } }, succeed) }],
+    next: [{ sweep: handler({ schedule: { cron: "@yearly" } }, succeed) }],
+    call: succeed,
+    expected: /^The schedule plain\/sweep has other timing/,
+  },
   "a workflow's state": {
     old: [{}, trip()],
     next: [{}, trip()],

@@ -1,7 +1,12 @@
 /** Finds the ways in which a rollback could break handlers that work now. The plan warns of them, and an incident then suggests only a dry run. */
 
 import { releaseHistory, type Tables } from "@holdfast/engine";
-import { counted, type HandlerManifest, type ServiceManifest } from "@holdfast/protocol";
+import {
+  counted,
+  declaredScheduleName,
+  type HandlerManifest,
+  type ServiceManifest,
+} from "@holdfast/protocol";
 
 import {
   releasesOf,
@@ -23,6 +28,7 @@ export function risksOf(engine: ReleaseSource, legs: readonly Leg[]): readonly s
     ...moving.flatMap((leg) => writtenState(tables, leg)),
     ...moving.flatMap(repairedHandlers),
     ...moving.flatMap((leg) => changedContracts(tables, leg)),
+    ...moving.flatMap((leg) => changedSchedules(tables, leg)),
     ...changedCallees(engine, moving),
   ];
 }
@@ -113,6 +119,21 @@ function changedContracts(tables: Tables, leg: Leg): readonly string[] {
       ? []
       : [`${service}/${handler} ${change} on ${leg.target.info.name}. Callers that succeed now may fail.`];
   });
+}
+
+/** The plan reports separately the schedules that the target lacks. */
+function changedSchedules(tables: Tables, { history: { service, current }, target }: Leg): readonly string[] {
+  return (serviceOn(tables, current, service)?.handlers ?? []).flatMap(({ name: handler, schedules = [] }) =>
+    schedules.flatMap((now) => {
+      const then = handlerOn(tables, target, { service, handler })?.schedules?.find(
+        ({ name }) => name === now.name,
+      );
+      if (then === undefined || JSON.stringify(then) === JSON.stringify(now)) return [];
+      return [
+        `The schedule ${declaredScheduleName(service, handler, now.name)} has other timing, input or options on ${target.info.name}.`,
+      ];
+    }),
+  );
 }
 
 /** The target was written against the other services as they were when it was replaced. The server does not know which it calls. */
