@@ -47,7 +47,6 @@ const TEST_ARROWS: Readonly<Record<string, readonly string[]>> = {
 /** Files of no workspace that some may import by their path. */
 const SHARED_FILES: Readonly<Record<string, readonly string[]>> = {
   "packages/cli/bin/current-build.mjs": ["tools"],
-  "apps/slipway/test-servers/mariadb-server.ts": ["packages/server"],
 };
 
 /** Folders of an app that only a clone of the repository contains. */
@@ -101,7 +100,8 @@ function judgeWorkspace(file: SourceFile, target: string): string | undefined {
 
   // A package may use its own public entry from its tests, as its users do.
   const own = file.isTest && file.workspace === `packages/${name}`;
-  const forTests = file.isTest ? [FOR_TESTS, ...(TEST_ARROWS[from] ?? [])] : [];
+  const forTests =
+    file.isTest || NOT_SHIPPED.test(file.path) ? [FOR_TESTS, ...(TEST_ARROWS[from] ?? [])] : [];
   if (own || allowed.includes(name) || forTests.includes(name)) return undefined;
   const list = allowed.length === 0 ? "no other workspace" : allowed.join(", ");
   return `${from} may import ${list}; "${SCOPE}${target}" points the wrong way`;

@@ -5,8 +5,9 @@ import { randomBytes } from "node:crypto";
 import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
+import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
+
 import { CONFIG_FILE } from "../../src/platform/config-file.ts";
-import { lacksMariadb, MariadbServer } from "../../test-servers/mariadb-server.ts";
 import { podmanMissing, startPodman, type Podman } from "../../test-servers/podman.ts";
 import { registryMissing, RegistryServer } from "../../test-servers/registry-server.ts";
 import { S3_MISSING, s3Program, S3Server } from "../../test-servers/s3-server.ts";

@@ -10,9 +10,10 @@ import { test } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
 import { promisify } from "node:util";
 
+import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
+
 import { KubernetesCluster } from "../../test-servers/kubernetes-cluster.ts";
 import { KubernetesNode, startKubeProxy } from "../../test-servers/kubernetes-node.ts";
-import { lacksMariadb, MariadbServer } from "../../test-servers/mariadb-server.ts";
 import { enterOwnNetwork, OWN_ADDRESS } from "../../test-servers/own-network.ts";
 import { RegistryServer } from "../../test-servers/registry-server.ts";
 import { S3_MISSING, s3Program, S3Server } from "../../test-servers/s3-server.ts";

@@ -3,9 +3,9 @@ import { cpSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
 
 import { makeCertificate, TemporaryDirectory, until } from "@holdfast/testkit";
+import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
 import { sql } from "kysely";
 
-import { lacksMariadb, MariadbServer } from "../../../test-servers/mariadb-server.ts";
 import { World } from "../../testing/world.ts";
 import { testDatabase } from "../database.contract.ts";
 import { Database, sqliteDialect } from "../database.ts";

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
+import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
 
-import { lacksMariadb, MariadbServer } from "../../../test-servers/mariadb-server.ts";
 import { S3_MISSING, s3Program, S3Server } from "../../../test-servers/s3-server.ts";
 import { digestOf } from "../../images/manifests.ts";
 import { makeImage, pushImage } from "../../testing/made-images.ts";

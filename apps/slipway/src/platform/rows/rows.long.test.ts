@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
+import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
 
-import { lacksMariadb, MariadbServer } from "../../../test-servers/mariadb-server.ts";
 import { sqliteDialect } from "../../database/database.ts";
 import { FaultyLine } from "../../database/mysql/testing/faulty-line.ts";
 import { controlOf, fetchPage, startLive, TestData } from "../../testing/slipway-process.ts";

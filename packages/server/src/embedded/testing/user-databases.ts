@@ -2,8 +2,7 @@
 import { writeFileSync } from "node:fs";
 
 import { postgresPrograms, PostgresServer, TemporaryDirectory } from "@holdfast/testkit";
-
-import { lacksMariadb, MariadbServer } from "../../../../../apps/slipway/test-servers/mariadb-server.ts";
+import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
 
 export const PASSWORD = "secret-of-the-test";
 

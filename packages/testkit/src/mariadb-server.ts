@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 
 import { createConnection } from "mysql2/promise";
 
-import { takeFreePort } from "../src/network/free-port.ts";
+import { freePort } from "./free-port.ts";
 
 const MYSQLD = process.env["SLIPWAY_TEST_MYSQLD"];
 const PROGRAM = MYSQLD ?? "mariadbd";
@@ -50,7 +50,7 @@ export class MariadbServer implements AsyncDisposable {
         ? ["mariadb-install-db", "--auth-root-authentication-method=normal", "--skip-test-db"]
         : [MYSQLD, "--initialize-insecure"];
     await promisify(execFile)(installer, [...own, small, ...install], { env });
-    const port = await takeFreePort();
+    const port = await freePort();
     const place = [`--socket=${join(folder, "socket")}`, "--bind-address=127.0.0.1", `--port=${port}`];
     const alone = MYSQLD === undefined ? [] : ["--mysqlx=OFF"];
     const server = new MariadbServer(folder, port, [...own, small, ...place, ...alone, ...more]);
