@@ -35,7 +35,7 @@ export const DASHBOARD = {
 
 /** What a browser may have to load before it shows something, compressed. */
 const BYTES_MAX = 200_000;
-const SHELL = "packages/console/src/page.html";
+const SHELL = "packages/ui/src/page.html";
 /** As `console-page.ts` of the server names the file of the page. */
 const PAGE_URL = /new URL\("[^"]+\/dist\/console\/page\.json", import\.meta\.url\)/;
 

@@ -70,7 +70,7 @@ function withInstalledNames(comment) {
 function workspaceExports(root) {
   return new Map(
     readdirSync(join(root, "packages")).flatMap((workspace) => {
-      const { name, exports } = JSON.parse(
+      const { name, exports = {} } = JSON.parse(
         readFileSync(join(root, "packages", workspace, "package.json"), "utf8"),
       );
       return Object.entries(exports).map(([subpath, target]) => {

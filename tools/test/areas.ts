@@ -4,7 +4,7 @@ export interface Area {
   readonly name: string;
   /** An estimate for two idle cores. To measure it: npm run test:long -- --area NAME --shard 1/5 */
   readonly minutes: number;
-  /** Prefixes of the area's sources and tests. A file belongs to the area with the longest matching prefix. */
+  /** Prefixes of the area's sources and tests. A file belongs to the areas with the longest matching prefix. */
   readonly paths: readonly string[];
   /** Prefixes of sources in other areas that these tests exercise closely. */
   readonly dependsOn: readonly string[];
@@ -55,6 +55,7 @@ export const AREAS: readonly Area[] = [
     minutes: 5,
     paths: ["packages/cli/", "packages/client/"],
     dependsOn: [
+      "packages/ui/src/text/",
       `${SERVER}admin/`,
       `${SERVER}backup/`,
       `${SERVER}incidents/`,
@@ -65,7 +66,7 @@ export const AREAS: readonly Area[] = [
   {
     name: "console",
     minutes: 11,
-    paths: ["packages/console/"],
+    paths: ["packages/console/", "packages/ui/"],
     dependsOn: [`${SERVER}admin/`, `${SERVER}incidents/`, `${SERVER}history/`],
   },
   {
@@ -99,7 +100,12 @@ export const AREAS: readonly Area[] = [
     paths: ["interop/src/java/", "interop/src/kotlin/", "interop/src/rust/"],
     dependsOn: RESTATE_WIRE,
   },
-  { name: "slipway", minutes: 8, paths: ["apps/slipway/"], dependsOn: [`${SERVER}embedded/`] },
+  {
+    name: "slipway",
+    minutes: 8,
+    paths: ["apps/slipway/", "packages/ui/"],
+    dependsOn: [`${SERVER}embedded/`],
+  },
   {
     name: "slipway-demos",
     minutes: 10,
@@ -135,12 +141,18 @@ export const AREAS: readonly Area[] = [
   },
 ];
 
-/** Undefined for a file that no long test depends on, such as a page of the docs. */
-export function areaOf(path: string, areas: readonly Area[] = AREAS): Area | undefined {
+/** Empty for a file that no long test depends on, such as a page of the docs. Shared sources belong to several areas. */
+export function areasOf(path: string, areas: readonly Area[] = AREAS): Area[] {
   const matches = areas.flatMap((area) =>
     area.paths.filter((prefix) => path.startsWith(prefix)).map(({ length }) => ({ area, length })),
   );
-  return matches.toSorted((a, b) => b.length - a.length)[0]?.area;
+  const longest = Math.max(...matches.map(({ length }) => length));
+  return matches.filter(({ length }) => length === longest).map(({ area }) => area);
+}
+
+/** The area that runs a test file. */
+export function areaOf(path: string, areas: readonly Area[] = AREAS): Area | undefined {
+  return areasOf(path, areas)[0];
 }
 
 export function isInAreas(path: string, areas: readonly Area[]): boolean {

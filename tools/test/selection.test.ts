@@ -46,6 +46,13 @@ test("a change in one area runs that area within the budget, whatever came befor
   }
 });
 
+test("a change of the shared UI package runs the tests of the console and of Slipway", () => {
+  for (const rotation of rotations) {
+    const { selected } = selectAreas({ changes: [["packages/ui/src/layout/shell.tsx"]], rotation });
+    assert.deepEqual(namesOf(selected.keys()).slice(0, 2), ["console", "slipway"]);
+  }
+});
+
 test("the rotation reaches every area and every shard, also in a busy repository", () => {
   const reached = new Set();
   for (const rotation of rotations) {

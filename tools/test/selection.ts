@@ -1,6 +1,6 @@
 // Selects the areas of long tests that CI runs for a commit. docs/hacking.md has the rules.
 
-import { type Area, areaOf, AREAS } from "./areas.ts";
+import { type Area, AREAS, areasOf } from "./areas.ts";
 import type { History } from "./changes.ts";
 
 /** With the static checks and `npm test`, a run then takes 30 minutes. */
@@ -50,9 +50,10 @@ type Affected = readonly [area: Area, reason: string];
 
 /** The area with the most changed files comes first. */
 function changedAreas(paths: readonly string[], areas: readonly Area[]): Affected[] {
-  return [...Map.groupBy(paths, (path) => areaOf(path, areas))]
+  const changed = paths.flatMap((path) => areasOf(path, areas).map((area) => ({ area, path })));
+  return [...Map.groupBy(changed, ({ area }) => area)]
     .toSorted(([, a], [, b]) => b.length - a.length)
-    .flatMap(([area, [path]]) => (area === undefined ? [] : [[area, `changed: ${path}`] as const]));
+    .map(([area, [first]]) => [area, `changed: ${first?.path}`] as const);
 }
 
 function dependentAreas(paths: readonly string[], areas: readonly Area[]): Affected[] {

@@ -1,7 +1,7 @@
 /** Builds the help from the command table and the commands. */
 
-import { widthOf } from "@holdfast/client/text-table";
 import { capitalized } from "@holdfast/protocol";
+import { widthOf } from "@holdfast/ui/text";
 
 import { commandGroups, type CommandEntry } from "./command-table.ts";
 import { globalOptions, type ArgumentSpec, type Command, type OptionSpecs } from "./command.ts";

@@ -11,9 +11,9 @@ import { releaseId, withClockTimes } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import { BEHIND_APPROVAL, CUSTOMERS, UNPAID_ORDERS } from "../../server/src/admin/testing/shop-week/week.ts";
+import { IN_BROWSER, launch } from "../../ui/src/testing/browser.ts";
+import { findHardToUse, heading, openTab, press } from "../../ui/src/testing/tabs.ts";
 import { badMorning } from "./testing/bad-morning.ts";
-import { IN_BROWSER, launch } from "./testing/browser.ts";
-import { findHardToUse, heading, openTab, press } from "./testing/tabs.ts";
 import { Visitor } from "./testing/visitor.ts";
 
 const CLICKS_MAX = 3;

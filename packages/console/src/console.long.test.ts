@@ -4,10 +4,10 @@ import { before, describe, test } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { IN_BROWSER } from "./testing/browser.ts";
+import { IN_BROWSER } from "../../ui/src/testing/browser.ts";
+import { heading, press } from "../../ui/src/testing/tabs.ts";
 import { ConsoleHarness, TOKEN, TOKENS } from "./testing/console-harness.ts";
 import { HOSTILE, sampleServices } from "./testing/sample-services.ts";
-import { heading, press } from "./testing/tabs.ts";
 
 describe("the console", IN_BROWSER, () => {
   const harness = new ConsoleHarness(sampleServices);

@@ -1,4 +1,4 @@
-import { shownLine } from "@holdfast/protocol";
+import { shownLine } from "@holdfast/ui/text";
 
 import { DatabaseError } from "../database/database-error.ts";
 import { BackupError } from "../platform/backup/backup-error.ts";

@@ -4,7 +4,8 @@ import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 
-import { reasonOf, shellWord } from "@holdfast/protocol";
+import { reasonOf } from "@holdfast/protocol";
+import { shellWord } from "@holdfast/ui/text";
 import { parse } from "jsonc-parser";
 
 import { readText } from "../app-files/text-files.ts";

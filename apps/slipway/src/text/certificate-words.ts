@@ -1,4 +1,4 @@
-import { shownLine } from "@holdfast/protocol";
+import { shownLine } from "@holdfast/ui/text";
 
 import type { CertificateState } from "../model/interfaces/certificates.ts";
 import { formatWhen } from "./elapsed.ts";

@@ -1,4 +1,4 @@
-import { shellWord, shownLine } from "@holdfast/protocol";
+import { shellWord, shownLine } from "@holdfast/ui/text";
 
 import type { DeploymentAction } from "../model/gate.ts";
 import { troubleWords } from "../model/instance-trouble.ts";

@@ -1,6 +1,6 @@
 /** Keeps control sequences in deployers' text, such as commit messages and error messages, away from terminals. */
 
-import { shownLines } from "@holdfast/protocol";
+import { shownLines } from "@holdfast/ui/text";
 
 /** Stands for the escape character in Slipway's own sequences. It is random and never printed, so no input can contain it. */
 const OWN_ESCAPE = `<${crypto.getRandomValues(new BigUint64Array(2)).join("-")}>`;

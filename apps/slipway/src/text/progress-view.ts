@@ -3,7 +3,7 @@
  * with a running clock for each that is under way.
  */
 
-import { shownLine } from "@holdfast/protocol";
+import { shownLine } from "@holdfast/ui/text";
 
 import { openSteps, pendingWorkers } from "../operations/follow.ts";
 import type { DeploymentDetail, StepView } from "../operations/views.ts";

@@ -1,6 +1,6 @@
 /** What is printed when something has come to its end. */
 
-import { shownLine } from "@holdfast/protocol";
+import { shownLine } from "@holdfast/ui/text";
 
 import { describeFailure } from "../model/failure.ts";
 import { shortImage } from "../model/image-name.ts";

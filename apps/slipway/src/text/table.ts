@@ -1,4 +1,4 @@
-import { COLUMN_GAP, tableLines } from "@holdfast/client/text-table";
+import { COLUMN_GAP, tableLines } from "@holdfast/ui/text";
 
 import type { Screen } from "./progress-view.ts";
 import type { Style } from "./style.ts";

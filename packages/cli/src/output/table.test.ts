@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { widthOf } from "@holdfast/client/text-table";
 import { inOneLine, shownLine, shownLines } from "@holdfast/protocol";
+import { widthOf } from "@holdfast/ui/text";
 
 import { coloured } from "./paint.ts";
 import { formatFields, formatTable } from "./table.ts";

@@ -1,5 +1,5 @@
-import { COLUMN_GAP, tableLines, widthOf, type TableCell } from "@holdfast/client/text-table";
 import { shownLine } from "@holdfast/protocol";
+import { COLUMN_GAP, tableLines, widthOf, type TableCell } from "@holdfast/ui/text";
 
 import { plain, type Paint, type Style } from "./paint.ts";
 

@@ -2,14 +2,13 @@
 
 import type { AuditEntry, AuditFilter, Page as ListPage } from "@holdfast/client";
 import { counted } from "@holdfast/protocol";
+import { errorText, fieldOf, goTo, linkTo, Name, queryText, shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page } from "../frame/page.tsx";
-import { goTo, linkTo, queryText } from "../frame/place.ts";
-import { errorText, useSession } from "../frame/session.ts";
+import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { fieldOf } from "../parts/form-field.ts";
-import { Moment, Name, shownCount } from "../parts/names.tsx";
+import { Moment } from "../parts/names.tsx";
 import { auditWords, PERIODS, readAuditQuery, type AuditQuery } from "./audit-query.ts";
 
 const PATH = ["audit"];

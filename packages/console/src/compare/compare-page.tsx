@@ -7,19 +7,18 @@ import {
   type ComparedSide,
   type ComparedStep,
 } from "@holdfast/protocol";
+import { linkTo, Name, queryText, shownCount, shownDuration, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { Page, unanswered } from "../frame/page.tsx";
-import { linkTo, queryText } from "../frame/place.ts";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { wordsOf } from "../invocations/journal-rows.ts";
 import { FailureText } from "../parts/failure-text.tsx";
-import { Moment, Name, shownCount, Target } from "../parts/names.tsx";
+import { stateOf } from "../parts/invocation-state.ts";
+import { Moment, Target } from "../parts/names.tsx";
 import { sentenceOf } from "../parts/sentence.ts";
-import { shownDuration } from "../parts/shown-time.ts";
-import { StateMark, stateOf } from "../parts/state-mark.tsx";
 import { StoredValue } from "../parts/stored-value.tsx";
 
 type ComparePageProps = {

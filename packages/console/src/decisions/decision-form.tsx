@@ -1,11 +1,11 @@
 /** Settles one promise or awakeable: with a value, or with the reason why not. */
 import type { AdminClient, DecisionInfo } from "@holdfast/client";
 import { shownLine } from "@holdfast/protocol";
+import { fieldOf } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { useValueForm } from "../forms/value-form.tsx";
 import { useMay, useSession } from "../frame/session.ts";
-import { fieldOf } from "../parts/form-field.ts";
 import { Problem, useWork } from "../parts/use-work.tsx";
 
 type DecisionFormProps = {

@@ -1,15 +1,14 @@
 /** The promises and awakeables that invocations wait for, the oldest first. */
 import type { DecisionInfo, InvocationSummary, OpenDecision } from "@holdfast/client";
+import { linkTo, Name, shownCount, shownDuration, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { Page, unanswered } from "../frame/page.tsx";
-import { linkTo } from "../frame/place.ts";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { Moment, Name, shownCount, Target } from "../parts/names.tsx";
-import { shownDuration } from "../parts/shown-time.ts";
-import { StateMark, waitState } from "../parts/state-mark.tsx";
+import { waitState } from "../parts/invocation-state.ts";
+import { Moment, Target } from "../parts/names.tsx";
 import { Problem } from "../parts/use-work.tsx";
 import { DecisionForm } from "./decision-form.tsx";
 

@@ -6,10 +6,10 @@ import { service, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
-import { IN_BROWSER } from "../testing/browser.ts";
+import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
+import { heading, press } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
-import { heading, press } from "../testing/tabs.ts";
 
 const Approval = z
   .object({

@@ -1,11 +1,11 @@
 /** A workflow's promises that it does not wait for yet. They can be settled before: the workflow then goes on at once. */
 import type { InvocationDetail } from "@holdfast/client";
+import { errorText, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { errorText, useMay, useSession } from "../frame/session.ts";
+import { useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { Name } from "../parts/names.tsx";
 import { DecisionForm } from "./decision-form.tsx";
 
 type AheadProps = { readonly detail: InvocationDetail; readonly onDone: () => void };

@@ -1,12 +1,10 @@
 /** One group of failures: how many, what, where, since when, and what to do about it. */
 import type { FailureGroupInfo, FailureReport } from "@holdfast/protocol";
 import { inOneLine } from "@holdfast/protocol";
+import { linkTo, Name, shownCount, shownMoment, StateMark, type State } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { linkTo } from "../frame/place.ts";
-import { Moment, Name, shownCount } from "../parts/names.tsx";
-import { shownMoment } from "../parts/shown-time.ts";
-import { StateMark, type State } from "../parts/state-mark.tsx";
+import { Moment } from "../parts/names.tsx";
 import { TagCounts } from "../parts/tags.tsx";
 import { TryAgain } from "./try-again.tsx";
 

@@ -1,15 +1,12 @@
 /** What goes wrong, in groups of one cause: first what began with the last deployment. */
 import { counted, type FailureGroupInfo, type FailureReport } from "@holdfast/protocol";
 import { parseDuration } from "@holdfast/protocol";
+import { linkTo, queryText, shownCount, shownMoment, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page, unanswered } from "../frame/page.tsx";
-import { linkTo, queryText } from "../frame/place.ts";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { shownCount } from "../parts/names.tsx";
-import { shownMoment } from "../parts/shown-time.ts";
-import { StateMark } from "../parts/state-mark.tsx";
 import { FailureRow } from "./failure-row.tsx";
 
 const PATH = ["failures"];

@@ -1,11 +1,11 @@
 /** Tries many failed invocations once more. Counts them first, and says afterwards what was not done. */
 import type { AdminClient, BulkProgress } from "@holdfast/client";
 import { counted, shownLine, tryAgain, type BulkRequest, type InvocationFilter } from "@holdfast/protocol";
+import { errorText, shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useRef, useState } from "preact/hooks";
 
-import { errorText, useMay, useSession } from "../frame/session.ts";
-import { shownCount } from "../parts/names.tsx";
+import { useMay, useSession } from "../frame/session.ts";
 
 const LOOK_MS = 300;
 

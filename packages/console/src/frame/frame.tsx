@@ -1,22 +1,28 @@
 /** What is around every page: navigation, the health of the server, and the sign-in. */
 import type { HealthInfo } from "@holdfast/client";
 import { incidentCountsText, OPEN_STATUSES, pauseLine, shownLine } from "@holdfast/protocol";
+import {
+  errorText,
+  linkTo,
+  Name,
+  Shell,
+  shownMoment,
+  SignIn,
+  StateMark,
+  usePlace,
+  type Place,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 
 import { ResumeButton } from "../limits/resume-button.tsx";
 import { OnIncidentsChange } from "../overview/use-incidents.ts";
-import { Name } from "../parts/names.tsx";
-import { shownMoment } from "../parts/shown-time.ts";
-import { StateMark } from "../parts/state-mark.tsx";
 import { WaysOut } from "../services/ways-out.tsx";
 import { Live } from "./live.ts";
 import { Page } from "./page.tsx";
 import { NAVIGATION, PAGES } from "./pages.tsx";
-import { linkTo, usePlace, type Place } from "./place.ts";
 import {
   adminWith,
-  errorText,
   IdentityProvider,
   isUnauthorized,
   isUnreachable,
@@ -26,8 +32,6 @@ import {
   useSession,
   type Session,
 } from "./session.ts";
-import { Shell } from "./shell.tsx";
-import { SignIn } from "./sign-in.tsx";
 import { useAnswer, type Answer } from "./use-answer.ts";
 
 const HEALTH_MS = 5_000;

@@ -6,10 +6,10 @@ import { describe, test } from "node:test";
 import { freePort } from "@holdfast/testkit";
 import type { Page } from "playwright-core";
 
-import { IN_BROWSER } from "../testing/browser.ts";
+import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
+import { heading, hurried } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness, TOKEN } from "../testing/console-harness.ts";
 import { sampleServices } from "../testing/sample-services.ts";
-import { heading, hurried } from "../testing/tabs.ts";
 
 describe("live changes", IN_BROWSER, () => {
   const harness = new ConsoleHarness(sampleServices);

@@ -1,11 +1,10 @@
 /** A page: its heading is the answer, its last line is how to get the same without the page. */
 import { shellWord } from "@holdfast/protocol";
+import { ADDRESS, errorText, linkTo, Sheet } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 
-import { linkTo } from "./place.ts";
 import { SameOutside } from "./same-outside.tsx";
-import { ADDRESS, errorText, useSession } from "./session.ts";
-import { Sheet } from "./sheet.tsx";
+import { useSession } from "./session.ts";
 import type { Answer } from "./use-answer.ts";
 
 /** The default address of the command line. */

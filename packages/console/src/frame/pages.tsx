@@ -1,4 +1,5 @@
 /** The pages of the console. Each is a folder, and a line here. */
+import type { Place } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { AuditPage } from "../audit/audit-page.tsx";
@@ -20,7 +21,6 @@ import { SchedulesPage } from "../schedules/schedules-page.tsx";
 import { ServicePage } from "../services/service-page.tsx";
 import { ServicesPage } from "../services/services-page.tsx";
 import { SqlPage } from "../sql/sql-page.tsx";
-import type { Place } from "./place.ts";
 
 type PageInfo = {
   /** In the navigation. Absent if only links lead to it. */

@@ -1,8 +1,7 @@
 /** The last line of a page: how to get the same without it. */
+import { CopyButton } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-
-import { CopyButton } from "../parts/copy-button.tsx";
 
 type SameOutsideProps = {
   /** By the name of the way, in the order in which they are offered. Those that are undefined are not possible. */

@@ -1,19 +1,11 @@
 /** The connection to the server that the page came from, and the token for it. */
 import { connect, HoldfastClientError, type AdminClient, type Identity, type Role } from "@holdfast/client";
 import { roleCovers } from "@holdfast/protocol";
+import { ADDRESS, defineSession } from "@holdfast/ui";
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 
 import type { Live } from "./live.ts";
-
-/** The folder of the page, so that it also works below a path of a proxy. */
-export const ADDRESS: string = new URL(".", location.origin + location.pathname).href.replace(/\/$/, "");
-
-/**
- * A tab keeps it until it is closed. Unlike a cookie it is sent nowhere by itself, neither with requests of other pages nor to other
- * ports of the host.
- */
-const STORED_AS = "holdfast.adminToken";
 
 export type Session = {
   readonly admin: AdminClient;
@@ -23,14 +15,8 @@ export type Session = {
   readonly end: () => void;
 };
 
-const context = createContext<Session | undefined>(undefined);
-export const SessionProvider = context.Provider;
-
-export function useSession(): Session {
-  const session = useContext(context);
-  if (session === undefined) throw new Error("There is no session around this part of the page");
-  return session;
-}
+export const { SessionProvider, useSession, storedToken, storeToken } =
+  defineSession<Session>("holdfast.adminToken");
 
 const identityContext = createContext<Identity | undefined>(undefined);
 export const IdentityProvider = identityContext.Provider;
@@ -51,15 +37,6 @@ export function adminWith(token: string | undefined): AdminClient {
   return connect(token === undefined ? options : { ...options, adminToken: token }).admin;
 }
 
-export function storedToken(): string | undefined {
-  return sessionStorage.getItem(STORED_AS) ?? undefined;
-}
-
-export function storeToken(token: string | undefined): void {
-  if (token === undefined) sessionStorage.removeItem(STORED_AS);
-  else sessionStorage.setItem(STORED_AS, token);
-}
-
 export function isUnauthorized(error: unknown): boolean {
   return error instanceof HoldfastClientError && error.code === "unauthorized";
 }
@@ -68,9 +45,7 @@ export function isUnreachable(error: unknown): boolean {
   return error instanceof HoldfastClientError && error.code === "unreachable";
 }
 
-/** What went wrong, and the way out if the server knows one. */
-export function errorText(error: unknown): string {
-  if (!(error instanceof Error)) return String(error);
-  if (!("hint" in error) || typeof error.hint !== "string") return error.message;
-  return `${error.message}. ${error.hint}`.replace(/([.?!])\./, "$1");
+/** The client for what the operator has confirmed. */
+export function withReason(admin: AdminClient, reason: string): AdminClient {
+  return reason === "" ? admin : admin.because(reason);
 }

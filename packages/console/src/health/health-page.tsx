@@ -1,16 +1,16 @@
 /** The server itself: its log and checkpoint, disk and memory, versions, and the settings that were changed. */
 import type { AdminClient, ClusterInfo, ConfigEntryInfo, HealthInfo, VersionInfo } from "@holdfast/client";
 import { incidentCountsText, shownBytes, shownLine, shownSetting } from "@holdfast/protocol";
+import { linkTo, Name, shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page, unanswered } from "../frame/page.tsx";
-import { linkTo } from "../frame/place.ts";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { DiskHistory } from "../history/history-plots.tsx";
 import { BarWithLegend } from "../parts/bar.tsx";
 import { Facts, type Fact } from "../parts/facts.tsx";
-import { Moment, Name, shownCount } from "../parts/names.tsx";
+import { Moment } from "../parts/names.tsx";
 import { Servers } from "./servers.tsx";
 
 const EVERY_MS = 2_000;

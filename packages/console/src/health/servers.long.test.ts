@@ -10,10 +10,10 @@ import {
   until,
 } from "@holdfast/testkit";
 
-import { IN_BROWSER } from "../testing/browser.ts";
+import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
+import { press } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness, TOKENS, TOKEN_SETTINGS } from "../testing/console-harness.ts";
 import { sampleServices } from "../testing/sample-services.ts";
-import { press } from "../testing/tabs.ts";
 
 const options =
   postgresPrograms() === undefined ? { skip: "needs a server: apt-get install postgresql" } : IN_BROWSER;

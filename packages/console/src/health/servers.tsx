@@ -1,13 +1,11 @@
 /** The servers that share a log: which one leads, how far behind the others are, and a button that lets another one lead. */
 import type { ClusterInfo, ClusterServerInfo } from "@holdfast/client";
+import { Name, Question, shownCount, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useMay, useSession } from "../frame/session.ts";
-import { Moment, Name, shownCount } from "../parts/names.tsx";
-import { Question } from "../parts/question.tsx";
-import { withReason } from "../parts/reason-field.tsx";
-import { StateMark } from "../parts/state-mark.tsx";
+import { useMay, useSession, withReason } from "../frame/session.ts";
+import { Moment } from "../parts/names.tsx";
 import { Problem, useWork } from "../parts/use-work.tsx";
 
 type ServersProps = {

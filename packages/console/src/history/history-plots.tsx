@@ -6,14 +6,12 @@ import {
   type HistorySeries,
   type SeriesKind,
 } from "@holdfast/protocol";
+import { linkTo, Name, shownCount, shownDuration, shownMoment, usePlace } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { linkTo, usePlace } from "../frame/place.ts";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { Name, shownCount } from "../parts/names.tsx";
 import { Plot, type PlotLine } from "../parts/plot.tsx";
-import { shownDuration, shownMoment } from "../parts/shown-time.ts";
 
 const EVERY_MS = 60_000;
 const RANGES = { "6h": "6 hours", "24h": "24 hours", "7d": "7 days", "30d": "30 days" };

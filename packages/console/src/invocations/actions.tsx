@@ -1,13 +1,12 @@
 /** What an operator can do with an invocation. What cannot be undone is asked for once more. */
 import type { InvocationAction, InvocationActionResponse, InvocationDetail } from "@holdfast/client";
 import { ACTION_NAMES, actionInfo, type ActionOffer } from "@holdfast/protocol";
+import { errorText, Question } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { typedJson } from "../forms/typed-json.ts";
-import { errorText, useIdentity, useMay, useSession } from "../frame/session.ts";
-import { Question } from "../parts/question.tsx";
-import { withReason } from "../parts/reason-field.tsx";
+import { useIdentity, useMay, useSession, withReason } from "../frame/session.ts";
 import type { Restart } from "./run-again.tsx";
 
 type Offer = ActionOffer & { readonly action: InvocationAction };

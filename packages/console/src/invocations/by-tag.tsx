@@ -1,9 +1,10 @@
 /** Counts the invocations of the list by a tag. Only on request, because the server reads all of them for it. */
 import { BY_TAG, parseTagFilter } from "@holdfast/protocol";
+import { errorText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { errorText, useSession } from "../frame/session.ts";
+import { useSession } from "../frame/session.ts";
 import { TagCounts } from "../parts/tags.tsx";
 import { filterOf, type Filters } from "./list-query.ts";
 

@@ -10,12 +10,11 @@ import {
   type FilterKind,
   type FilterName,
 } from "@holdfast/protocol";
+import { fieldOf, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { fieldOf } from "../parts/form-field.ts";
-import { Name } from "../parts/names.tsx";
-import { waitState } from "../parts/state-mark.tsx";
+import { waitState } from "../parts/invocation-state.ts";
 import { findField } from "./list-keys.tsx";
 import { checkedFilter, type Filters } from "./list-query.ts";
 

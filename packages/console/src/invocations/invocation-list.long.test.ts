@@ -7,10 +7,10 @@ import { until } from "@holdfast/testkit";
 import type { Page } from "playwright-core";
 import { z } from "zod";
 
-import { IN_BROWSER } from "../testing/browser.ts";
+import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
+import { heading, press } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
-import { heading, press } from "../testing/tabs.ts";
 
 const FAILING = 6;
 let isMended = false;

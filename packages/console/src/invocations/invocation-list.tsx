@@ -10,18 +10,17 @@ import {
   usualDirection,
   type InvocationSort,
 } from "@holdfast/protocol";
+import { errorText, goTo, linkTo, shownDuration, shownMoment, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
 import { Page } from "../frame/page.tsx";
-import { goTo, linkTo } from "../frame/place.ts";
-import { errorText, useSession } from "../frame/session.ts";
+import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { useBulk } from "../parts/bulk.tsx";
+import { stateOf } from "../parts/invocation-state.ts";
 import { Moment, shortIds, Target } from "../parts/names.tsx";
 import { sentenceOf } from "../parts/sentence.ts";
-import { shownDuration, shownMoment } from "../parts/shown-time.ts";
-import { StateMark, stateOf } from "../parts/state-mark.tsx";
 import { TagLink } from "../parts/tags.tsx";
 import { Problem } from "../parts/use-work.tsx";
 import { ByTag } from "./by-tag.tsx";

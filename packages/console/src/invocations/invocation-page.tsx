@@ -2,6 +2,7 @@
 
 import type { InvocationDetail } from "@holdfast/client";
 import { counted } from "@holdfast/protocol";
+import { linkTo, Name, shownCount, shownDuration, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -9,16 +10,14 @@ import { AuditEntries } from "../audit/audit-page.tsx";
 import { InvocationDecisions } from "../decisions/decisions-page.tsx";
 import { PromisesAhead } from "../decisions/promises-ahead.tsx";
 import { Page, unanswered } from "../frame/page.tsx";
-import { linkTo } from "../frame/place.ts";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { Blockers, SlotHolders } from "../objects/blockers.tsx";
 import { Facts, type Fact } from "../parts/facts.tsx";
 import { FailureText } from "../parts/failure-text.tsx";
-import { Moment, Name, shownCount, Target } from "../parts/names.tsx";
+import { stateOf } from "../parts/invocation-state.ts";
+import { Moment, Target } from "../parts/names.tsx";
 import { sentenceOf } from "../parts/sentence.ts";
-import { shownDuration } from "../parts/shown-time.ts";
-import { StateMark, stateOf } from "../parts/state-mark.tsx";
 import { TagLink } from "../parts/tags.tsx";
 import { Actions } from "./actions.tsx";
 import { Journal } from "./journal.tsx";

@@ -1,16 +1,14 @@
 /** The journal of an invocation, which is its timeline as well. Callees open in place, on the same scale. */
 import type { InvocationDetail, JournalEntryInfo } from "@holdfast/client";
 import { attemptsOf, counted, executedTimes, shownLine } from "@holdfast/protocol";
+import { CopyButton, errorText, linkTo, Name, shownCount, shownDuration } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { linkTo } from "../frame/place.ts";
-import { errorText, useMay, useSession } from "../frame/session.ts";
+import { useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { CopyButton } from "../parts/copy-button.tsx";
 import { FailureText } from "../parts/failure-text.tsx";
-import { Moment, Name, shownCount } from "../parts/names.tsx";
-import { shownDuration } from "../parts/shown-time.ts";
+import { Moment } from "../parts/names.tsx";
 import { EntryValue } from "./entry-value.tsx";
 import { journalRows, type JournalRow } from "./journal-rows.ts";
 import type { Restart } from "./run-again.tsx";

@@ -4,10 +4,10 @@ import { before, describe, test } from "node:test";
 
 import { service, TerminalError, workflow, type Servable } from "@holdfast/sdk";
 
-import { IN_BROWSER } from "../testing/browser.ts";
+import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
+import { heading, press } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
-import { heading, press } from "../testing/tabs.ts";
 
 /** Steps that fail until they are mended, and how often each was executed. */
 const broken = new Set(["migrate", "charge"]);

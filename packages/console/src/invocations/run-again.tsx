@@ -5,15 +5,12 @@
 import type { InvocationActionResponse, InvocationDetail, RestartPlan, RestartStep } from "@holdfast/client";
 import { capitalized, type InvocationActionRequest } from "@holdfast/protocol";
 import { shownLine } from "@holdfast/protocol";
+import { errorText, fieldOf, goTo, REASON_FIELD, ReasonField, shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 
 import { typedJson } from "../forms/typed-json.ts";
-import { goTo } from "../frame/place.ts";
-import { errorText, useSession } from "../frame/session.ts";
-import { fieldOf } from "../parts/form-field.ts";
-import { shownCount } from "../parts/names.tsx";
-import { REASON_FIELD, ReasonField, withReason } from "../parts/reason-field.tsx";
+import { useSession, withReason } from "../frame/session.ts";
 import { Problem } from "../parts/use-work.tsx";
 
 export type Restart = {

@@ -1,11 +1,9 @@
 /** Lists that are often looked at: some that everyone has, and those that this browser keeps under a name. */
 import { OPEN_STATUSES } from "@holdfast/protocol";
+import { fieldOf, linkTo, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { linkTo } from "../frame/place.ts";
-import { fieldOf } from "../parts/form-field.ts";
-import { Name } from "../parts/names.tsx";
 import { writeListQuery, type ListQuery } from "./list-query.ts";
 
 type View = { readonly name: string; readonly query: Readonly<Record<string, string>> };

@@ -1,10 +1,10 @@
 /** What to do with the selected rows, from harmless to final. */
 import type { InvocationFilter, InvocationSummary } from "@holdfast/client";
+import { shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { OFFERS } from "../parts/bulk-offers.ts";
 import type { Bulk } from "../parts/bulk.tsx";
-import { shownCount } from "../parts/names.tsx";
 
 /** Ids, or all that match the filters of the list. */
 export type Selection = ReadonlySet<string> | "all";

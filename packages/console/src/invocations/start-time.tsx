@@ -1,12 +1,11 @@
 /** Moves the start of an invocation that has not begun. */
 import type { InvocationDetail } from "@holdfast/client";
 import { parseDuration, parseInstant, type Duration } from "@holdfast/protocol";
+import { errorText, fieldOf, shownMoment } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { errorText, useMay, useSession } from "../frame/session.ts";
-import { fieldOf } from "../parts/form-field.ts";
-import { shownMoment } from "../parts/shown-time.ts";
+import { useMay, useSession } from "../frame/session.ts";
 
 type StartTimeProps = { readonly detail: InvocationDetail; readonly onDone: () => void };
 

@@ -5,9 +5,9 @@ import { describe, test } from "node:test";
 
 import { service } from "@holdfast/sdk";
 
-import { IN_BROWSER } from "../testing/browser.ts";
+import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
+import { press } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
-import { press } from "../testing/tabs.ts";
 
 const STATEMENT = `${"ä ".repeat(50_000)}the last line`;
 const keys: string[] = [];

@@ -5,10 +5,10 @@ import { before, describe, test } from "node:test";
 import { handler, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { IN_BROWSER } from "../testing/browser.ts";
+import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
+import { heading, press } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
-import { heading, press } from "../testing/tabs.ts";
 
 const ODD = `${HOSTILE.slice(0, 200)},a=b`;
 const charged: string[] = [];

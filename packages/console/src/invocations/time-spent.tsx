@@ -1,10 +1,10 @@
 /** One bar for the whole time of an invocation. Its parts add up. */
 import type { InvocationDetail } from "@holdfast/client";
 import { TIME_WORDS, TIMED_ENTRIES_MAX, capitalized, timeSpent, type TimeKind } from "@holdfast/protocol";
+import { shownDuration } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { BarWithLegend } from "../parts/bar.tsx";
-import { shownDuration } from "../parts/shown-time.ts";
 import { useEntries } from "./use-entries.ts";
 
 const FILLS: Readonly<Record<TimeKind, string>> = {

@@ -1,16 +1,16 @@
 /** One job: how far it is, who ordered it, and a line for each invocation that was refused. */
 import type { BulkProgress } from "@holdfast/client";
 import { tagTexts } from "@holdfast/protocol";
+import { errorText, linkTo, Name, shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { Page, unanswered } from "../frame/page.tsx";
-import { linkTo } from "../frame/place.ts";
-import { errorText, useMay, useSession } from "../frame/session.ts";
+import { useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { BarWithLegend } from "../parts/bar.tsx";
 import { Facts, type Fact } from "../parts/facts.tsx";
-import { Moment, Name, shownCount } from "../parts/names.tsx";
+import { Moment } from "../parts/names.tsx";
 import { jobHeading, jobParts, jobSentence, whoOrdered } from "./job-words.ts";
 
 const EVERY_MS = 1_000;

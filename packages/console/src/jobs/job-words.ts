@@ -1,9 +1,9 @@
 /** What a job does and how far it is, in words. */
 import type { BulkProgress } from "@holdfast/client";
 import { actionInfo, counted } from "@holdfast/protocol";
+import { shownCount } from "@holdfast/ui";
 
 import type { BarPart } from "../parts/bar.tsx";
-import { shownCount } from "../parts/names.tsx";
 
 /** "Cancel 412 invocations" */
 export function jobHeading({ action, matched }: BulkProgress): string {

@@ -2,14 +2,14 @@
 
 import type { BulkProgress } from "@holdfast/client";
 import { counted } from "@holdfast/protocol";
+import { errorText, linkTo, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page } from "../frame/page.tsx";
-import { linkTo } from "../frame/place.ts";
-import { errorText, useSession } from "../frame/session.ts";
+import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { Bar } from "../parts/bar.tsx";
-import { Moment, Name } from "../parts/names.tsx";
+import { Moment } from "../parts/names.tsx";
 import { jobHeading, jobParts, jobSentence, whoOrdered } from "./job-words.ts";
 
 const EVERY_MS = 2_000;

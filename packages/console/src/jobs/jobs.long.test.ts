@@ -5,10 +5,10 @@ import { before, describe, test } from "node:test";
 import { connect } from "@holdfast/client";
 import { until } from "@holdfast/testkit";
 
-import { IN_BROWSER } from "../testing/browser.ts";
+import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
+import { heading, press } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness, TOKENS } from "../testing/console-harness.ts";
 import { HOSTILE, sampleServices } from "../testing/sample-services.ts";
-import { heading, press } from "../testing/tabs.ts";
 
 describe("jobs and who did what", IN_BROWSER, () => {
   const harness = new ConsoleHarness(sampleServices);

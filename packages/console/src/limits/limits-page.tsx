@@ -1,15 +1,14 @@
 /** How many invocations may run at once, and how fast: the rules, with how many run and wait under each. */
 import type { LimitRuleUse } from "@holdfast/client";
 import { counted, ruleText } from "@holdfast/protocol";
+import { linkTo, shownCount, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { Page, unanswered } from "../frame/page.tsx";
-import { linkTo } from "../frame/place.ts";
 import { useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { shownCount } from "../parts/names.tsx";
-import { StateMark, waitState } from "../parts/state-mark.tsx";
+import { waitState } from "../parts/invocation-state.ts";
 import { Problem, useWork } from "../parts/use-work.tsx";
 import { PauseForm } from "./pause-form.tsx";
 import { RuleForm } from "./rule-form.tsx";

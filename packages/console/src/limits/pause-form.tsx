@@ -1,10 +1,9 @@
 /** Pauses a service, handler, key or scope, with the reason that everything which waits then shows. */
 import { HANDLER_RULE } from "@holdfast/protocol";
+import { fieldOf } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { useSession } from "../frame/session.ts";
-import { fieldOf } from "../parts/form-field.ts";
-import { withReason } from "../parts/reason-field.tsx";
+import { useSession, withReason } from "../frame/session.ts";
 import { Problem, useWork } from "../parts/use-work.tsx";
 import { nameIn, NameFields } from "./rule-name.tsx";
 

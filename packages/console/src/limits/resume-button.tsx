@@ -1,10 +1,10 @@
 /** Ends a pause, wherever it is named. */
 import type { LimitRuleInfo } from "@holdfast/client";
 import { shownLine, shownPattern } from "@holdfast/protocol";
+import { Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { useMay, useSession } from "../frame/session.ts";
-import { Name } from "../parts/names.tsx";
 import { useWork } from "../parts/use-work.tsx";
 
 type ResumeProps = { readonly rule: LimitRuleInfo; readonly onDone: () => void };

@@ -1,11 +1,11 @@
 /** Sets or removes one rule, with the version that was read: nobody's change is lost. */
 import { HoldfastClientError, type LimitRuleInfo, type LimitRuleOptions } from "@holdfast/client";
 import { ruleText, shownPattern } from "@holdfast/protocol";
+import { fieldOf } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { useSession } from "../frame/session.ts";
-import { fieldOf } from "../parts/form-field.ts";
 import { Problem, useWork } from "../parts/use-work.tsx";
 import { nameIn, NameFields } from "./rule-name.tsx";
 

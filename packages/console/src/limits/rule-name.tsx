@@ -1,8 +1,7 @@
 /** The fields that say what a rule or a pause is for. */
 import { HANDLER_RULE } from "@holdfast/protocol";
+import { fieldOf } from "@holdfast/ui";
 import type { JSX } from "preact";
-
-import { fieldOf } from "../parts/form-field.ts";
 
 export function NameFields(): JSX.Element {
   return (

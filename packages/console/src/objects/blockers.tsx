@@ -1,11 +1,11 @@
 /** Who blocks whom: each waits for the next one, down to the real cause. A deadlock is a ring, which comes back to its first. */
 import type { BlockedBy, InvocationSummary } from "@holdfast/client";
+import { linkTo, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { linkTo } from "../frame/place.ts";
+import { stateOf } from "../parts/invocation-state.ts";
 import { Target } from "../parts/names.tsx";
 import { sentenceOf } from "../parts/sentence.ts";
-import { StateMark, stateOf } from "../parts/state-mark.tsx";
 
 export function Blockers({ by: { chain, circleFrom } }: { readonly by: BlockedBy }): JSX.Element {
   const isDeadlock = circleFrom !== undefined;

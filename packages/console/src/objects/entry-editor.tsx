@@ -1,11 +1,10 @@
 /** Changes one entry of a state. If somebody else has changed the state since it was read, both values are shown. */
 import { HoldfastClientError, type StateInfo } from "@holdfast/client";
+import { fieldOf, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { typedJson } from "../forms/typed-json.ts";
-import { fieldOf } from "../parts/form-field.ts";
-import { Name } from "../parts/names.tsx";
 import { StoredValue } from "../parts/stored-value.tsx";
 import { Problem, useWork } from "../parts/use-work.tsx";
 import { previewOf, textOf } from "./state-text.ts";

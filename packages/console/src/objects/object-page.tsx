@@ -1,16 +1,15 @@
 /** One key: who holds it and why it is not done, who waits for it, and its state. */
 import type { InvocationSummary, KeyQueue } from "@holdfast/client";
 import { counted, shownLine } from "@holdfast/protocol";
+import { linkTo, Name, shownCount, shownDuration, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page, unanswered } from "../frame/page.tsx";
-import { linkTo } from "../frame/place.ts";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { QueueHistory } from "../history/history-plots.tsx";
-import { Moment, Name, shownCount } from "../parts/names.tsx";
-import { shownDuration } from "../parts/shown-time.ts";
-import { StateMark, waitState } from "../parts/state-mark.tsx";
+import { waitState } from "../parts/invocation-state.ts";
+import { Moment } from "../parts/names.tsx";
 import { Blockers } from "./blockers.tsx";
 import { ObjectState, type ObjectAddress } from "./object-state.tsx";
 

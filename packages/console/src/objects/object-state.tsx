@@ -1,10 +1,10 @@
 /** The state of a key. Each entry is changed with the version that was read, so that nobody's change is lost. */
+import { errorText, shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { errorText, useMay, useSession } from "../frame/session.ts";
+import { useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { shownCount } from "../parts/names.tsx";
 import { StoredValue } from "../parts/stored-value.tsx";
 import { EntryEditor } from "./entry-editor.tsx";
 import { LENGTH_MAX, previewOf, textOf } from "./state-text.ts";

@@ -2,16 +2,23 @@
 
 import type { ObjectInfo } from "@holdfast/client";
 import { counted } from "@holdfast/protocol";
+import {
+  errorText,
+  linkTo,
+  Name,
+  queryText,
+  shownCount,
+  shownDuration,
+  StateMark,
+  type Place,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
 import { Page } from "../frame/page.tsx";
-import { linkTo, queryText, type Place } from "../frame/place.ts";
-import { errorText, useSession } from "../frame/session.ts";
+import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { Name, shownCount } from "../parts/names.tsx";
-import { shownDuration } from "../parts/shown-time.ts";
-import { StateMark, waitState } from "../parts/state-mark.tsx";
+import { waitState } from "../parts/invocation-state.ts";
 import { Problem } from "../parts/use-work.tsx";
 
 const PATH = ["objects"];

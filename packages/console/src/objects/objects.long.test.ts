@@ -8,11 +8,11 @@ import { object, service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 import * as restate from "@restatedev/restate-sdk";
 
-import { IN_BROWSER } from "../testing/browser.ts";
+import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
+import { heading, press } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { failedCommands } from "../testing/same-outside.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
-import { heading, press } from "../testing/tabs.ts";
 
 const LARGE = 10_000_000;
 

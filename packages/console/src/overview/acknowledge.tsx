@@ -1,11 +1,10 @@
 /** Acknowledges an open incident with an optional note, or removes the acknowledgement. */
 import { acknowledgementText, REASON_LENGTH_MAX, withClockTimes, type Incident } from "@holdfast/protocol";
+import { fieldOf, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { useMay, useSession } from "../frame/session.ts";
-import { fieldOf } from "../parts/form-field.ts";
-import { Name } from "../parts/names.tsx";
 import { Problem, useWork } from "../parts/use-work.tsx";
 
 type Props = { readonly incident: Incident; readonly onChange: () => void };

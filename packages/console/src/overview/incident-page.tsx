@@ -1,9 +1,9 @@
 /** The page that an alert links to. It remains available after the incident is resolved. */
 import { closureText, incidentTimes, type Incident } from "@holdfast/protocol";
+import { linkTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page, unanswered } from "../frame/page.tsx";
-import { linkTo } from "../frame/place.ts";
 import { useBulk } from "../parts/bulk.tsx";
 import { IncidentFacts, Said } from "./incident.tsx";
 import { useIncidents } from "./use-incidents.ts";

@@ -6,14 +6,11 @@ import {
   type Incident,
   type IncidentAction,
 } from "@holdfast/protocol";
+import { CopyButton, linkTo, Name, shownCount, StateMark, type State } from "@holdfast/ui";
 import { Fragment, type JSX } from "preact";
 
-import { linkTo } from "../frame/place.ts";
 import { CANCEL, RESUME, TO_NEWEST, TRY_NOW } from "../parts/bulk-offers.ts";
 import type { Bulk } from "../parts/bulk.tsx";
-import { CopyButton } from "../parts/copy-button.tsx";
-import { Name, shownCount } from "../parts/names.tsx";
-import { StateMark, type State } from "../parts/state-mark.tsx";
 import { PauseButton, RollBackButton } from "../services/ways-out.tsx";
 import { Acknowledgement } from "./acknowledge.tsx";
 

@@ -5,8 +5,8 @@ import { test } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
+import { IN_BROWSER, launch } from "../../../ui/src/testing/browser.ts";
 import { badMorning } from "../testing/bad-morning.ts";
-import { IN_BROWSER, launch } from "../testing/browser.ts";
 
 test(
   "the bad morning has five incidents and a poisoned order; five are sent, and one pages",

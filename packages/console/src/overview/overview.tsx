@@ -1,14 +1,13 @@
 /** The incidents, worst first. Below them: low-priority and resolved incidents, and what open invocations are waiting for. */
 import { OPEN_STATUSES, type Incident, type WaitReason } from "@holdfast/protocol";
+import { errorText, linkTo, shownCount, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page, unanswered } from "../frame/page.tsx";
-import { linkTo } from "../frame/place.ts";
-import { errorText, useSession } from "../frame/session.ts";
+import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { useBulk } from "../parts/bulk.tsx";
-import { shownCount } from "../parts/names.tsx";
-import { StateMark, waitState } from "../parts/state-mark.tsx";
+import { waitState } from "../parts/invocation-state.ts";
 import { IncidentCard, IncidentLine, Said } from "./incident.tsx";
 import { useIncidents } from "./use-incidents.ts";
 

@@ -1,7 +1,6 @@
 /** One bar for a whole, and its legend. The parts add up. */
+import { shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
-
-import { shownCount } from "./names.tsx";
 
 /** `fill`: one of those in `bar.css`. */
 export type BarPart = { readonly title: string; readonly fill: string; readonly amount: number };

@@ -1,15 +1,12 @@
 /** Acts on many invocations: the server counts first, then someone decides, then there is progress. The server goes on without the page. */
 import type { BulkProgress, BulkRequest, InvocationFilter } from "@holdfast/client";
 import { counted, parseDuration } from "@holdfast/protocol";
+import { errorText, fieldOf, linkTo, Name, REASON_FIELD, ReasonField, shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useRef, useState } from "preact/hooks";
 
-import { linkTo } from "../frame/place.ts";
-import { errorText, useMay, useSession } from "../frame/session.ts";
+import { useMay, useSession, withReason } from "../frame/session.ts";
 import { requestFor, type BulkOffer } from "./bulk-offers.ts";
-import { fieldOf } from "./form-field.ts";
-import { Name, shownCount } from "./names.tsx";
-import { REASON_FIELD, ReasonField, withReason } from "./reason-field.tsx";
 import { EditForm, StepCounts, type RestartEdit } from "./restart-edit.tsx";
 
 const REFUSALS_SHOWN = 10;

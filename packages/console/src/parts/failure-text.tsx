@@ -1,9 +1,8 @@
 /** A failure with what helps to mend it. */
 import type { FailureInfo } from "@holdfast/protocol";
 import { shownLines } from "@holdfast/protocol";
+import { StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
-
-import { StateMark } from "./state-mark.tsx";
 
 export function FailureText({ failure }: { readonly failure: FailureInfo }): JSX.Element {
   const { message, errorCode, code, hint, stacktrace } = failure;

@@ -1,17 +1,10 @@
 /** Names, ids and times. A name is the user's text: it may hold markup, another writing direction and control characters. */
 import type { InvocationSummary } from "@holdfast/client";
-import { shownLine } from "@holdfast/protocol";
+import { Name, shownMoment } from "@holdfast/ui";
 import type { JSX } from "preact";
-
-import { shownMoment } from "./shown-time.ts";
 
 const PREFIX = "inv_";
 const ID_LENGTH = PREFIX.length + 6;
-
-/** Keeps its own writing direction to itself. */
-export function Name({ children }: { readonly children: string }): JSX.Element {
-  return <bdi>{shownLine(children)}</bdi>;
-}
 
 /** The target of an invocation: `deploy/shop@42/run`. */
 export function Target({
@@ -55,9 +48,4 @@ export function Moment({ at, now }: { readonly at: string; readonly now: number 
       {shownMoment(Date.parse(at), now)}
     </time>
   );
-}
-
-/** 1,048,213. */
-export function shownCount(count: number): string {
-  return count.toLocaleString("en-US");
 }

@@ -1,9 +1,8 @@
 /** Values over time. It knows nothing of what they mean. Pointing at it, or the arrow keys, read one interval. */
 import { shownLine } from "@holdfast/protocol";
+import { shownMoment } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
-
-import { shownMoment } from "./shown-time.ts";
 
 export type PlotLine = {
   readonly name: string;

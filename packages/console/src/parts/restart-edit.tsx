@@ -1,13 +1,11 @@
 /** What an operator changes for many restarts, and what they would then keep and do again. */
 import type { BulkRequest } from "@holdfast/client";
 import type { RestartStepCount } from "@holdfast/protocol";
+import { errorText, fieldOf, Name, shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { typedJson } from "../forms/typed-json.ts";
-import { errorText } from "../frame/session.ts";
-import { fieldOf } from "./form-field.ts";
-import { Name, shownCount } from "./names.tsx";
 import { Problem } from "./use-work.tsx";
 
 export type RestartEdit = Pick<BulkRequest, "patch" | "result">;

@@ -1,9 +1,7 @@
 /** Tags of invocations, each as a link to the list of all that have it. */
 import { formatTagFilter, type Tags, type TagValues } from "@holdfast/protocol";
+import { linkTo, Name, shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
-
-import { linkTo } from "../frame/place.ts";
-import { Name, shownCount } from "./names.tsx";
 
 type TagLinkProps = {
   readonly name: string;

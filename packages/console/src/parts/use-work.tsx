@@ -1,10 +1,8 @@
 /** Work that begins with a press. Until it is done, its buttons are off; what went wrong is said. */
 import { shownLine } from "@holdfast/protocol";
+import { errorText, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-
-import { errorText } from "../frame/session.ts";
-import { StateMark } from "./state-mark.tsx";
 
 type Work = {
   readonly isBusy: boolean;

@@ -1,10 +1,10 @@
 /** What became of a due time, as a mark and in words. */
 import type { ScheduleTime } from "@holdfast/client";
 import { scheduleOutcomeText } from "@holdfast/protocol";
+import { Name, StateMark, type State } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Name } from "../parts/names.tsx";
-import { DONE, FAILED, RUNS, StateMark, waitState, type State } from "../parts/state-mark.tsx";
+import { DONE, FAILED, RUNS, waitState } from "../parts/invocation-state.ts";
 
 export function Outcome({ time }: { readonly time: ScheduleTime }): JSX.Element {
   return (

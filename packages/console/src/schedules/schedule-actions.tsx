@@ -1,15 +1,11 @@
 /** What an operator can do with one schedule. */
 import type { ScheduleInfo } from "@holdfast/client";
 import { counted, scheduleOutcomeText } from "@holdfast/protocol";
+import { fieldOf, goTo, Question, shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { goTo } from "../frame/place.ts";
-import { useSession } from "../frame/session.ts";
-import { fieldOf } from "../parts/form-field.ts";
-import { shownCount } from "../parts/names.tsx";
-import { Question } from "../parts/question.tsx";
-import { withReason } from "../parts/reason-field.tsx";
+import { useSession, withReason } from "../frame/session.ts";
 import { Problem, useWork } from "../parts/use-work.tsx";
 
 type ActionsProps = { readonly info: ScheduleInfo; readonly onDone: () => void };

@@ -1,13 +1,12 @@
 /** Creates a schedule, or shows when it would run. */
 import type { ScheduleInfo, ScheduleOptions } from "@holdfast/client";
 import { decodeValue, OVERLAPS } from "@holdfast/protocol";
+import { fieldOf, goTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { goTo } from "../frame/place.ts";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { fieldOf } from "../parts/form-field.ts";
 import { Problem, useWork } from "../parts/use-work.tsx";
 import { NextTimes } from "./next-times.tsx";
 import { ScheduleWarnings } from "./schedule-warnings.tsx";

@@ -1,14 +1,14 @@
 /** One schedule: its settings, its next times, and what became of the past ones. */
 import type { ScheduleInfo, ScheduleTime } from "@holdfast/client";
 import { scheduleTargetText, scheduleTimingText } from "@holdfast/protocol";
+import { linkTo, Name, shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page, unanswered } from "../frame/page.tsx";
-import { linkTo } from "../frame/place.ts";
 import { useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { Facts, type Fact } from "../parts/facts.tsx";
-import { Moment, Name, shownCount } from "../parts/names.tsx";
+import { Moment } from "../parts/names.tsx";
 import { NextTimes } from "./next-times.tsx";
 import { Outcome } from "./outcome.tsx";
 import { ScheduleActions } from "./schedule-actions.tsx";

@@ -1,6 +1,5 @@
+import { StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
-
-import { StateMark } from "../parts/state-mark.tsx";
 
 export function ScheduleWarnings({
   warnings = [],

@@ -1,16 +1,14 @@
 /** All schedules, each with its next time and its last outcome. */
 import type { ScheduleInfo } from "@holdfast/client";
 import { scheduleStatusText, scheduleTargetText, scheduleTimingText } from "@holdfast/protocol";
+import { fieldOf, goTo, linkTo, Name, queryText, shownCount, StateMark, type Place } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { Page, unanswered } from "../frame/page.tsx";
-import { goTo, linkTo, queryText, type Place } from "../frame/place.ts";
 import { useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { fieldOf } from "../parts/form-field.ts";
-import { Moment, Name, shownCount } from "../parts/names.tsx";
-import { StateMark } from "../parts/state-mark.tsx";
+import { Moment } from "../parts/names.tsx";
 import { Outcome } from "./outcome.tsx";
 import { ScheduleForm } from "./schedule-form.tsx";
 

@@ -5,10 +5,10 @@ import { describe, test } from "node:test";
 import { handler, service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { IN_BROWSER } from "../testing/browser.ts";
+import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
+import { heading, press } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
-import { heading, press } from "../testing/tabs.ts";
 
 const reports = service("reports", {
   nightly: handler({ schedule: { cron: "0 2 * * *", zone: "Europe/Berlin" } }, async (_ctx, input) => input),

@@ -6,17 +6,16 @@ import {
   type HandlerInfo,
   type ServiceInfo,
 } from "@holdfast/protocol";
+import { errorText, fieldOf, linkTo, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useId, useState } from "preact/hooks";
 
 import { useValueForm } from "../forms/value-form.tsx";
-import { linkTo } from "../frame/place.ts";
-import { errorText, useMay, useSession } from "../frame/session.ts";
+import { useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { FailureText } from "../parts/failure-text.tsx";
-import { fieldOf } from "../parts/form-field.ts";
+import { stateOf } from "../parts/invocation-state.ts";
 import { sentenceOf } from "../parts/sentence.ts";
-import { StateMark, stateOf } from "../parts/state-mark.tsx";
 import { StoredValue } from "../parts/stored-value.tsx";
 import { Problem } from "../parts/use-work.tsx";
 

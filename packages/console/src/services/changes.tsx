@@ -1,8 +1,7 @@
 import { checkHeadline, checkNotes } from "@holdfast/protocol";
+import { Name, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Name } from "../parts/names.tsx";
-import { StateMark } from "../parts/state-mark.tsx";
 import { ScheduleWarnings } from "../schedules/schedule-warnings.tsx";
 import { CheckGroups, ScheduleFindings } from "./check-groups.tsx";
 import type { Trial } from "./trial.ts";

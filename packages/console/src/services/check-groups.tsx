@@ -1,10 +1,7 @@
 /** The invocations and schedules that are not known to be compatible with some code. */
 import { checkSentence, scheduleSentence, type CheckGroup, type CheckReport } from "@holdfast/protocol";
+import { linkTo, Name, shownCount, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
-
-import { linkTo } from "../frame/place.ts";
-import { Name, shownCount } from "../parts/names.tsx";
-import { StateMark } from "../parts/state-mark.tsx";
 
 const GROUPS_SHOWN = 20;
 const VALUES_SHOWN = 10;

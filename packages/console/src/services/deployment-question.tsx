@@ -1,10 +1,9 @@
 /** What is asked before something is done with a deployment. */
 import type { AdminClient, DeploymentInfo } from "@holdfast/client";
+import { fieldOf, REASON_FIELD, ReasonField } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 
-import { useMay, useSession } from "../frame/session.ts";
-import { fieldOf } from "../parts/form-field.ts";
-import { REASON_FIELD, ReasonField, withReason } from "../parts/reason-field.tsx";
+import { useMay, useSession, withReason } from "../frame/session.ts";
 
 export type Question = { readonly kind: "remove"; readonly losses: string } | { readonly kind: "move" };
 

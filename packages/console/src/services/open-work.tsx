@@ -1,13 +1,12 @@
 /** What open invocations need of the code: a version that nobody serves, and names of `ctx.since`. */
 import type { SinceName } from "@holdfast/client";
 import { sinceVerdict, unservedHeadline } from "@holdfast/protocol";
+import { linkTo, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { linkTo } from "../frame/place.ts";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { Name } from "../parts/names.tsx";
 import { Problem, useWork } from "../parts/use-work.tsx";
 import { CheckGroups } from "./check-groups.tsx";
 

@@ -1,9 +1,9 @@
 /** Registers the services at an address, after it has said what that changes. */
+import { fieldOf } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { useMay, useSession } from "../frame/session.ts";
-import { fieldOf } from "../parts/form-field.ts";
 import { Problem, useWork } from "../parts/use-work.tsx";
 import { Changes } from "./changes.tsx";
 import { tryRegistration, type Trial } from "./trial.ts";

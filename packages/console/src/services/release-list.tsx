@@ -1,12 +1,10 @@
 /** The release history of a service, with the health of each release and a rollback to those that are still registered. */
 import type { ReleaseCause, ReleaseHealth, ReleaseInfo } from "@holdfast/protocol";
+import { Name, shownMoment, StateMark, type State } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { Name } from "../parts/names.tsx";
-import { shownMoment } from "../parts/shown-time.ts";
-import { StateMark, type State } from "../parts/state-mark.tsx";
 import { RollBackButton } from "./ways-out.tsx";
 
 const EVERY_MS = 5_000;

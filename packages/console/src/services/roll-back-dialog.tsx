@@ -8,16 +8,13 @@ import {
   shownLine,
   uncheckable,
 } from "@holdfast/protocol";
+import { errorText, fieldOf, REASON_FIELD, ReasonField, shownCount, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { errorText, useSession } from "../frame/session.ts";
+import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { ResumeButton } from "../limits/resume-button.tsx";
-import { fieldOf } from "../parts/form-field.ts";
-import { shownCount } from "../parts/names.tsx";
-import { REASON_FIELD, ReasonField } from "../parts/reason-field.tsx";
-import { StateMark } from "../parts/state-mark.tsx";
 import { Problem, useWork } from "../parts/use-work.tsx";
 import { CheckGroups } from "./check-groups.tsx";
 

@@ -7,16 +7,15 @@ import {
   type HandlerInfo,
   type ServiceInfo,
 } from "@holdfast/protocol";
+import { linkTo, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { Page, unanswered } from "../frame/page.tsx";
-import { linkTo } from "../frame/place.ts";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { ServiceHistory } from "../history/history-plots.tsx";
 import { Facts, type Fact } from "../parts/facts.tsx";
-import { Name } from "../parts/names.tsx";
 import { CallForm } from "./call-form.tsx";
 import { ReleaseList } from "./release-list.tsx";
 import { PauseButton, RollBackButton } from "./ways-out.tsx";

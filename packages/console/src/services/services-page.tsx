@@ -2,15 +2,15 @@
 
 import type { AdminClient, DeploymentInfo, ServiceInfo } from "@holdfast/client";
 import { OPEN_STATUSES, counted } from "@holdfast/protocol";
+import { linkTo, Name, shownCount, StateMark, type State } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { Page, unanswered } from "../frame/page.tsx";
-import { linkTo } from "../frame/place.ts";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { Moment, Name, shownCount } from "../parts/names.tsx";
-import { DONE, StateMark, waitState, type State } from "../parts/state-mark.tsx";
+import { DONE, waitState } from "../parts/invocation-state.ts";
+import { Moment } from "../parts/names.tsx";
 import { DeploymentActions } from "./deployment-actions.tsx";
 import { SinceNames, Unserved } from "./open-work.tsx";
 import { RegisterForm } from "./register-form.tsx";

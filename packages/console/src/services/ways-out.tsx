@@ -2,12 +2,12 @@
  * The buttons for a roll back and a pause, for any page. Their dialog belongs to the frame, because what they mend, and the button with
  * it, may leave the page while the dialog still says what was done.
  */
+import { Name } from "@holdfast/ui";
 import { createContext, type ComponentChildren, type JSX } from "preact";
 import { useContext, useEffect, useRef, useState } from "preact/hooks";
 
 import { useMay } from "../frame/session.ts";
 import { PauseForm } from "../limits/pause-form.tsx";
-import { Name } from "../parts/names.tsx";
 import { RollBackDialog, type RollBackAsked } from "./roll-back-dialog.tsx";
 
 /** "billing", "billing/charge" or "cart/ada/*". */

@@ -1,10 +1,9 @@
 /** The answer to a query. Only the rows in sight are in the page, so it stays quick with a hundred thousand. */
 import type { QueryResponse } from "@holdfast/client";
 import { queryText, shownLine } from "@holdfast/protocol";
+import { linkTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-
-import { linkTo } from "../frame/place.ts";
 
 const ROW_PX = 30;
 /** Rows above and below those in sight. */

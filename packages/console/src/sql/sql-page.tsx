@@ -1,12 +1,12 @@
 /** One SELECT over everything that the engine knows: a field, what can be asked for, and the answer as a table. */
 import type { AdminClient, QueryResponse } from "@holdfast/client";
 import { counted, csvOf, QUERY_EXAMPLES, rowsAsObjects, shownLines } from "@holdfast/protocol";
+import { errorText, goTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 
 import { Page } from "../frame/page.tsx";
-import { goTo } from "../frame/place.ts";
-import { errorText, useSession } from "../frame/session.ts";
+import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { Problem } from "../parts/use-work.tsx";
 import type { Schema } from "./completion.ts";

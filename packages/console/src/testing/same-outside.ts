@@ -3,8 +3,8 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 
+import { heading } from "../../../ui/src/testing/tabs.ts";
 import { TOKEN, type ConsoleHarness } from "./console-harness.ts";
-import { heading } from "./tabs.ts";
 
 const PROGRAM = join(import.meta.dirname, "../../../cli/bin/holdfast.mjs");
 const SHELL = `holdfast() { "${process.execPath}" "${PROGRAM}" "$@"; }; curl() { command curl --fail-with-body --silent --show-error "$@"; }; `;

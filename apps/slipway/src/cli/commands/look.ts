@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 
-import { shellWord } from "@holdfast/protocol";
+import { shellWord } from "@holdfast/ui/text";
 import type { Command } from "commander";
 
 import { shownLine } from "../../builders/build-log.ts";

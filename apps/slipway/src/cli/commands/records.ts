@@ -1,4 +1,4 @@
-import { shownLine } from "@holdfast/protocol";
+import { shownLine } from "@holdfast/ui/text";
 import type { Command } from "commander";
 
 import { labelsOf, workerLog } from "../../model/workers.ts";

@@ -1,7 +1,8 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 
-import { closestName, shellWord } from "@holdfast/protocol";
+import { closestName } from "@holdfast/protocol";
+import { shellWord } from "@holdfast/ui/text";
 import type { Command } from "commander";
 
 import { refuseHalfRestored } from "../../platform/backup/marks.ts";

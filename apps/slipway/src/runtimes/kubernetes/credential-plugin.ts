@@ -3,7 +3,7 @@
 import { execFile } from "node:child_process";
 import { basename, resolve } from "node:path";
 
-import { inOneLine } from "@holdfast/protocol";
+import { inOneLine } from "@holdfast/ui/text";
 import { z } from "zod";
 
 import type { Environment } from "../../network/proxy-choice.ts";

@@ -1,6 +1,6 @@
 /** A patch may use an object of the namespace only if the cluster's administrator has granted it to the project. */
 
-import { shellWord } from "@holdfast/protocol";
+import { shellWord } from "@holdfast/ui/text";
 
 import { PATCH_FILE } from "../../model/cluster-patch.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";

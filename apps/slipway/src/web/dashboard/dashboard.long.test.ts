@@ -5,8 +5,8 @@ import { after, before, describe, test } from "node:test";
 import { TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { IN_BROWSER } from "../../../../../packages/console/src/testing/browser.ts";
-import { heading } from "../../../../../packages/console/src/testing/tabs.ts";
+import { IN_BROWSER } from "../../../../../packages/ui/src/testing/browser.ts";
+import { heading } from "../../../../../packages/ui/src/testing/tabs.ts";
 import { SlipwayClient } from "../api/client.ts";
 import { DashboardHarness } from "./testing/dashboard-harness.ts";
 

@@ -1,5 +1,5 @@
 /** What people did, newest first. */
-import { errorText, linkTo, Name, shownMoment, type Place } from "@holdfast/console";
+import { errorText, linkTo, Name, shownMoment, type Place } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page } from "../frame/page.tsx";

@@ -1,5 +1,5 @@
 /** Deletes a project, some days later: what goes, and its name as the key. */
-import { errorText, Name, Question } from "@holdfast/console";
+import { errorText, Name, Question } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 

@@ -1,5 +1,5 @@
 /** A project that is to be deleted: until when, and the way back. */
-import { errorText, linkTo, Name, StateMark } from "@holdfast/console";
+import { errorText, linkTo, Name, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { ProjectView } from "../../../operations/views.ts";

@@ -1,5 +1,5 @@
 /** What would change for visitors if this version went live. */
-import { Name } from "@holdfast/console";
+import { Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { Difference } from "../../../model/differences.ts";

@@ -1,5 +1,5 @@
 /** What can be done with a deployment at this moment. Each button says what it does. */
-import { goTo } from "@holdfast/console";
+import { goTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 

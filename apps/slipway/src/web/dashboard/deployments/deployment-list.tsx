@@ -1,5 +1,5 @@
 /** Deployments as rows, newest first. */
-import { linkTo, Name, StateMark } from "@holdfast/console";
+import { linkTo, Name, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { DeploymentView } from "../../../operations/views.ts";

@@ -1,6 +1,6 @@
 /** One deployment: what it does or why it ended, what can be done, its steps, its instances and its log. */
-import { errorText, linkTo, Name, StateMark, type Place } from "@holdfast/console";
-import { shownLines } from "@holdfast/protocol";
+import { errorText, linkTo, Name, StateMark, type Place } from "@holdfast/ui";
+import { shownLines } from "@holdfast/ui/text";
 import type { JSX } from "preact";
 
 import { labelsOf, workerLog } from "../../../model/workers.ts";

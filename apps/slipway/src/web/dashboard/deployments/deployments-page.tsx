@@ -1,5 +1,5 @@
 /** The deployments of all projects, newest first. The address has the filter. */
-import { errorText, goTo, linkTo, type Place } from "@holdfast/console";
+import { errorText, goTo, linkTo, type Place } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { UNDER_WAY, type DeploymentStatus } from "../../../model/deployment-status.ts";

@@ -1,5 +1,5 @@
 /** What runs of a deployment, by region, and its workers. */
-import { Name, StateMark, type State } from "@holdfast/console";
+import { Name, StateMark, type State } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { InstanceStatus } from "../../../model/interfaces/region.ts";

@@ -1,6 +1,6 @@
 /** The log of the build, of the instances in one region, or of a worker: live, searchable, with a way to the first error. */
-import { errorText, Name, shownCount } from "@holdfast/console";
-import { shownLine } from "@holdfast/protocol";
+import { errorText, Name, shownCount } from "@holdfast/ui";
+import { shownLine } from "@holdfast/ui/text";
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 

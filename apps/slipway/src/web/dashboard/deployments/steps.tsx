@@ -1,5 +1,5 @@
 /** The steps of a deployment with every attempt, and those that are still to come. */
-import { Name, StateMark, type State } from "@holdfast/console";
+import { Name, StateMark, type State } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { DeploymentDetail, StepView } from "../../../operations/views.ts";

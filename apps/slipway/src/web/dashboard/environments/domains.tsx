@@ -1,5 +1,5 @@
 /** The host names of an environment that are the user's own, with their certificates. */
-import { errorText, fieldOf, Name, Question, StateMark } from "@holdfast/console";
+import { errorText, fieldOf, Name, Question, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 

@@ -1,5 +1,5 @@
 /** What can be done with an environment as a whole. */
-import { goTo, Question } from "@holdfast/console";
+import { goTo, Question } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 

@@ -1,5 +1,5 @@
 /** One environment of a project: where it is, what is live, what can be done, and its settings. */
-import { errorText, linkTo, Name, StateMark } from "@holdfast/console";
+import { errorText, linkTo, Name, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { PRODUCTION } from "../../../model/production.ts";

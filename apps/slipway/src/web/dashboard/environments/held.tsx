@@ -1,5 +1,5 @@
 /** After a roll back: why deployments do not go live by themselves, and the way out. */
-import { Name, StateMark } from "@holdfast/console";
+import { Name, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { EnvironmentView } from "../../../operations/views.ts";

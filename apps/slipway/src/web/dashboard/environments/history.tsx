@@ -1,5 +1,5 @@
 /** Who led the visitors of an environment where, when and why. */
-import { errorText, linkTo, Name } from "@holdfast/console";
+import { errorText, linkTo, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { didWords } from "../audit/deed-words.ts";

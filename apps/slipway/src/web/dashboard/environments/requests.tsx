@@ -1,5 +1,5 @@
 /** The rollbacks, promotions and restarts in flight, each with a button that cancels it. */
-import { linkTo, Name } from "@holdfast/console";
+import { linkTo, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { RequestView } from "../../../operations/request-views.ts";

@@ -1,5 +1,5 @@
 /** Before visitors are led to another version: which host names that changes, from what to what. */
-import { Question, shownMoment } from "@holdfast/console";
+import { Question, shownMoment } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 

@@ -1,5 +1,5 @@
 /** The variables of an environment. Values of secrets can be set, and never read. */
-import { errorText, fieldOf, Name } from "@holdfast/console";
+import { errorText, fieldOf, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 

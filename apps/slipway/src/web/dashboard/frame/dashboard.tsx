@@ -9,7 +9,7 @@ import {
   StateMark,
   usePlace,
   type Place,
-} from "@holdfast/console";
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useMemo, useReducer, useState } from "preact/hooks";
 
@@ -18,17 +18,14 @@ import { connectTo, isUnauthorized } from "./connection.ts";
 import { Deeds } from "./deeds.ts";
 import { Live } from "./live.ts";
 import { PAGES } from "./pages.tsx";
-import { SessionProvider, useSession, type Session } from "./session.ts";
-
-/** A tab keeps it until it is closed. Unlike a cookie it is sent nowhere by itself. */
-const STORED_AS = "slipway.token";
+import { SessionProvider, storedToken, storeToken, useSession, type Session } from "./session.ts";
 
 export function Dashboard(): JSX.Element {
-  const [token, setToken] = useState(() => sessionStorage.getItem(STORED_AS) ?? undefined);
+  const [token, setToken] = useState(storedToken);
   const [isRefused, setIsRefused] = useState(false);
   const session = useMemo(() => {
     const end = (): void => {
-      sessionStorage.removeItem(STORED_AS);
+      storeToken(undefined);
       setIsRefused(true);
     };
     return openSession(token, end);
@@ -36,7 +33,7 @@ export function Dashboard(): JSX.Element {
   useEffect(() => (isRefused ? undefined : session.live.start()), [session, isRefused]);
   if (isRefused) {
     const enter = (given: string): void => {
-      sessionStorage.setItem(STORED_AS, given);
+      storeToken(given);
       setToken(given);
       setIsRefused(false);
     };

@@ -1,5 +1,5 @@
 /** A page of the dashboard. */
-import { Sheet } from "@holdfast/console";
+import { Sheet } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 
 type PageProps = {

@@ -1,5 +1,5 @@
 /** The pages of the dashboard. */
-import type { Place } from "@holdfast/console";
+import type { Place } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { PRODUCTION } from "../../../model/production.ts";

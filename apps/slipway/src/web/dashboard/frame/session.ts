@@ -1,6 +1,6 @@
 /** What all parts of the page share: the connection to Slipway, its last answers, and what is being done. */
-import { createContext } from "preact";
-import { useContext, useEffect, useReducer, useRef } from "preact/hooks";
+import { defineSession } from "@holdfast/ui";
+import { useEffect, useReducer, useRef } from "preact/hooks";
 
 import type { DeploymentView } from "../../../operations/views.ts";
 import type { SlipwayClient } from "../../api/client.ts";
@@ -18,14 +18,8 @@ export type Session = {
   readonly end: () => void;
 };
 
-const context = createContext<Session | undefined>(undefined);
-export const SessionProvider = context.Provider;
-
-export function useSession(): Session {
-  const session = useContext(context);
-  if (session === undefined) throw new Error("There is no session around this part of the page");
-  return session;
-}
+export const { SessionProvider, useSession, storedToken, storeToken } =
+  defineSession<Session>("slipway.token");
 
 /**
  * @param key What is asked. The same key is the same answer, on every page.

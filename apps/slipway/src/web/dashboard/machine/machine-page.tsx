@@ -1,5 +1,5 @@
 /** The machine that Slipway runs on: what runs where, and how much room is left. */
-import { errorText, Name, shownCount, StateMark } from "@holdfast/console";
+import { errorText, Name, shownCount, StateMark } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 
 import type { MachineView } from "../../../operations/machine.ts";

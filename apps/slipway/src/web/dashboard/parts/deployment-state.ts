@@ -1,5 +1,5 @@
 /** What a deployment is doing, as a mark and in words. */
-import type { State } from "@holdfast/console";
+import type { State } from "@holdfast/ui";
 
 import { UNDER_WAY, type DeploymentStatus } from "../../../model/deployment-status.ts";
 import { troubleWords } from "../../../model/instance-trouble.ts";

@@ -1,5 +1,5 @@
 /** What has been pressed: that it is under way, or why it failed. */
-import { errorText, Name, StateMark } from "@holdfast/console";
+import { errorText, Name, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { Deed } from "../frame/deeds.ts";

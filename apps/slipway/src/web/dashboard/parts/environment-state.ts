@@ -1,5 +1,5 @@
 /** What visitors of an environment find, as a mark and in words. */
-import type { State } from "@holdfast/console";
+import type { State } from "@holdfast/ui";
 
 import { troubleWords } from "../../../model/instance-trouble.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";

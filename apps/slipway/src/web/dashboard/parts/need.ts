@@ -1,5 +1,5 @@
 /** What of an environment needs somebody, as a mark and a sentence. The most urgent comes first. */
-import type { State } from "@holdfast/console";
+import type { State } from "@holdfast/ui";
 
 import { troubleWords } from "../../../model/instance-trouble.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";

@@ -1,4 +1,4 @@
-import { Name } from "@holdfast/console";
+import { Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { PRODUCTION } from "../../../model/production.ts";

@@ -1,5 +1,5 @@
 /** Where a deployment comes from. */
-import { linkTo, Name } from "@holdfast/console";
+import { linkTo, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { DeploymentSource } from "../../../model/deployment-source.ts";

@@ -1,5 +1,5 @@
 /** Moments and durations, with the exact time for whoever points at them. */
-import { shownDuration, shownMoment } from "@holdfast/console";
+import { shownDuration, shownMoment } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { useNow } from "../frame/use-now.ts";

@@ -1,5 +1,5 @@
 /** Deploys a folder of the machine that Slipway runs on. */
-import { fieldOf, goTo } from "@holdfast/console";
+import { fieldOf, goTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { useDeed } from "../frame/session.ts";

@@ -1,5 +1,5 @@
 /** All projects, those that need somebody first. */
-import { errorText, linkTo, Name, StateMark } from "@holdfast/console";
+import { errorText, linkTo, Name, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { PRODUCTION } from "../../../model/production.ts";

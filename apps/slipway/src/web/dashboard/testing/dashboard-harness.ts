@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { freePort, TemporaryDirectory } from "@holdfast/testkit";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
 
-import { launch } from "../../../../../../packages/console/src/testing/browser.ts";
-import { findHardToUse, openTab } from "../../../../../../packages/console/src/testing/tabs.ts";
+import { launch } from "../../../../../../packages/ui/src/testing/browser.ts";
+import { findHardToUse, openTab } from "../../../../../../packages/ui/src/testing/tabs.ts";
 import { World } from "../../../testing/world.ts";
 import { ApiServer } from "../../api/api-server.ts";
 import { productOf } from "../../api/testing/api-harness.ts";

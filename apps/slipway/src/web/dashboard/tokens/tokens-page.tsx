@@ -1,5 +1,5 @@
 /** Tokens, with which people and programs on other machines use this Slipway. */
-import { CopyButton, errorText, fieldOf, Name, Question } from "@holdfast/console";
+import { CopyButton, errorText, fieldOf, Name, Question } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 

@@ -1,5 +1,4 @@
 /** Asks why, in dialogs and forms that change something. The server keeps it with the name of the token. */
-import type { AdminClient } from "@holdfast/client";
 import type { JSX } from "preact";
 
 export const REASON_FIELD = "why";
@@ -11,9 +10,4 @@ export function ReasonField({ isRequired = false }: { readonly isRequired?: bool
       <input name={REASON_FIELD} required={isRequired} autocomplete="off" />
     </label>
   );
-}
-
-/** The client for what the operator has confirmed. */
-export function withReason(admin: AdminClient, reason: string): AdminClient {
-  return reason === "" ? admin : admin.because(reason);
 }

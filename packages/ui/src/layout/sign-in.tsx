@@ -2,9 +2,9 @@
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { fieldOf } from "../parts/form-field.ts";
-import { StateMark } from "../parts/state-mark.tsx";
-import { errorText } from "./session.ts";
+import { fieldOf } from "../components/form-field.ts";
+import { StateMark } from "../components/state-mark.tsx";
+import { errorText } from "../text/error-text.ts";
 
 type SignInProps = {
   readonly heading: string;

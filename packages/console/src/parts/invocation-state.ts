@@ -1,24 +1,7 @@
-/** What an invocation is doing, as a mark and a word. Colour means that something is unusual, and is never needed to know it. */
+/** The word and the icon for each state of an invocation. */
 import type { InvocationSummary } from "@holdfast/client";
 import type { WaitReason } from "@holdfast/protocol";
-import type { JSX } from "preact";
-
-type Mark = "run" | "wait" | "queue" | "call" | "retry" | "ask" | "pause" | "off" | "fail" | "done";
-type Tone = "run" | "retry" | "stop" | "ask" | "calm";
-export type State = { readonly word: string; readonly mark: Mark; readonly tone: Tone };
-
-const PATHS: Readonly<Record<Mark, JSX.Element>> = {
-  run: <path d="M3 1.8v8.4L10 6z" fill="currentColor" />,
-  wait: <path d="M1.3 6a4.7 4.7 0 1 0 9.4 0 4.7 4.7 0 1 0-9.4 0M6 3.2V6l1.8 1.2" />,
-  queue: <path d="M1 2.5h10M1 6h7M1 9.5h4" />,
-  call: <path d="M2 1v6.5h8M7.2 4.7 10 7.5l-2.8 2.8" />,
-  retry: <path d="M10.5 6A4.5 4.5 0 1 1 8.8 2.5M9.3.4v2.7H6.6" />,
-  ask: <path d="M6 .8 11.2 6 6 11.2.8 6z" fill="currentColor" />,
-  pause: <path d="M3.7 1.5v9M8.3 1.5v9" stroke-width="2.4" />,
-  off: <path d="M1.3 6a4.7 4.7 0 1 0 9.4 0 4.7 4.7 0 1 0-9.4 0M2.8 9.2l6.4-6.4" />,
-  fail: <path d="m2 2 8 8M10 2l-8 8" stroke-width="2" />,
-  done: <path d="m1.5 6.5 3 3 6-7" />,
-};
+import type { State } from "@holdfast/ui";
 
 export const RUNS: State = { word: "Runs", mark: "run", tone: "run" };
 const BY_REASON: Readonly<Record<WaitReason, State>> = {
@@ -44,12 +27,4 @@ export function stateOf({ status, result, reason }: InvocationSummary): State {
 
 export function waitState(reason: WaitReason): State {
   return BY_REASON[reason];
-}
-
-export function StateMark({ mark, tone }: Pick<State, "mark" | "tone">): JSX.Element {
-  return (
-    <svg class={`mark ${tone}`} viewBox="0 0 12 12" aria-hidden="true">
-      {PATHS[mark]}
-    </svg>
-  );
 }

@@ -1,4 +1,4 @@
-/** Aligned tables for terminals: those of the command line, and those of Slipway. No part of the published client. */
+/** Aligned tables for terminals. */
 
 import { shownLine } from "@holdfast/protocol";
 
