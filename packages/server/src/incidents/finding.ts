@@ -120,6 +120,10 @@ export function failingIdentity(handler: Handler): string {
   return `failing ${nameOf(handler)}`;
 }
 
+export function stuckUndoIdentity(handler: Handler): string {
+  return `stuck-undo ${nameOf(handler)}`;
+}
+
 export function short(text: string): string {
   return shortText(text.trim().replaceAll(/\s+/g, " "), TEXT_LENGTH_MAX);
 }

@@ -10,7 +10,15 @@ import { ALL_HANDLERS, type RejectedBody } from "../metrics/rejected-requests.ts
 import { openAction } from "./actions.ts";
 import { nameOf, pageOf, short, type Finding, type Handler } from "./finding.ts";
 import { contractChangeOf } from "./release.ts";
-import { SHARE_MIN, SHARE_WITHOUT_PAST, sumOf, surgeIn, type Ended, type Surge } from "./surges.ts";
+import {
+  SHARE_MIN,
+  SHARE_WITHOUT_PAST,
+  shareText,
+  sumOf,
+  surgeIn,
+  type Ended,
+  type Surge,
+} from "./surges.ts";
 import type { Survey } from "./survey.ts";
 
 /** An incident is resolved at the latest this long after the last rejection. */
@@ -130,8 +138,6 @@ function findingOf({ engine }: Survey, identity: string, traffic: Traffic, surge
   const { service, handler, message } = traffic;
   const isService = handler === ALL_HANDLERS;
   const change = contractChangeOf(engine, traffic, surge.at + INTERVAL_MS, traffic.samples);
-  const percent = (share: number): string => `${Math.round(100 * share)}%`;
-  const normally = surge.usualShare === undefined ? "" : `, normally ${percent(surge.usualShare)}`;
   const inspect = isService
     ? openAction("List the services", pageOf(["services"]), "services", "list")
     : openAction(
@@ -149,7 +155,7 @@ function findingOf({ engine }: Survey, identity: string, traffic: Traffic, surge
     ...(isService ? { service } : { service, handler }),
     since: surge.at,
     title: `Requests to ${isService ? service : nameOf(traffic)} have been rejected since ${sentenceTime(surge.at)}${change === undefined ? "" : `, after ${change.words}`}`,
-    impact: `${counted(surge.failed, "request was", "requests were")} rejected in the last hour (recently ${percent(surge.share)}${normally})`,
+    impact: `${counted(surge.failed, "request was", "requests were")} rejected in the last hour (recently ${shareText(surge)})`,
     cause: short(message),
     outlook:
       "Rejected requests are not stored, so their callers must send them again. Update the callers, or register code that accepts their requests",

@@ -13,7 +13,7 @@ import { isUndoName, MINUTE } from "@holdfast/protocol";
 import { failingSince } from "@holdfast/storage";
 
 import { isLostInPause } from "./actions.ts";
-import { failingIdentity, nameOf, short, type Finding, type Handler } from "./finding.ts";
+import { failingIdentity, stuckUndoIdentity, nameOf, short, type Finding, type Handler } from "./finding.ts";
 import { isOf, type Row, type Seen, type Survey } from "./survey.ts";
 
 /** A call that has been failing for less than this may have met only a transient error. */
@@ -56,11 +56,7 @@ type StoppedCalls = {
 
 /** The findings of the last check about open calls that fail. */
 export function knownFailing({ known }: Survey, handler: Handler): Finding[] {
-  const identities = [
-    failingIdentity(handler),
-    `poisoned ${nameOf(handler)}`,
-    `stuck-undo ${nameOf(handler)}`,
-  ];
+  const identities = [failingIdentity(handler), `poisoned ${nameOf(handler)}`, stuckUndoIdentity(handler)];
   return identities.flatMap((identity) => known.get(identity)?.finding ?? []);
 }
 

@@ -19,6 +19,12 @@ export function sumOf(intervals: readonly Ended[]): Ended {
   return { at: intervals[0]?.at ?? 0, ended: sum("ended"), failed: sum("failed") };
 }
 
+/** "75%, normally 13%" */
+export function shareText({ share, usualShare }: Surge): string {
+  const percent = (part: number): string => `${Math.round(100 * part)}%`;
+  return percent(share) + (usualShare === undefined ? "" : `, normally ${percent(usualShare)}`);
+}
+
 /** Compares the newest intervals with all before them. `known`: the beginning of the incident, from which on nothing is usual. */
 export function surgeIn(
   recent: readonly Ended[],
