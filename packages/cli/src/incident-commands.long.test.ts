@@ -202,7 +202,7 @@ test("the command of a deadlock frees its keys", async (t) => {
   assert.deepEqual(await harness.kindsAfter(0), []);
 });
 
-test("the command of a broken release moves its calls to the healthy one", async (t) => {
+test("the plan that a broken release suggests moves its calls to the healthy one", async (t) => {
   const charged: number[] = [];
   const retry = { attempts: 100, initial: "1h", max: "1h" };
   const billing = (run) =>
@@ -222,7 +222,12 @@ test("the command of a broken release moves its calls to the healthy one", async
     "a rollback is suggested",
   );
 
-  assert.match(await followAdvice(t, harness, "failing"), /^holdfast services rollback billing --to /);
+  const review = await followAdvice(t, harness, "failing");
+  assert.match(review, /^holdfast services rollback billing --to \S+ --dry-run$/);
+  const shell = await shellOf(t, harness);
+  assert.match((await shell(review)).stderr, /repeat the command with --reason TEXT instead of --dry-run/);
+  assert.equal(charged.length, 5);
+  assert.equal((await shell(review.replace("--dry-run", "--reason broken"))).code, 0);
   await until(() => charged.length === 10, "all calls are charged");
   assert.equal(new Set(charged).size, 10);
 });

@@ -55,7 +55,7 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
       const { createdAt } = await morning.holdfast.admin.deployments.get(morning.deployments["billing-2"]);
       const time = withClockTimes(createdAt.replace(/:\d\d\.\d+Z$/, "Z"), Date.now());
       await heading(you.page, `billing/charge has been failing since the release of ${time}`);
-      await you.button("Roll back…", payments(you));
+      await you.button("Review a rollback…", payments(you));
       await you.sees(`instead of ${releaseId(2)}.`, dialog(you));
     },
   ],
@@ -113,7 +113,7 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
   ],
   "Can just these be tried again, on code that works?": [
     async (you) => {
-      await you.button("Roll back…", payments(you));
+      await you.button("Review a rollback…", payments(you));
       await you.sees(
         `New calls of billing go to ${releaseId(1)} (${morning.deployments["billing-1"]}`,
         dialog(you),
@@ -264,7 +264,7 @@ describe("the bad morning", IN_BROWSER, () => {
     await you.button("Pause", dialog(you));
     await you.sees("billing/charge is paused: the gateway refuses our key");
 
-    await you.button("Roll back…", payments(you));
+    await you.button("Review a rollback…", payments(you));
     await you.sees(`${UNPAID_ORDERS} open invocations go back`, dialog(you));
     await you.type(dialog(you).getByLabel("Why"), "payments fail since the release");
     await you.button("Roll back", dialog(you));

@@ -55,7 +55,7 @@ export type RollBack = {
     readonly count: number;
     /** Of these: they sleep or wait, and do so again after a replay. */
     readonly waiting: number;
-    /** They execute a step, and follow when it has ended. */
+    /** They have an attempt in flight, and move when its current step ends. */
     readonly running: number;
     /** An operator has paused them, and they stay paused. The rest is tried at once. */
     readonly held: number;
@@ -65,6 +65,8 @@ export type RollBack = {
   };
   /** Queued calls that have had no attempt yet, and whose handler `to` has. They begin on `to`. */
   readonly notBegun: number;
+  /** Delayed calls that were sent while a later release was current. They start on `to`. Servers of version 0.1.0 omit it. */
+  readonly delayed?: number;
   /** Open invocations that stay where they are, and why. */
   readonly staying: readonly CheckGroup[];
   /** What has failed permanently since the release. Where a caller has failed with it, that one stands in its place. */
@@ -132,7 +134,7 @@ function invocationSentences({
       `${counted(retried, "is", "are")} retried${pauses.length === 0 ? " immediately" : ""}, without repeating a step that has succeeded.`,
     waiting > 0 && `${counted(waiting, "is waiting, and continues", "are waiting, and continue")} to wait.`,
     running > 0 &&
-      `${counted(running, "is executing a step, and moves", "are executing a step, and move")} when it ends.`,
+      `${counted(running, "has an attempt in flight, and moves", "have an attempt in flight, and move")} when the current step or attempt ends.`,
     held > 0 &&
       `${counted(held, "was paused by an operator, and stays", "were paused by an operator, and stay")} paused.`,
     unchecked > 0 &&
@@ -149,11 +151,23 @@ export function confirmedFrom({ releases, services: [named] }: RollBack): string
 }
 
 /** Warnings to show before the confirmation. */
-export function rollBackCautions({ dryRun, breaks, warnings, pauses }: RollBack): readonly string[] {
+export function rollBackCautions(rollBack: RollBack): readonly string[] {
+  const { dryRun, services, breaks, warnings, delayed = 0, pauses } = rollBack;
+  const target = rollBack.releases?.to.name ?? rollBack.to.id;
   return [
     ...breaks.map((text) => (dryRun ? `${capitalized(text)}.` : `You accepted a breaking change: ${text}.`)),
     ...warnings,
+    ...(delayed > 0
+      ? [
+          `${counted(delayed, "delayed call was", "delayed calls were")} sent while a later release was current, and will start on ${target}, which must accept the input.`,
+        ]
+      : []),
     ...pauses.map((rule) => `${pauseLine(rule)}. Moved invocations wait until the pause ends.`),
+    ...(dryRun && services.some(({ wasBack }) => !wasBack)
+      ? [
+          `Only the code is rolled back. The server cannot check that ${target} works with today's data, credentials and other services.`,
+        ]
+      : []),
   ];
 }
 

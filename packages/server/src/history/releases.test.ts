@@ -6,8 +6,9 @@ import { defaultFoldSettings } from "@holdfast/engine";
 
 import { service } from "../../../engine/src/testing/handlers.ts";
 import { World } from "../../../engine/src/testing/world.ts";
-import { legsOf, warningsOf } from "../admin/versions/roll-back-plan.ts";
+import { legsOf } from "../admin/versions/roll-back-legs.ts";
 import { chooseTarget } from "../admin/versions/roll-back-target.ts";
+import { warningsOf } from "../admin/versions/roll-back-warnings.ts";
 import { releasesOf } from "./releases.ts";
 
 const SHOP = service("shop", ["buy", "list"]);
@@ -113,7 +114,10 @@ test("the plan warns if the target's last calls stalled, or if the failing handl
 test("the plan does not say that an unreachable release looks healthy", () => {
   const w = worldOf([GOOD, GOOD]);
   assert.match(planOf(w).warnings, /looks healthy/);
-  assert.equal(planOf(w, undefined, [historyOf(w).current.info.deployment]).warnings, "");
+  assert.equal(
+    planOf(w, undefined, [historyOf(w).current.info.deployment]).warnings,
+    "The rollback also replaces handlers that work now: shop/buy.",
+  );
 });
 
 test("a rollback to the current release takes the invocations of the previous one", () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 
-import type { RollBack, Servable } from "@holdfast/protocol";
+import { rollBackCautions, type RollBack, type Servable } from "@holdfast/protocol";
 import { handler, object, serve, service, TerminalError, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 import { z } from "zod";
@@ -58,7 +58,13 @@ async function start(t: TestContext) {
     const [found] = (await harness.after(2)).open;
     return { ...found, kinds: found.actions.map(({ kind }) => kind) };
   };
-  return { harness, send, release, post, rollBack, serveAt, incident };
+  /** The warnings in the plan of the rollback that the incident suggests. */
+  const warnings = async (): Promise<string> => {
+    const [{ service: name, to }] = (await incident()).actions;
+    const { body } = await post(`/services/${name}/roll-back`, { dryRun: true, to });
+    return rollBackCautions(body).join("\n");
+  };
+  return { harness, send, release, post, rollBack, serveAt, incident, warnings };
 }
 
 test("calls are not moved to a hotfix that is failing", async (t) => {
@@ -223,14 +229,15 @@ test("a move is suggested again when the calls pass a later check of the same re
   assert.equal((await check()).kinds.includes("move"), true);
 });
 
-test("a rollback names the other services that it affects, and a hotfix is neither paused nor rolled back", async (t) => {
+test("the command of a rollback is a dry run, and a hotfix is neither paused nor rolled back", async (t) => {
   const { harness, send, release, incident } = await start(t);
   await harness.after(5);
   await release("broken", rejects);
   await send(10);
-  assert.match(
-    (await incident()).actions[0].caution,
-    /^This also rolls back keyed\. Only the code is rolled back/,
+  const [{ kind, command }] = (await incident()).actions;
+  assert.deepEqual(
+    [kind, command],
+    ["roll-back", "holdfast services rollback plain --to release-1 --dry-run"],
   );
   await release("hotfix");
   assert.deepEqual((await incident()).kinds, ["open"]);
@@ -263,8 +270,8 @@ test("a rollback warns of a schedule that stops, although its handler keeps anot
   );
 });
 
-test("only a dry run is suggested if the broken release of an object may have written state", async (t) => {
-  const { harness, send, incident } = await start(t);
+test("a rollback warns that the broken release of an object may have written state", async (t) => {
+  const { harness, send, warnings } = await start(t);
   await harness.after(1);
   const keyed = object("keyed", {
     go: handler({ retry }, () => Promise.reject(stalls)),
@@ -273,14 +280,14 @@ test("only a dry run is suggested if the broken release of an object may have wr
   await harness.release("broken", [keyed]);
   await harness.past.client.send(keyed.earn, "ada");
   await send(4, "key");
-  const { kinds, actions } = await incident();
-  assert.ok(!kinds.includes("roll-back"));
-  assert.equal(actions[0].command, "holdfast services rollback keyed --to release-1 --dry-run");
-  assert.match(actions[0].caution, /^1 call to keyed may have written state.* keyed\/earn does not exist on/);
+  assert.match(
+    await warnings(),
+    /^1 call to keyed may have written state.*\nkeyed\/earn does not exist on.*\n.* work now: keyed\/earn\.$/m,
+  );
 });
 
-test("a rollback after which another handler failed is not suggested again", async (t) => {
-  const { harness, send, rollBack, serveAt, incident } = await start(t);
+test("a rollback warns of a handler that failed after the previous rollback", async (t) => {
+  const { harness, send, rollBack, serveAt, warnings } = await start(t);
   const plainWith = (go, earn) => [service("plain", { go: handler({ retry }, go), earn }), code().keyed];
   const [succeed, fail] = [async () => {}, () => Promise.reject(stalls)];
   const completed = () => harness.past.engine.meters.count("completed");
@@ -297,7 +304,7 @@ test("a rollback after which another handler failed is not suggested again", asy
     await until(() => harness.past.engine.meters.count("backing-off") === 6, "the calls fail");
   };
   await failOnNew();
-  assert.equal((await incident()).kinds[0], "roll-back");
+  assert.doesNotMatch(await warnings(), /plain\/earn/);
 
   const before = completed();
   const { from } = (await rollBack()).releases;
@@ -307,13 +314,11 @@ test("a rollback after which another handler failed is not suggested again", asy
   await harness.past.client.send(plainWith(succeed, succeed)[0].earn);
   await until(() => completed() === before + 8, "the call succeeds");
   await failOnNew();
-  const { kinds, actions } = await incident();
-  assert.ok(!kinds.includes("roll-back"));
-  assert.match(actions[0].caution, /^plain\/earn works on release-5, but its last calls on release-3 failed/);
+  assert.match(await warnings(), /^plain\/earn works on release-5, but its last calls on release-3 failed/m);
 });
 
-test("the risks for a service that is rolled back too make the suggestion a dry run, and are in the plan", async (t) => {
-  const { harness, send, rollBack, serveAt, incident } = await start(t);
+test("a rollback warns of the risks for a service that is rolled back too", async (t) => {
+  const { harness, send, serveAt, warnings } = await start(t);
   const taking = (...kinds) => object("keyed", { go: handler({ input: z.enum(kinds) }, async () => {}) });
   await harness.release("narrow", [code().plain, taking("car")]);
   await send(25);
@@ -323,11 +328,10 @@ test("the risks for a service that is rolled back too make the suggestion a dry 
   await harness.release("broken", [code(stalls).plain, keyed]);
   await harness.past.client.send(keyed.go, "ada", "van");
   await send(6);
-  const { kinds, actions } = await incident();
-  assert.ok(!kinds.includes("roll-back"));
-  const risks = /1 call to keyed may have written state.* keyed\/go accepts different requests on/;
-  assert.match(actions[0].caution, risks);
-  assert.match((await rollBack({ dryRun: true })).warnings.join(" "), risks);
+  assert.match(
+    await warnings(),
+    /1 call to keyed may have written state.*\nkeyed\/go accepts different requests on/,
+  );
 });
 
 const succeed = async () => {};
@@ -340,29 +344,35 @@ for (const [name, { old, next, call, expected }] of Object.entries({
     old: [{ get: priced("cents") }],
     next: [{ get: priced("total") }],
     call: (client, [plain]) => client.send(plain.get),
-    expected: /^plain\/get returns a different result on/,
+    expected: /^plain\/get returns a different result on/m,
   },
   "a new schedule": {
     old: [{}],
     next: [{ sweep: handler({ schedule: { cron: "@yearly" } }, succeed) }],
     call: succeed,
-    expected: /^The schedule plain\/sweep stops/,
+    expected: /^The schedule plain\/sweep stops/m,
   },
   "a changed schedule": {
     old: [{ sweep: handler({ schedule: { cron: "@monthly" } }, succeed) }],
     next: [{ sweep: handler({ schedule: { cron: "@yearly" } }, succeed) }],
     call: succeed,
-    expected: /^The schedule plain\/sweep has other timing/,
+    expected: /^The schedule plain\/sweep has other timing/m,
   },
   "a workflow's state": {
     old: [{}, trip()],
     next: [{}, trip()],
     call: (client, [, flow]) => client.send(flow, "ada"),
-    expected: /^1 call to trip may have written state/,
+    expected: /^1 call to trip may have written state/m,
+  },
+  "the delayed calls of the later release": {
+    old: [{ remind: succeed }],
+    next: [{ remind: succeed }],
+    call: (client, [plain]) => client.send(plain.remind, undefined, { delay: "1d" }),
+    expected: /^1 delayed call was sent while a later release was current/m,
   },
 })) {
-  test(`only a dry run of the rollback is suggested after ${name}`, async (t) => {
-    const { harness, send, serveAt, incident } = await start(t);
+  test(`a rollback warns of ${name}`, async (t) => {
+    const { harness, send, serveAt, warnings } = await start(t);
     const release = ([more, ...others], go) => [
       service("plain", { go: handler({ retry }, go), ...more }),
       ...others,
@@ -374,25 +384,54 @@ for (const [name, { old, next, call, expected }] of Object.entries({
     await harness.release("broken", broken);
     await call(harness.past.client, broken);
     await send(6);
-    const { actions } = await incident();
-    assert.match(actions[0].command, /--dry-run$/);
-    assert.match(actions[0].caution, expected);
+    assert.match(await warnings(), expected);
   });
 }
 
-test("only a dry run is suggested if another service has removed a handler since the target was replaced", async (t) => {
-  const { harness, send, release, incident } = await start(t);
+test("a rollback warns of handlers and services that were removed since the target was replaced", async (t) => {
+  const { harness, send, release, warnings } = await start(t);
   const stock = service("stock", { old: succeed, fresh: succeed });
   await harness.release("stock", [stock]);
   await harness.past.client.send(stock.old);
+  await harness.past.client.send(code().plain.go, undefined, { delay: "1d" });
   await release("broken", stalls);
   await send(6);
-  assert.equal((await incident()).kinds[0], "roll-back");
+  assert.match(
+    await warnings(),
+    /^Only the code is rolled back\. The server cannot check that release-1 works[^\n]+$/,
+  );
   await harness.release("contracted", [service("stock", { fresh: succeed })]);
   assert.match(
-    (await incident()).actions[0].caution,
-    /^stock\/old does not exist since release-2\. release-1 fails if/,
+    await warnings(),
+    /^Other services have changed: stock\/old does not exist\. The server does not know whether release-1 of plain/m,
   );
+  const { engine } = harness.past;
+  await harness.release("without stock", [service("other", { go: succeed })]);
+  while (engine.tables.service("stock") !== undefined)
+    await engine.propose({
+      kind: "remove-deployment",
+      id: engine.tables.service("stock").deployment,
+      force: true,
+    });
+  assert.match(await warnings(), /^Other services have changed: stock is no longer registered\./m);
+});
+
+test("one call that begins to fail after a rollback names it, and is a ticket after 15 minutes", async (t) => {
+  const { harness, send, rollBack, serveAt, incident } = await start(t);
+  const go = handler({ retry }, (_ctx, isNew?: boolean) => (isNew ? Promise.reject(stalls) : succeed()));
+  const plain = service("plain", { go });
+  await harness.release("old", [plain]);
+  await send(25);
+  await serveAt("old", [plain]);
+  await harness.release("new", [code().plain]);
+  await harness.past.client.send(plain.go, true, { delay: "1m" });
+  await rollBack();
+  await harness.after(1);
+  await until(() => harness.past.engine.meters.count("backing-off") === 1, "the call fails");
+  const { title, severity } = await incident();
+  assert.match(title, /^1 call to plain\/go has been failing since \S+, after the rollback to release-3$/);
+  assert.equal(severity, "note");
+  assert.deepEqual(await harness.kindsAfter(15), ["poisoned ticket"]);
 });
 
 test("a rollback to a release that was current all along has no undo", async (t) => {

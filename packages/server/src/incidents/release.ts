@@ -9,16 +9,16 @@ import {
   type IncidentAction,
 } from "@holdfast/protocol";
 
-import { legOf, legsOf, stoppedWork } from "../admin/versions/roll-back-plan.ts";
-import { contractOn, risksOf } from "../admin/versions/roll-back-risks.ts";
+import { legOf } from "../admin/versions/roll-back-legs.ts";
 import { lastHealthyBefore, verifyServed } from "../admin/versions/roll-back-target.ts";
 import type { Engine } from "../engine/engine.ts";
+import { breakingChangeOf, handlerOn } from "../history/contracts.ts";
 import type { HandlerHealth } from "../history/handler-health.ts";
 import { releasesOf, type JudgedRelease, type ServiceReleases } from "../history/releases.ts";
 import { checkInput } from "../ingress/input-check.ts";
 import type { RejectedBody } from "../metrics/rejected-requests.ts";
 import { openAction } from "./actions.ts";
-import { command, pageOf, short, type AlertCause, type Handler } from "./finding.ts";
+import { pageOf, type AlertCause, type Handler } from "./finding.ts";
 import type { Survey } from "./survey.ts";
 
 /** The text mentions a release that had worked at first if the failures began this soon after it. */
@@ -28,7 +28,6 @@ const BLAMED_MS = DAY;
 /** How long the result of asking a target's address is reused, and how long one check for incidents waits for it. */
 const PROBE_KEPT_MS = 30_000;
 const PROBE_WAIT_MS = 2_000;
-const RISKS_SHOWN = 3;
 
 export type Beginning = {
   /** "since release v2 of …", or "since …". */
@@ -77,7 +76,22 @@ export async function beginningOf(
   const needsRollback = current === failingOn || isFailing(current, handler) || isUntested;
   const target = needsRollback ? await targetOf(engine, history, first, handler) : undefined;
   if (target === undefined) return { words };
-  return { words, rollBack: rollBackAction(engine, history, target, `${handler} is failing`) };
+  return { words, rollBack: rollBackAction(history, target) };
+}
+
+/** The name of the target, if the latest change of the service was a rollback, and a call began to fail on the target soon after it. */
+export function recentRollbackOf(
+  engine: Engine,
+  service: string,
+  calls: ReadonlyArray<{ readonly since: number; readonly failedOn: string }>,
+): string | undefined {
+  const history = releasesOf(engine, service);
+  if (history?.isRolledBack !== true) return undefined;
+  const { name, deployment } = history.current.info;
+  const at = history.changes.at(-1)?.at ?? 0;
+  const isAffected = ({ since, failedOn }: (typeof calls)[number]): boolean =>
+    failedOn === deployment && since >= at && since - at <= SOON_MS;
+  return calls.some(isAffected) ? name : undefined;
 }
 
 /** Undefined unless the handler has failed since the latest change, which was a rollback, and began to fail before it or soon after it. */
@@ -93,14 +107,10 @@ function beginningAtRollback(
   const words = `since ${sentenceTime(since)}, ${since < at ? "and also " : ""}after the rollback to ${current.info.name}`;
   const isServing = previous?.info.status === "standby" && previous.info.url !== undefined;
   if (since < at || !isServing || healthOn(previous, handler)?.verdict !== "healthy") return { words };
-  // Only a dry run, because the undo also returns the other handlers to the release that was rolled back.
   return { words, rollBack: dryRunAction("Show what undoing the rollback would do", service, previous) };
 }
 
-/**
- * The latest release or rollback, if it was made in the day before `since` and has changed which requests the handler accepts. The
- * action is only a dry run, because callers that were updated would be rejected after a rollback.
- */
+/** The latest release or rollback, if it was made in the day before `since` and has changed which requests the handler accepts. */
 export function contractChangeOf(
   engine: Engine,
   { service, handler }: Handler,
@@ -113,11 +123,9 @@ export function contractChangeOf(
   const words = `${isRolledBack === true ? "the rollback to" : "release"} ${current.info.name}`;
   // The manifest of code that was overwritten or removed is gone, so only the time links the release to the rejections.
   if (previous.info.status !== "standby") return afterMs <= SOON_MS ? { words } : undefined;
-  const [now, before] = [current, previous].map((release) =>
-    contractOn(engine.tables, release, { service, handler }),
-  );
-  if (before === undefined || before.isPrivate || JSON.stringify(now) === JSON.stringify(before))
-    return undefined;
+  const before = handlerOn(engine.tables, previous, { service, handler });
+  const change = breakingChangeOf(engine.tables, previous, current, { service, handler });
+  if (before?.isPublic !== true || change === undefined || change === "output") return undefined;
   const wasAccepted = ({ body, contentType }: RejectedBody): boolean => {
     try {
       checkInput(body, contentType, { what: { service, handler }, certain: before.certain?.input }, Infinity);
@@ -219,41 +227,20 @@ export async function rollBackOfUnreachable(
   if (!isNew || current.info.health === "healthy") return undefined;
   const target = targetBefore(history, current);
   if (target === undefined || !(await isServed(engine, history, target))) return undefined;
-  return rollBackAction(engine, history, target, `${current.info.name} is unreachable`);
+  return rollBackAction(history, target);
 }
 
-function rollBackAction(
-  engine: Engine,
-  history: ServiceReleases,
-  target: JudgedRelease,
-  reason: string,
-): IncidentAction {
-  const { service, current } = history;
-  const to = engine.tables.deployments.get(target.info.deployment);
-  const legs = to === undefined ? [] : legsOf(engine, history, target, to);
-  const stopped =
-    to === undefined ? [] : legs.flatMap((leg) => stoppedWork(engine, leg.history.service, to.manifest));
-  const risks = [...risksOf(engine, legs), ...stopped];
-  if (risks.length > 0) {
-    const more = risks.length > RISKS_SHOWN ? ` The dry run lists ${risks.length - RISKS_SHOWN} more.` : "";
-    const caution = `${risks.slice(0, RISKS_SHOWN).map(short).join(" ")}${more} If the rollback is safe, repeat the command without --dry-run.`;
-    return { ...dryRunAction(`Review a rollback to ${target.info.name}`, service, target), caution };
-  }
-  const others = legs
-    .slice(1)
-    .map((leg) => leg.history)
-    .filter((other) => other.current.info.deployment !== target.info.deployment)
-    .map((other) => other.service);
-  const also = others.length === 0 ? "" : `This also rolls back ${short(others.join(", "))}. `;
+/** The command is a dry run, because the server cannot know whether the target still works with today's data and dependencies. */
+function rollBackAction({ service, current }: ServiceReleases, target: JudgedRelease): IncidentAction {
+  const { id, name, deployment } = target.info;
   return {
+    ...dryRunAction(name === id ? "Review a rollback" : `Review a rollback to ${name}`, service, target),
     kind: "roll-back",
+    page: pageOf(["services", service]),
     service,
     from: current.info.deployment,
-    to: target.info.deployment,
-    label: target.info.name === target.info.id ? "Roll back" : `Roll back to ${target.info.name}`,
-    page: pageOf(["services", service]),
-    command: command("services", "rollback", service, "--to", target.reference, "--reason", reason),
-    caution: `${also}Only the code is rolled back. It must still work with today's data, credentials and other services.`,
+    to: deployment,
+    caution: "A rollback can break calls that work now. Read the warnings in its plan before you apply it.",
   };
 }
 

@@ -24,6 +24,7 @@ import {
   mostCommon,
   nameOf,
   pageOf,
+  stuckUndoIdentity,
   worstOf,
   type AlertCause,
   type Finding,
@@ -37,6 +38,7 @@ import {
   isSafeToMove,
   moveCautionOf,
   pastRollbackOf,
+  recentRollbackOf,
 } from "./release.ts";
 import { BLOCKED_MS } from "./standing-queues.ts";
 import { knownFailing, LASTING_MS, readStopped, STOPPED, type Held, type Stopped } from "./stopped-rows.ts";
@@ -208,7 +210,8 @@ async function fewFail(
   const count = calls.length + unread;
   const first = calls.find((one) => one.mayCrash) ?? calls.find(isAbandoned) ?? calls[0];
   const mayCrash = first?.mayCrash === true;
-  const isLate = survey.now - since >= (queued > 0 ? BLOCKED_MS : RETRIED_MS);
+  const target = recentRollbackOf(survey.engine, handler.service, calls);
+  const isLate = survey.now - since >= (queued > 0 || target !== undefined ? BLOCKED_MS : RETRIED_MS);
   const needsPerson = (one: Stopped): boolean =>
     isAbandoned(one) ||
     one.mayCrash ||
@@ -224,7 +227,7 @@ async function fewFail(
     severity: isLate || mayCrash || calls.some(isAbandoned) ? "ticket" : "note",
     ...handler,
     since,
-    title: `${counted(count, "call")} to ${nameOf(handler)} ${count === 1 ? "has" : "have"} been ${state}`,
+    title: `${counted(count, "call")} to ${nameOf(handler)} ${count === 1 ? "has" : "have"} been ${state}${target === undefined ? "" : `, after the rollback to ${target}`}`,
     impact: who + behind,
     cause: mayCrash
       ? `${first.id} has lost its connection in several attempts in a row. The call may be crashing the handlers' process, which also interrupts other calls`
@@ -295,7 +298,7 @@ async function undoFails(
   const isLasting = survey.now - finding.since >= LASTING_MS;
   return {
     ...finding,
-    identity: `stuck-undo ${nameOf(handler)}`,
+    identity: stuckUndoIdentity(handler),
     kind: "undo",
     severity: worstOf(
       finding.severity,

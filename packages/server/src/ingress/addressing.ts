@@ -69,7 +69,7 @@ export function findHandler(row: ServiceRow, handler: string, hidesPrivate = fal
   );
 }
 
-export function isPublic(row: ServiceRow, handler: HandlerManifest): boolean {
+export function isPublic(row: Pick<ServiceRow, "manifest">, handler: HandlerManifest): boolean {
   return !(handler.ingressPrivate ?? row.manifest.ingressPrivate ?? false);
 }
 

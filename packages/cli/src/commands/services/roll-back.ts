@@ -62,7 +62,12 @@ export const rollBack: Command = defineCommand({
     let request = { because, unchecked, breaking: options.breaking, ...(to !== undefined && { to }) };
     if (options["dry-run"] || !yes) {
       const plan = await services.rollBack(service, { ...request, dryRun: true });
-      if (options["dry-run"]) return out.result(plan, () => show(plan, out));
+      if (options["dry-run"])
+        return out.result(plan, () => {
+          show(plan, out);
+          if (!changesNothing(plan))
+            out.note("To apply this plan, repeat the command with --reason TEXT instead of --dry-run.");
+        });
       if (!out.isJson) show(plan, out);
       if (!(await out.confirm(`Roll back ${plan.services.map((each) => each.service).join(", ")}?`))) {
         out.note("Nothing was done.");
@@ -86,17 +91,20 @@ export const rollBack: Command = defineCommand({
       const undo = done.undo.map(
         (each) => `holdfast services rollback ${each.service} --to ${each.release ?? each.to} --reason undo`,
       );
-      if (undo.length > 0) out.print(`\nTo undo it: ${undo.join(", then ")}`);
+      const what = done.services.every(({ wasBack }) => wasBack) ? "the earlier rollback" : "it";
+      if (undo.length > 0) out.print(`\nTo undo ${what}: ${undo.join(", then ")}`);
     });
     return restarts !== undefined && restarts.failedCount > 0 ? ExitCode.failed : ExitCode.ok;
   },
 });
 
-function headingOf({ dryRun, services, going }: RollBack): string {
-  if (dryRun) return "The plan:";
-  return going.count === 0 && services.every(({ wasBack }) => wasBack)
-    ? "Nothing to roll back."
-    : "Rolled back.";
+function changesNothing({ services, going }: RollBack): boolean {
+  return going.count === 0 && services.every(({ wasBack }) => wasBack);
+}
+
+function headingOf(rollBack: RollBack): string {
+  if (rollBack.dryRun) return "The plan:";
+  return changesNothing(rollBack) ? "Nothing to roll back." : "Rolled back.";
 }
 
 function show(rollBack: RollBack, out: Output): void {

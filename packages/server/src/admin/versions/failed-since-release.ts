@@ -8,7 +8,7 @@ import { checkedInvocation } from "../check/check.ts";
 import { eachMatch } from "../invocations/invocation-search.ts";
 import { failureOf } from "../restart/history.ts";
 import { Sends, whyCalledOff } from "../restart/left-out.ts";
-import type { Leg } from "./roll-back-plan.ts";
+import type { Leg } from "./roll-back-legs.ts";
 
 /** As many as one filter takes. */
 const IDS_MAX = 1_000;

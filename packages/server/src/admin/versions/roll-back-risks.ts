@@ -1,22 +1,18 @@
-/** Finds the ways in which a rollback could break handlers that work now. The plan warns of them, and an incident then suggests only a dry run. */
+/** Finds the known ways in which a rollback could break handlers that work now. */
 
 import { releaseHistory, type Tables } from "@holdfast/engine";
-import {
-  counted,
-  declaredScheduleName,
-  type HandlerManifest,
-  type ServiceManifest,
-} from "@holdfast/protocol";
+import { counted, declaredScheduleName } from "@holdfast/protocol";
 
-import {
-  releasesOf,
-  type JudgedRelease,
-  type ReleaseSource,
-  type ServiceReleases,
-} from "../../history/releases.ts";
+import { breakingChangeOf, handlerOn, serviceOn, type BreakingChange } from "../../history/contracts.ts";
+import { releasesOf, type ReleaseSource } from "../../history/releases.ts";
+import { replacedAt, type Leg } from "./roll-back-legs.ts";
 
-type Handler = { readonly service: string; readonly handler: string };
-type Leg = { readonly history: ServiceReleases; readonly target: JudgedRelease };
+const CHANGE_TEXTS: Readonly<Record<BreakingChange, string>> = {
+  removed: "does not exist",
+  input: "accepts different requests",
+  output: "returns a different result",
+};
+const NAMES_SHOWN = 20;
 
 /** One text for each risk, the most serious first. A service that is already on its target has none. */
 export function risksOf(engine: ReleaseSource, legs: readonly Leg[]): readonly string[] {
@@ -30,36 +26,18 @@ export function risksOf(engine: ReleaseSource, legs: readonly Leg[]): readonly s
     ...moving.flatMap((leg) => changedContracts(tables, leg)),
     ...moving.flatMap((leg) => changedSchedules(tables, leg)),
     ...changedCallees(engine, moving),
+    ...affectedHandlers(moving),
   ];
 }
 
-function serviceOn(tables: Tables, { info }: JudgedRelease, service: string): ServiceManifest | undefined {
-  return tables.deployments.get(info.deployment)?.manifest.services.find(({ name }) => name === service);
+function listOf(items: readonly string[]): string {
+  const more = items.length - NAMES_SHOWN;
+  return items.slice(0, NAMES_SHOWN).join(", ") + (more > 0 ? `, and ${more} more` : "");
 }
 
-function handlerOn(
-  tables: Tables,
-  release: JudgedRelease,
-  { service, handler }: Handler,
-): HandlerManifest | undefined {
-  return serviceOn(tables, release, service)?.handlers.find(({ name }) => name === handler);
-}
-
-/** What decides whether the ingress accepts a request. Undefined if the release lacks the handler. */
-export function contractOn(
-  tables: Tables,
-  release: JudgedRelease,
-  of: Handler,
-): (Pick<HandlerManifest, "kind" | "certain" | "inputRule"> & { readonly isPrivate: boolean }) | undefined {
-  const found = handlerOn(tables, release, of);
-  if (found === undefined) return undefined;
-  const { kind, certain, inputRule } = found;
-  return {
-    kind,
-    isPrivate: found.ingressPrivate ?? serviceOn(tables, release, of.service)?.ingressPrivate ?? false,
-    ...(certain?.input && { certain: { input: certain.input } }),
-    ...(inputRule && { inputRule }),
-  };
+function affectedHandlers(legs: readonly Leg[]): readonly string[] {
+  const names = legs.flatMap((leg) => workingHandlers(leg).map((name) => `${leg.history.service}/${name}`));
+  return names.length === 0 ? [] : [`The rollback also replaces handlers that work now: ${listOf(names)}.`];
 }
 
 /** The handlers that have succeeded on the current release, and are not failing there. */
@@ -90,34 +68,15 @@ function repairedHandlers(leg: Leg): readonly string[] {
     );
 }
 
-/** How `next` differs from `old` for a caller that was written against `old`. Undefined if it makes no difference. */
-function breakingChangeOf(
-  tables: Tables,
-  old: JudgedRelease,
-  next: JudgedRelease,
-  of: Handler,
-): string | undefined {
-  const [before, after] = [old, next].map((release) => contractOn(tables, release, of));
-  if (after === undefined) return "does not exist";
-  // The manifest of code that was overwritten or removed is gone.
-  if (before === undefined || old.info.status === "overwritten") return undefined;
-  const inputOf = ({ certain, inputRule }: typeof after): string => JSON.stringify([certain, inputRule]);
-  const acceptsInput = (after.certain ?? after.inputRule) === undefined || inputOf(after) === inputOf(before);
-  const isReachable = after.kind === before.kind && (!after.isPrivate || before.isPrivate);
-  if (!acceptsInput || !isReachable) return "accepts different requests";
-  const [oldOutput, output] = [old, next].map((release) => handlerOn(tables, release, of)?.outputSchema);
-  return oldOutput === undefined || JSON.stringify(oldOutput) === JSON.stringify(output)
-    ? undefined
-    : "returns a different result";
-}
-
 function changedContracts(tables: Tables, leg: Leg): readonly string[] {
   const { service, current } = leg.history;
   return workingHandlers(leg).flatMap((handler) => {
     const change = breakingChangeOf(tables, current, leg.target, { service, handler });
     return change === undefined
       ? []
-      : [`${service}/${handler} ${change} on ${leg.target.info.name}. Callers that succeed now may fail.`];
+      : [
+          `${service}/${handler} ${CHANGE_TEXTS[change]} on ${leg.target.info.name}. Callers that succeed now may fail.`,
+        ];
   });
 }
 
@@ -136,29 +95,37 @@ function changedSchedules(tables: Tables, { history: { service, current }, targe
   );
 }
 
-/** The target was written against the other services as they were when it was replaced. The server does not know which it calls. */
+/** The target was written against the other services as they were when it was replaced. */
 function changedCallees(engine: ReleaseSource, legs: readonly Leg[]): readonly string[] {
   const [named] = legs;
   if (named === undefined) return [];
-  const { changes } = named.history;
-  const replacedAt =
-    changes[changes.findLastIndex(({ release }) => release === named.target.stored.number) + 1]?.at ?? 0;
-  return [...engine.tables.services.keys()].flatMap((service) => {
-    const last = releaseHistory(engine.tables, service)?.changes.at(-1);
-    if (last === undefined || last.at < replacedAt || legs.some(({ history }) => history.service === service))
-      return [];
-    const history = releasesOf(engine, service);
-    const number = history?.changes.findLast(({ at }) => at < replacedAt)?.release;
-    const old = history?.releases.find(({ stored }) => stored.number === number);
-    if (history === undefined || old === undefined || old === history.current) return [];
-    return old.handlers.flatMap(({ outcomes: { handler } }) => {
-      const change = breakingChangeOf(engine.tables, old, history.current, { service, handler });
-      return change === undefined
-        ? []
-        : [
-            `${service}/${handler} ${change} since ${history.current.info.name}. ${named.target.info.name} fails if it calls that handler.`,
-          ];
-    });
+  const { tables, store } = engine;
+  // The release history of a removed service is deleted, so only its retained invocations show that it existed.
+  const removed = new Set(
+    store
+      .countInvocations()
+      .filter(({ service, deployment, count }) => count > 0 && deployment !== "" && !tables.service(service))
+      .map(({ service }) => `${service} is no longer registered`),
+  );
+  const since = replacedAt(named);
+  const changed = [...tables.services.keys()]
+    .filter((service) => legs.every(({ history }) => history.service !== service))
+    .flatMap((service) => changesSince(engine, service, since));
+  if (removed.size + changed.length === 0) return [];
+  return [
+    `Other services have changed: ${listOf([...removed, ...changed])}. The server does not know whether ${named.target.info.name} of ${named.history.service} calls them.`,
+  ];
+}
+
+function changesSince(engine: ReleaseSource, service: string, since: number): readonly string[] {
+  if ((releaseHistory(engine.tables, service)?.changes.at(-1)?.at ?? -1) < since) return [];
+  const history = releasesOf(engine, service);
+  const number = history?.changes.findLast(({ at }) => at < since)?.release;
+  const old = history?.releases.find(({ stored }) => stored.number === number);
+  if (history === undefined || old === undefined || old === history.current) return [];
+  return old.handlers.flatMap(({ outcomes: { handler } }) => {
+    const change = breakingChangeOf(engine.tables, old, history.current, { service, handler });
+    return change === undefined ? [] : [`${service}/${handler} ${CHANGE_TEXTS[change]}`];
   });
 }
 

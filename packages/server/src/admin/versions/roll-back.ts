@@ -13,9 +13,10 @@ import { jsonOf, param, readQuery, type AdminAnswer, type AdminExchange } from "
 import { countInvocations } from "../invocations/invocation-counts.ts";
 import { description, pausesIn } from "../limit-rules.ts";
 import { failedSinceRelease } from "./failed-since-release.ts";
+import { leftBy, legsOf, replacedAt, undoOf, type Leg } from "./roll-back-legs.ts";
 import type { Wanted } from "./roll-back-order.ts";
-import { leftBy, legsOf, undoOf, warningsOf, type Leg } from "./roll-back-plan.ts";
 import { chooseTarget, verifyServed } from "./roll-back-target.ts";
+import { warningsOf } from "./roll-back-warnings.ts";
 import { judgeBack } from "./roll-backs.ts";
 
 const FIELDS = {
@@ -33,8 +34,8 @@ export async function rollBackService(exchange: AdminExchange): Promise<AdminAns
   readQuery(exchange);
   const { planned, legs, code, wanted, order } = await begin(exchange);
   const services = legs.map(({ history }) => history.service);
-  const counting = notBegun(engine, services, code.manifest);
-  const [judged, queued] = await Promise.all([
+  const counting = notBegun(engine, legs, code.manifest);
+  const [judged, notStarted] = await Promise.all([
     order === undefined
       ? judgeBack(engine, code, wanted, () => res.destroyed)
       : exchange.rollBacks.carryOut(order),
@@ -43,7 +44,7 @@ export async function rollBackService(exchange: AdminExchange): Promise<AdminAns
   const body: RollBack = {
     ...planned,
     ...judged,
-    notBegun: queued,
+    ...notStarted,
     failed: await failedSinceRelease(engine, legs),
     pauses: services.flatMap((service) => pausesIn(engine.tables, `${HANDLER_RULE}${service}/`).pauses ?? []),
   };
@@ -171,17 +172,20 @@ function wantedOf(to: string, legs: readonly Leg[], unchecked: boolean): Wanted 
 /** Omits the calls whose handler the target lacks. A warning describes those. */
 async function notBegun(
   engine: EngineAccess,
-  services: readonly string[],
+  legs: readonly Leg[],
   target: EndpointManifest,
-): Promise<number> {
-  let sum = 0;
-  for (const { name: service, handlers } of target.services.filter(({ name }) => services.includes(name)))
-    await countInvocations(
-      engine,
-      { service, status: ["queued", "ready"] },
-      ({ deployment, handler }, count) => {
-        if (deployment === "" && handlers.some(({ name }) => name === handler)) sum += count;
-      },
-    );
-  return sum;
+): Promise<Pick<RollBack, "notBegun" | "delayed">> {
+  const sums = { notBegun: 0, delayed: 0 };
+  for (const leg of legs) {
+    const { service, current } = leg.history;
+    const handlers = target.services.find(({ name }) => name === service)?.handlers ?? [];
+    const add = (field: keyof typeof sums, filter: Parameters<typeof countInvocations>[1]) =>
+      countInvocations(engine, { service, ...filter }, ({ deployment, handler }, count) => {
+        if (deployment === "" && handlers.some(({ name }) => name === handler)) sums[field] += count;
+      });
+    await add("notBegun", { status: ["queued", "ready"] });
+    if (current !== leg.target)
+      await add("delayed", { status: ["scheduled"], createdAfter: replacedAt(leg) - 1 });
+  }
+  return sums;
 }

@@ -1,86 +1,14 @@
-/** Works out what a rollback to a chosen release involves: the services, the deployments whose invocations move, and the warnings. */
+/** Collects the warnings in the plan of a rollback. */
 
-import type { DeploymentRow } from "@holdfast/engine";
-import { counted, declaredScheduleName, type EndpointManifest, type RollBack } from "@holdfast/protocol";
+import { counted, declaredScheduleName, type EndpointManifest } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { totalOf } from "../../history/handler-health.ts";
-import {
-  releasesOf,
-  type JudgedRelease,
-  type ReleaseSource,
-  type ServiceReleases,
-} from "../../history/releases.ts";
+import type { JudgedRelease, ReleaseSource } from "../../history/releases.ts";
 import { callsWithoutHandler } from "../deployments/calls-without-handler.ts";
 import { schedulesOfService } from "../schedules/left-running.ts";
+import { leftBy, type Leg } from "./roll-back-legs.ts";
 import { risksOf } from "./roll-back-risks.ts";
-
-/** The rollback of one service. */
-export type Leg = {
-  readonly history: ServiceReleases;
-  readonly target: JudgedRelease;
-  /** Releases whose deployments give up their open invocations, newest first. */
-  readonly sources: readonly JudgedRelease[];
-};
-
-/**
- * The named service first. Another service of the target deployment comes along if it is on a deployment that the named service leaves.
- * A service that has moved to an unrelated deployment stays there.
- */
-export function legsOf(
-  engine: ReleaseSource,
-  history: ServiceReleases,
-  target: JudgedRelease,
-  to: Readonly<DeploymentRow>,
-): readonly [Leg, ...Leg[]] {
-  const named = legOf(history, target);
-  const left = new Set(named.sources.map(({ info }) => info.deployment));
-  const others = to.manifest.services.flatMap(({ name }): Leg[] => {
-    const other = name === history.service ? undefined : releasesOf(engine, name);
-    const own = other?.releases.findLast(({ info }) => info.deployment === to.id);
-    if (other === undefined) return [];
-    const leg = legOf(other, own ?? target);
-    // If it went back with an earlier rollback, invocations may have stayed behind.
-    const isAlong =
-      other.current === own
-        ? leg.sources.some(({ info }) => left.has(info.deployment))
-        : left.has(other.current.info.deployment);
-    return isAlong ? [leg] : [];
-  });
-  return [named, ...others];
-}
-
-/** Invocations are pinned to a deployment, not to a release, so the code that a deployment serves now decides whether they move. */
-export function legOf(history: ServiceReleases, target: JudgedRelease): Leg {
-  const newest = new Map(history.releases.map((release) => [release.info.deployment, release]));
-  newest.delete(target.info.deployment);
-  const left = leftBy({ history, target }).info.deployment;
-  const sources = [...newest.values()]
-    .filter(({ stored }) => stored.deployment === left || stored.number > target.stored.number)
-    .toSorted((a, b) => b.stored.number - a.stored.number);
-  return { history, target, sources };
-}
-
-/** The release that the service leaves, or has left already. */
-export function leftBy({ history: { current, previous }, target }: Omit<Leg, "sources">): JudgedRelease {
-  return current === target ? (previous ?? current) : current;
-}
-
-/** Oldest release first, so that each service ends where it was. */
-export function undoOf(legs: readonly Leg[]): RollBack["undo"] {
-  const undo = new Map<string, { readonly service: string; readonly left: JudgedRelease }>();
-  for (const leg of legs) {
-    const left = leftBy(leg);
-    // A service that was already on the target has something to undo only if a rollback put it there.
-    const hasChanged = leg.history.current !== leg.target || leg.history.isRolledBack;
-    const isPossible = hasChanged && left !== leg.target && ["current", "standby"].includes(left.info.status);
-    if (isPossible && !undo.has(left.info.deployment))
-      undo.set(left.info.deployment, { service: leg.history.service, left });
-  }
-  return [...undo.values()]
-    .toSorted((a, b) => a.left.stored.registeredAt - b.left.stored.registeredAt)
-    .map(({ service, left }) => ({ service, to: left.info.deployment, release: left.reference }));
-}
 
 /** `found`: what the target's address serves now. */
 export function warningsOf(
@@ -130,11 +58,7 @@ export function warningsOf(
 }
 
 /** The calls that have not started and the declared schedules that the target cannot run. */
-export function stoppedWork(
-  engine: ReleaseSource,
-  service: string,
-  found: EndpointManifest,
-): readonly string[] {
+function stoppedWork(engine: ReleaseSource, service: string, found: EndpointManifest): readonly string[] {
   const next = found.services.find(({ name }) => name === service);
   const served = (handler: string) => next?.handlers.find(({ name }) => name === handler);
   const schedules = [...engine.tables.schedules.declared()].filter(

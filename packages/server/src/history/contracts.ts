@@ -1,0 +1,53 @@
+/** Compares what a handler accepts and returns on two releases. */
+
+import type { Tables } from "@holdfast/engine";
+import type { HandlerManifest, ServiceManifest } from "@holdfast/protocol";
+
+import { isPublic } from "../ingress/addressing.ts";
+import type { JudgedRelease } from "./releases.ts";
+
+type Handler = { readonly service: string; readonly handler: string };
+
+/** "input" includes the handler's kind, and its visibility at the ingress. */
+export type BreakingChange = "removed" | "input" | "output";
+
+/** The manifest that the release's deployment serves now. For an overwritten release, that is the manifest of later code. */
+export function serviceOn(
+  tables: Tables,
+  { info }: JudgedRelease,
+  service: string,
+): ServiceManifest | undefined {
+  return tables.deployments.get(info.deployment)?.manifest.services.find(({ name }) => name === service);
+}
+
+export function handlerOn(
+  tables: Tables,
+  release: JudgedRelease,
+  { service, handler }: Handler,
+): (HandlerManifest & { readonly isPublic: boolean }) | undefined {
+  const manifest = serviceOn(tables, release, service);
+  const found = manifest?.handlers.find(({ name }) => name === handler);
+  return manifest && found && { ...found, isPublic: isPublic({ manifest }, found) };
+}
+
+/** How `next` differs from `old` for a caller that was written against `old`. Undefined if no difference is known. */
+export function breakingChangeOf(
+  tables: Tables,
+  old: JudgedRelease,
+  next: JudgedRelease,
+  of: Handler,
+): BreakingChange | undefined {
+  const [before, after] = [old, next].map((release) => handlerOn(tables, release, of));
+  if (after === undefined) return "removed";
+  if (before === undefined || old.info.status === "overwritten") return undefined;
+  const inputOf = ({ certain, inputRule }: HandlerManifest): string =>
+    JSON.stringify([certain?.input, inputRule]);
+  const acceptsInput =
+    (after.certain?.input ?? after.inputRule) === undefined || inputOf(after) === inputOf(before);
+  const isReachable = after.kind === before.kind && (after.isPublic || !before.isPublic);
+  if (!acceptsInput || !isReachable) return "input";
+  const hasSameOutput =
+    before.outputSchema === undefined ||
+    JSON.stringify(before.outputSchema) === JSON.stringify(after.outputSchema);
+  return hasSameOutput ? undefined : "output";
+}
