@@ -1,6 +1,13 @@
 /** Run Holdfast: inside a program of your own, or as a server. */
 export { RecordVersionError } from "@holdfast/engine";
-export { HoldfastError, type ErrorCode, type ScheduleInfo, type Schedules } from "@holdfast/protocol";
+export {
+  HoldfastError,
+  type ErrorCode,
+  type InvocationFilter,
+  type InvocationSummary,
+  type ScheduleInfo,
+  type Schedules,
+} from "@holdfast/protocol";
 export {
   LogCorruptError,
   LogVersionError,

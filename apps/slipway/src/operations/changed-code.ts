@@ -1,9 +1,11 @@
-import type { Core } from "./core.ts";
+import type { InvocationSummary } from "@holdfast/server";
 
-type Invocation = NonNullable<ReturnType<Core["engine"]["engine"]["tables"]["invocations"]["get"]>>;
+import type { Core } from "./core.ts";
 
 /** Code of an attempt whose handler does something else than its journal says. */
 const JOURNAL_MISMATCH = "journal-mismatch";
+/** The statuses of an open invocation that has had an attempt. */
+const STARTED = ["ready", "running", "backing-off", "suspended", "paused"] as const;
 
 /**
  * After an update of Slipway, a workflow may find a journal that its code does not understand any more. Then it begins again, from its
@@ -14,31 +16,28 @@ const JOURNAL_MISMATCH = "journal-mismatch";
  */
 export async function restartIncompatible(core: Core): Promise<void> {
   const ids: string[] = [];
-  for (const [id, { lastFailure, result }] of core.engine.engine.tables.invocations.all())
-    if (lastFailure?.code === JOURNAL_MISMATCH && result === undefined) ids.push(id);
+  for await (const { id, lastFailure } of core.engine.list({ status: STARTED }))
+    if (lastFailure?.errorCode === JOURNAL_MISMATCH) ids.push(id);
   for (const id of ids) await restart(core, id);
 }
 
 async function restart(core: Core, invocationId: string): Promise<void> {
-  const { engine } = core.engine;
-  const failed = engine.tables.invocations.get(invocationId);
+  const failed = core.engine.describe(invocationId);
   if (failed === undefined || failed.result !== undefined) return; // Killed with its caller.
-  // Who waits for it would take its end for a failure, so the outermost one begins again, with all that it called.
-  const { id, target } = outermost(core, failed);
-  await engine.propose({ kind: "kill", id });
-  const newId = engine.invocationIdFor({ ...target, idempotencyKey: undefined, isRun: false });
-  const record = { kind: "restart", id, newId, fromCommand: 0, deployment: undefined } as const;
-  const outcome = await engine.propose(record);
-  if (!outcome.ok) throw new Error(`${target.service} ${target.key} cannot begin again: ${outcome.code}`);
+  // A caller would see the kill as a failure, so the outermost invocation restarts, with everything that it has called.
+  const { id } = outermost(core, failed);
+  const handle = core.engine.handle(id);
+  await handle.act("kill");
+  const { newInvocationId: newId } = await handle.act("restart");
+  if (newId === undefined) throw new Error(`The restart of ${id} has not started an invocation`);
   await core.database.change(async (change) => {
     for (const table of ["deployment", "request"] as const)
       await change.updateTable(table).set({ invocationId: newId }).where("invocationId", "=", id).execute();
   });
 }
 
-function outermost(core: Core, invocation: Readonly<Invocation>): Readonly<Invocation> {
-  const { source } = invocation;
-  const caller =
-    source.kind === "invocation" ? core.engine.engine.tables.invocations.get(source.id) : undefined;
+function outermost(core: Core, invocation: InvocationSummary): InvocationSummary {
+  const { invokedBy } = invocation;
+  const caller = invokedBy?.kind === "invocation" ? core.engine.describe(invokedBy.id) : undefined;
   return caller === undefined || caller.result !== undefined ? invocation : outermost(core, caller);
 }

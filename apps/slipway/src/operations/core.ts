@@ -6,7 +6,7 @@ import type { Services } from "../workflows/services.ts";
 
 /** What operations work with: the database for what is, the engine for what is to happen. */
 export interface Core extends Machine {
-  readonly engine: Pick<Holdfast, "call" | "send" | "handle" | "promise" | "workflow" | "engine">;
+  readonly engine: Pick<Holdfast, "call" | "send" | "handle" | "promise" | "workflow" | "describe" | "list">;
   readonly services: Services;
 }
 

@@ -82,7 +82,7 @@ export class Environments {
     return {
       hasEnded: async () => {
         await endAbandoned(this.#core);
-        const call = engine.engine.tables.invocations.get(invocationId);
+        const call = engine.describe(invocationId);
         return call === undefined || call.result !== undefined;
       },
     };

@@ -29,7 +29,7 @@ export async function recoverRequests(core: Core): Promise<void> {
       if (kind !== "deploy") await submitRequest(core, id);
       continue;
     }
-    const invocation = engine.engine.tables.invocations.get(workflow);
+    const invocation = engine.describe(workflow);
     if (invocation !== undefined && invocation.result === undefined) continue;
     const isLeft = await database.change(async (change) => {
       const row = await findRequest(change, id);

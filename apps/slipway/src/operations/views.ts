@@ -310,7 +310,7 @@ export class Views {
       .orderBy("name")
       .orderBy("attempt")
       .execute();
-    const trouble = troubleOf(engine.engine.tables.invocations.get(row.invocationId ?? ""));
+    const trouble = troubleOf(engine.describe(row.invocationId ?? ""));
     const againstLive = await this.#againstLive(row);
     const earlierProject = await this.#earlierProject(row);
     const plan = parsePlan(row.plan);

@@ -156,11 +156,11 @@ export async function endAbandoned(core: Core): Promise<void> {
     .where("invocationId", "is not", null)
     .execute();
   for (const { id, status, liveAt, invocationId } of rows) {
-    const row = engine.engine.tables.invocations.get(invocationId ?? "");
+    const row = engine.describe(invocationId ?? "");
     const isOver = row === undefined || row.result !== undefined;
     if (!isOver) {
       // One that has failed, or knows that it is cancelled, may be starting again what was live before. It ends by itself.
-      const isUnaware = status !== "failed" && row.cancelledInAttempt === 0;
+      const isUnaware = status !== "failed" && row.cancelRequested !== true;
       if (isFinal(status) && isUnaware) await engine.handle(invocationId ?? "").cancel();
       continue;
     }

@@ -1,3 +1,5 @@
+import type { InvocationSummary } from "@holdfast/server";
+
 /** What keeps a deployment's workflow: an error of Slipway itself, which is tried again, or waits for an operator. */
 export interface WorkflowTrouble {
   readonly message: string;
@@ -5,14 +7,7 @@ export interface WorkflowTrouble {
   readonly nextTryAt?: number;
 }
 
-/** What the engine knows of a workflow. */
-export interface WorkflowFacts {
-  readonly status: string;
-  readonly result?: unknown;
-  /** 0: it does not wait for another attempt. */
-  readonly nextRetryAt: number;
-  readonly lastFailure?: { readonly code: string; readonly message: string } | undefined;
-}
+type WorkflowFacts = Pick<InvocationSummary, "status" | "result" | "nextRetryAt" | "lastFailure">;
 
 const ENDS_OF_SLIPWAY: readonly string[] = ["engine-restarted", "engine-crashed"];
 
@@ -21,7 +16,8 @@ export function troubleOf(workflow: WorkflowFacts | undefined): WorkflowTrouble 
   if (workflow?.lastFailure === undefined || workflow.result !== undefined) return undefined;
   const { status, nextRetryAt, lastFailure } = workflow;
   const isPaused = status === "paused";
-  if (!isPaused && nextRetryAt === 0 && ENDS_OF_SLIPWAY.includes(lastFailure.code)) return undefined;
-  const next = !isPaused && nextRetryAt > 0 ? { nextTryAt: nextRetryAt } : {};
+  if (!isPaused && nextRetryAt === undefined && ENDS_OF_SLIPWAY.includes(lastFailure.errorCode ?? ""))
+    return undefined;
+  const next = !isPaused && nextRetryAt !== undefined ? { nextTryAt: Date.parse(nextRetryAt) } : {};
   return { message: lastFailure.message, isPaused, ...next };
 }

@@ -262,7 +262,7 @@ describe("a deployment", () => {
       .select("invocationId")
       .where("id", "=", id)
       .executeTakeFirstOrThrow();
-    await world.engine.engine.propose({ kind: "kill", id: invocationId ?? "" });
+    await world.engine.handle(invocationId ?? "").act("kill");
     await world.look();
     const detail = await world.views.deployment(id);
     assert.equal(detail?.failure?.code, "engine_killed");

@@ -186,7 +186,7 @@ describe("an environment", () => {
       .where("id", "=", second)
       .executeTakeFirstOrThrow();
     // Ends the call that it waits for, too.
-    await world.engine.engine.propose({ kind: "kill", id: invocationId ?? "" });
+    await world.engine.handle(invocationId ?? "").act("kill");
     await world.look();
     await world.advance("10s");
     assert.deepEqual(region.running, [first]);

@@ -51,7 +51,7 @@ describe("a project", () => {
       .selectFrom("deletion")
       .select("invocationId")
       .executeTakeFirstOrThrow();
-    await world.engine.engine.propose({ kind: "kill", id: invocationId ?? "" });
+    await world.engine.handle(invocationId ?? "").act("kill");
     await world.advance("73h");
     assert.equal((await world.views.projects()).length, 1);
     await world.look();

@@ -45,14 +45,9 @@ async function heldDeployment(world: World, live: string): Promise<string> {
 
 /** Restarts a deployment's workflow from its input, as an upgrade does if the journal is incompatible. */
 async function restartWorkflow(world: World, deployment: string): Promise<void> {
-  const { engine } = world.engine;
-  const [id, invocation] =
-    [...engine.tables.invocations.all()].find(
-      ([, each]) => each.target.service === "deployment" && each.target.key === deployment,
-    ) ?? assert.fail("no workflow");
-  await engine.propose({ kind: "kill", id });
-  const newId = engine.invocationIdFor({ ...invocation.target, idempotencyKey: undefined, isRun: false });
-  await engine.propose({ kind: "restart", id, newId, fromCommand: 0, deployment: undefined });
+  const run = world.engine.workflow(world.core.services.deployment, deployment);
+  await run.act("kill");
+  await run.act("restart");
   await world.advance("1s");
 }
 

@@ -324,7 +324,7 @@ describe("interrupted requests", () => {
     await using world = await World.open();
     const { second } = await stuckRollback(world, true);
     const row = await world.machine.database.read.selectFrom("request").selectAll().executeTakeFirstOrThrow();
-    await world.engine.engine.propose({ kind: "kill", id: row.invocationId ?? "" });
+    await world.engine.handle(row.invocationId ?? "").act("kill");
     await world.look();
     await world.advance("10s");
     await assertServes(world, second);

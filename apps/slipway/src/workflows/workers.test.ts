@@ -123,7 +123,7 @@ describe("workers", () => {
         .select("invocationId")
         .where("id", "=", second)
         .executeTakeFirstOrThrow();
-      await world.engine.engine.propose({ kind: "kill", id });
+      await world.engine.handle(id).act("kill");
     },
   })) {
     it(`come back when the version that they have ended for ${how}`, async () => {

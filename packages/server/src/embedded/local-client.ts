@@ -31,6 +31,8 @@ import {
   type InvocationAction,
   type InvocationActionRequest,
   type InvocationActionResponse,
+  type InvocationFilter,
+  type InvocationSummary,
   type OutputOfRef,
   type PayloadOf,
   type PromiseNames,
@@ -58,6 +60,7 @@ import { schemaOfPromise } from "../ingress/promises.ts";
 import { requireFlow, requireQueueing, requireScope } from "../ingress/scopes.ts";
 import { workflowNotStarted } from "../ingress/targets.ts";
 import { changesOf, type LimitRules } from "./limit-rules.ts";
+import { describeInvocation, listInvocations } from "./local-invocations.ts";
 import { localSchedules } from "./local-schedules.ts";
 
 export type LocalCallOptions = FlowControl &
@@ -267,6 +270,24 @@ export class LocalClient {
       resume: () => this.#propose({ kind: "resume", id: invocationId, deployment: undefined }),
       act: async (action, request) => actOn(this.#engine, invocationId, readAction(action, request)),
     };
+  }
+
+  /**
+   * Returns the current state of an invocation, or undefined if it does not exist. The state may include changes that are not durable yet.
+   *
+   * @example engine.describe(invocationId)?.status; // "backing-off"
+   */
+  describe(invocationId: string): InvocationSummary | undefined {
+    return describeInvocation(this.#engine, invocationId);
+  }
+
+  /**
+   * Yields each invocation that matches the filter once, in no particular order. Invocations that start during the iteration are omitted.
+   *
+   * @example for await (const { id } of engine.list({ status: ["paused"] })) await engine.handle(id).resume();
+   */
+  list(filter: InvocationFilter = {}): AsyncIterable<InvocationSummary> {
+    return listInvocations(this.#engine, filter);
   }
 
   async #propose(action: RecordBody): Promise<void> {

@@ -85,9 +85,8 @@ export async function takeOver(directory: string): Promise<FirstSlice> {
     onWarning: () => undefined,
   });
   try {
-    for (const [id, { target, status }] of engine.engine.tables.invocations.all()) {
-      if (status !== "completed" && SERVICES.includes(target.service))
-        await engine.engine.propose({ kind: "kill", id });
+    for await (const { id, service, status } of engine.list()) {
+      if (status !== "completed" && SERVICES.includes(service)) await engine.handle(id).act("kill");
     }
     const deployments = await engine.call(catalogue.deployments, "all");
     const hosts = [...new Set(deployments.map(({ host }) => host))];

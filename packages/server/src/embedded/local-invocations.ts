@@ -1,0 +1,29 @@
+/** Describes and lists the invocations of an engine in the same process, in the form of the admin API. */
+
+import type { InvocationFilter, InvocationSummary } from "@holdfast/protocol";
+
+import { eachMatch, readFilter } from "../admin/invocations/invocation-search.ts";
+import { summaryOf } from "../admin/invocations/invocation-view.ts";
+import type { EngineAccess } from "../engine/engine-access.ts";
+
+/** Does not ask a running handler what it waits for, so the result is a snapshot of one moment. */
+export function describeInvocation(engine: EngineAccess, id: string): InvocationSummary | undefined {
+  const { tables } = engine;
+  const row = tables.invocations.get(id);
+  if (row === undefined) return undefined;
+  const unreachable = new Set(engine.health().deploymentsUnreachable);
+  return summaryOf({ tables, now: engine.now(), unreachable, awaited: new Map() }, row);
+}
+
+export async function* listInvocations(
+  engine: EngineAccess,
+  filter: InvocationFilter,
+): AsyncGenerator<InvocationSummary, void, undefined> {
+  for await (const matches of eachMatch(engine, readFilter(filter, ""))) {
+    for (const { id } of matches) {
+      await engine.pause();
+      const summary = describeInvocation(engine, id);
+      if (summary !== undefined) yield summary;
+    }
+  }
+}
