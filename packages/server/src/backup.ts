@@ -1,4 +1,4 @@
-/** Backups for the command line and for programs with an engine of their own: where they are kept, and how they are made and restored. */
+/** Backups for the command line: where they are kept, and how they are made and restored. Not published. */
 export {
   BackupDamagedError,
   type BackupManifest,
@@ -18,6 +18,4 @@ export {
   isS3Address,
   writeBackupFile,
 } from "./backup/backup-place.ts";
-export { backUp } from "./backup/engine-backup.ts";
-export { openBucket } from "./backup/s3-address.ts";
-export { type S3Bucket, S3Error } from "./backup/s3.ts";
+export { S3Error } from "./backup/s3.ts";

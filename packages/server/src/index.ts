@@ -16,7 +16,15 @@ export {
   StoreFormatError,
   StoreUpgradeError,
 } from "@holdfast/storage";
-export { DirectoryMovedError } from "@holdfast/storage/backup";
+export {
+  BackupDamagedError,
+  type BackupManifest,
+  BackupVersionError,
+  DirectoryDamagedError,
+  DirectoryMovedError,
+  DirectoryNotEmptyError,
+  type PackedBackup,
+} from "@holdfast/storage/backup";
 export { DirectoryLockedError, DirectoryObstructedError } from "@holdfast/storage/data-directory";
 export {
   inspectDataDirectory,
@@ -25,6 +33,10 @@ export {
 } from "@holdfast/storage/doctor";
 export { LogMovedError } from "@holdfast/storage/shared";
 
+export { writeBackupFile } from "./backup/backup-place.ts";
+export { backUpDirectory, restoreBackup } from "./backup/directory-backup.ts";
+export { openBucket, type S3Options } from "./backup/s3-address.ts";
+export { type S3Bucket, S3Error } from "./backup/s3.ts";
 export type { OutboxOptions } from "./embedded/embedded-outbox.ts";
 export { Holdfast, type HoldfastOptions } from "./embedded/holdfast.ts";
 export {

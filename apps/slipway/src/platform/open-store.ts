@@ -1,7 +1,7 @@
 import { join } from "node:path";
 
-import { HoldfastError, reasonOf } from "@holdfast/protocol";
-import { openBucket } from "@holdfast/server/backup";
+import { reasonOf } from "@holdfast/protocol";
+import { HoldfastError, openBucket } from "@holdfast/server";
 
 import type { Blobs } from "../model/interfaces/blobs.ts";
 import type { ObjectStore } from "../model/interfaces/object-store.ts";
@@ -16,7 +16,7 @@ import { FolderObjects } from "../storage/folder-objects.ts";
 import { UsageError, type BucketConfig, type Config } from "./config.ts";
 
 /** About four seconds. Longer waits are those of workflows, where people see them. */
-const PATIENCE = { attemptsMax: 5, firstRetryMs: 250, answerMsMax: 15_000 };
+const PATIENCE = { attemptsMax: 5, firstRetryMs: 250, responseMsMax: 15_000 };
 
 type StoreConfig = Pick<Config, "dataDirectory" | "store" | "environment">;
 

@@ -1,6 +1,6 @@
 import { rm, stat } from "node:fs/promises";
 
-import { S3Error } from "@holdfast/server/backup";
+import { S3Error } from "@holdfast/server";
 
 import type { BlobFacts, BlobRange, Blobs } from "../model/interfaces/blobs.ts";
 import { checkedFolder, checkedKey, verified } from "./blob-checks.ts";

@@ -29,7 +29,7 @@ export class BucketObjects implements ObjectStore {
       });
     }
     const seconds = Math.max(0, Math.floor((expiresAt - this.#now()) / 1_000));
-    return this.#place.bucket.addressForPut(this.#keyOf(key), bytes, seconds).catch(asUnavailable);
+    return this.#place.bucket.presignPut(this.#keyOf(key), bytes, seconds).catch(asUnavailable);
   }
 
   async has(key: string): Promise<boolean> {

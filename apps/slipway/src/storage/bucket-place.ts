@@ -1,4 +1,4 @@
-import { S3Error, type S3Bucket } from "@holdfast/server/backup";
+import { S3Error, type S3Bucket } from "@holdfast/server";
 
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 

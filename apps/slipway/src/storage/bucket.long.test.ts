@@ -104,7 +104,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
   it("gives up on a store that does not answer", async () => {
     harness.onRequest = () => new Promise(() => undefined);
     await assert.rejects(
-      (await blobsAt(harness.place({ answerMsMax: 20 }))).sizeOf("a/b"),
+      (await blobsAt(harness.place({ responseMsMax: 20 }))).sizeOf("a/b"),
       unavailable(/no answer/),
     );
   });

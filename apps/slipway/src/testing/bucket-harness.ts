@@ -4,7 +4,7 @@ import { createServer, request as forward, type IncomingMessage, type ServerResp
 import type { AddressInfo } from "node:net";
 import { after, before } from "node:test";
 
-import { openBucket } from "@holdfast/server/backup";
+import { openBucket } from "@holdfast/server";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { S3Server } from "../../test-servers/s3-server.ts";

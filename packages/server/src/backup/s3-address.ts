@@ -8,7 +8,7 @@ import { S3Bucket, S3Error, type S3Credentials, type S3Settings } from "./s3.ts"
 
 const HINT = "Set the environment variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.";
 
-export type S3Options = Pick<S3Settings, "firstRetryMs" | "attemptsMax" | "answerMsMax"> & {
+export type S3Options = Pick<S3Settings, "firstRetryMs" | "attemptsMax" | "responseMsMax"> & {
   /** Empty: from the environment, or AWS. */
   readonly endpoint?: string;
   readonly region?: string;

@@ -1,4 +1,4 @@
-/** What backups and Slipway need of an S3-compatible store. Addresses have the bucket in their path, which every such store understands. */
+/** A client for one bucket of an S3-compatible store. It uses path-style addresses, which every such store supports. */
 
 import { createHash } from "node:crypto";
 import { setImmediate, setTimeout } from "node:timers/promises";
@@ -52,10 +52,10 @@ export type S3Settings = (S3Credentials | { readonly credentials: () => S3Creden
   readonly signal?: AbortSignal | undefined;
   /** Pause before the second attempt of a request, ms. */
   readonly firstRetryMs?: number;
-  /** Of every request, for callers who try again by themselves. */
+  /** Maximum number of attempts for each request. */
   readonly attemptsMax?: number;
-  /** Time for the begin of the answer to a request without a body, ms. */
-  readonly answerMsMax?: number;
+  /** Time limit until the response to a request without a body begins, ms. */
+  readonly responseMsMax?: number;
 };
 
 /** Both bytes are included. */
@@ -150,8 +150,8 @@ export class S3Bucket {
     return this.#contents(key, response, range);
   }
 
-  /** An address at which anybody can PUT exactly `bytes` bytes, for `seconds` or until the credentials expire. */
-  async addressForPut(key: string, bytes: number, seconds: number): Promise<string> {
+  /** Returns a presigned URL that accepts a PUT of exactly `bytes` bytes, for `seconds` or until the credentials expire. */
+  async presignPut(key: string, bytes: number, seconds: number): Promise<string> {
     const request = { method: "PUT", key, query: { "X-Amz-Expires": String(seconds) } } as const;
     const headers = { "content-length": String(bytes) };
     const signer = new AwsV4Signer({ ...this.#toSign(request), headers, signQuery: true, allHeaders: true });
@@ -259,7 +259,7 @@ export class S3Bucket {
 
   async #attempt(request: S3Request): Promise<Response> {
     const { method, body, headers, isStream } = request;
-    const { signal, answerMsMax } = this.#settings;
+    const { signal, responseMsMax } = this.#settings;
     const signals = [signal ?? [], isStream === true ? [] : AbortSignal.timeout(REQUEST_MS_MAX)].flat();
     const signed = await new AwsV4Signer({
       ...this.#toSign(request),
@@ -272,11 +272,11 @@ export class S3Bucket {
     }).sign();
     const silence = new AbortController();
     using _timer =
-      answerMsMax === undefined || body !== undefined
+      responseMsMax === undefined || body !== undefined
         ? undefined
         : globalThis.setTimeout(
-            () => silence.abort(new Error(`no answer in ${answerMsMax} ms`)),
-            answerMsMax,
+            () => silence.abort(new Error(`no answer in ${responseMsMax} ms`)),
+            responseMsMax,
           );
     return await exchange(signed.url, {
       method,

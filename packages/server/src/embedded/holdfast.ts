@@ -11,11 +11,13 @@ import {
   type Servable,
   type SinceName,
 } from "@holdfast/protocol";
+import type { PackedBackup } from "@holdfast/storage/backup";
 import { openDataDirectory, type DataDirectory } from "@holdfast/storage/data-directory";
 
 import { measureProblems, problemsOf } from "../admin/problems.ts";
 import { sinceNames } from "../admin/versions/since-names.ts";
 import { VersionWatch } from "../admin/versions/version-watch.ts";
+import { backUp } from "../backup/engine-backup.ts";
 import { systemClock } from "../base/clock.ts";
 import { EXIT_SOFTWARE_ERROR, keepProcessAlive } from "../base/process-life.ts";
 import { Engine, type EngineLimits } from "../engine/engine.ts";
@@ -55,6 +57,7 @@ export type HoldfastOptions = {
 };
 
 type Parts = {
+  readonly dir: string;
   /** Everything that is open, closed in reverse order. */
   readonly running: AsyncDisposableStack;
   readonly processMeter: ProcessMeter;
@@ -119,6 +122,7 @@ export class Holdfast extends LocalClient {
     opened.defer(() => outbox?.close());
     await own?.serve(engine, { store: directory.store, processMeter, outbox, versions }, opened);
     return new Holdfast(engine, {
+      dir: options.dir,
       running: opened.move(),
       processMeter,
       outbox,
@@ -192,6 +196,26 @@ export class Holdfast extends LocalClient {
   /** The names that the handlers pass to `ctx.since`, and which open invocations need them. It replays their journals. */
   sinceNames(): Promise<readonly SinceName[]> {
     return sinceNames(this.engine);
+  }
+
+  /** Writes a checkpoint now. The engine also writes them automatically; a recent one shortens the next `backup` call and the next start. */
+  checkpoint(): Promise<void> {
+    return this.engine.checkpoint();
+  }
+
+  /**
+   * Returns a backup of everything that was acknowledged before this call. Dispose of it before you request the next one.
+   * `rateMax` limits the bytes that are read per second. Default: no limit.
+   *
+   * @example
+   * await using backup = await engine.backup();
+   * await writeBackupFile("backups/monday.tar", backup);
+   */
+  async backup({
+    rateMax = Number.POSITIVE_INFINITY,
+  }: { readonly rateMax?: number } = {}): Promise<PackedBackup> {
+    if (!(rateMax > 0)) throw new TypeError("rateMax takes a positive number of bytes per second.");
+    return backUp(this.engine, { keyPath: identityKeyPath(this.#parts.dir), rateMax });
   }
 
   /**

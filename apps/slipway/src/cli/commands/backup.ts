@@ -3,7 +3,7 @@ import { open } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 
 import { reasonOf } from "@holdfast/protocol";
-import type { PackedBackup } from "@holdfast/server/backup";
+import type { PackedBackup } from "@holdfast/server";
 import type { Command } from "commander";
 
 import { DatabaseError } from "../../database/database-error.ts";
@@ -39,7 +39,7 @@ export function addBackup(program: Command, run: Runner): void {
 async function backUp(context: CommandContext, given: string): Promise<ExitCode> {
   const file = newFile(context, given);
   const manifest = await explained("backup_failed", "No backup was made", async () => {
-    const { writeBackupFile } = await import("@holdfast/server/backup");
+    const { writeBackupFile } = await import("@holdfast/server");
     await using backup = await openBackup(context);
     const partial = `${file}.partial`;
     using _ = removedAtSignal(partial);

@@ -7,7 +7,7 @@ import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 
-import type { PackedBackup } from "@holdfast/server/backup";
+import type { PackedBackup } from "@holdfast/server";
 
 import { Database, sqliteDialect, type Reader } from "../../database/database.ts";
 import { migrations } from "../../database/migrations.ts";

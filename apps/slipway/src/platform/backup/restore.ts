@@ -9,8 +9,7 @@ import { chmodSync, createReadStream, existsSync, lstatSync, readdirSync, rmSync
 import { chmod, rename, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 
-import { StoreFormatError } from "@holdfast/server";
-import { BackupVersionError, restoreBackup } from "@holdfast/server/backup";
+import { BackupVersionError, restoreBackup, StoreFormatError } from "@holdfast/server";
 
 import { migrations } from "../../database/migrations.ts";
 import { syncDirectory } from "../../storage/folder-blobs.ts";

@@ -4,7 +4,6 @@ import { backup as copyRows } from "node:sqlite";
 
 import { reasonOf } from "@holdfast/protocol";
 import type { Holdfast } from "@holdfast/server";
-import { backUp } from "@holdfast/server/backup";
 
 import { recordDeed } from "../../database/audit.ts";
 import { copyRowsToFile } from "../../database/copy-rows.ts";
@@ -76,11 +75,11 @@ export class RunningBackups {
   /** Other changes wait for this one, which only fixes what the two copies will hold. They are written afterwards, except rows from MySQL. */
   async #cut(scratch: string): Promise<void> {
     const { dataDirectory, database } = this.#machine;
-    const { engine } = this.#engine;
+    const engine = this.#engine;
     await using stack = new AsyncDisposableStack();
     await engine.checkpoint(); // It leaves little for the next one.
     const { packed, rows } = await database.change(async (change) => {
-      const copy = stack.use(await backUp(engine, { rateMax: Number.POSITIVE_INFINITY }));
+      const copy = stack.use(await engine.backup());
       if (findRows(dataDirectory).kind === "sqlite")
         return { packed: copy, rows: stack.use(beginReading(join(dataDirectory, ROWS))) };
       await copyRowsToFile(change, join(scratch, ROWS));

@@ -2,9 +2,8 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { backup as copyRows } from "node:sqlite";
 
-import { backUpStopped, type PackedBackup } from "@holdfast/server/backup";
+import { backUpDirectory as backUpEngine, type PackedBackup } from "@holdfast/server";
 
-import packageJson from "../../../package.json" with { type: "json" };
 import { copyRowsToFile } from "../../database/copy-rows.ts";
 import type { Config } from "../config.ts";
 import { lockData } from "../data-lock.ts";
@@ -34,7 +33,7 @@ export async function backUpDirectory(config: Config): Promise<PackedBackup> {
       using rows = beginReading(join(dataDirectory, ROWS));
       await copyRows(rows, join(scratch, ROWS));
     }
-    await using packed = await backUpStopped(join(dataDirectory, "engine"), packageJson.version);
+    await using packed = await backUpEngine(join(dataDirectory, "engine"));
     await writeFile(join(scratch, ENGINE), packed.contents);
   };
   const { bytes, contents } = stack.use(

@@ -1,6 +1,5 @@
-import { HoldfastError } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
-import { InvocationFailedError } from "@holdfast/server";
+import { HoldfastError, InvocationFailedError } from "@holdfast/server";
 
 import { DatabaseError } from "../../database/database-error.ts";
 import { FAILURES, isFailureCode } from "../../model/failure-codes.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { openBucket } from "@holdfast/server/backup";
+import { openBucket } from "@holdfast/server";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { S3_MISSING, s3Program, S3Server } from "../../../test-servers/s3-server.ts";
@@ -43,7 +43,7 @@ it(
     const hasSource = await waiting(harness, "upload_1");
     assert.equal(await hasSource(), false);
     const { bucket } = openBucket("s3://slipway", { endpoint: store.endpoint, environment: store.keys });
-    await fetch(await bucket.addressForPut("team/name/uploads/upload_1", 1, 60), {
+    await fetch(await bucket.presignPut("team/name/uploads/upload_1", 1, 60), {
       method: "PUT",
       body: "x",
     });
