@@ -2,10 +2,9 @@
 
 import { fileURLToPath } from "node:url";
 
-import { reasonOf } from "@holdfast/protocol";
-
 import type { RunDemos } from "../src/cli/commands/demo.ts";
 import { ExitCode } from "../src/cli/exit-code.ts";
+import { reasonOf } from "../src/model/error-reason.ts";
 import { UsageError } from "../src/platform/config.ts";
 import { isInOwnNetwork, ownNetworkMissing, runInOwnNetwork } from "../test-servers/own-network.ts";
 import { connectors } from "./connectors/connectors.ts";

@@ -93,6 +93,8 @@ export type {
   StandardSchemaProps,
 } from "./standard-schema.ts";
 export {
+  formatDuration,
+  parseDuration,
   UnstorableValueError,
   registerErrorClass,
   type Duration,

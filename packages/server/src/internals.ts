@@ -42,7 +42,6 @@ export { type Carry, decodeEntry, EntryMemory, MemoryEntries, SharedLog } from "
 export type { AdminSettings } from "./admin/admin-settings.ts";
 export { createAdmin } from "./admin/admin.ts";
 export { checkInvocations } from "./admin/check/check.ts";
-export { pageAnswer, readPage } from "./admin/console-page.ts";
 export type { ByteSocket } from "./base/byte-socket.ts";
 export { type Clock, clockFrom, systemClock } from "./base/clock.ts";
 export { VirtualClock } from "./base/virtual-clock.ts";

@@ -4,8 +4,7 @@ import type { Duplex } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { reasonOf } from "@holdfast/protocol";
-
+import { reasonOf } from "../../src/model/error-reason.ts";
 import type { Call, Site } from "./site.ts";
 
 /** Between two visitors of a site, however slow the answers are. */

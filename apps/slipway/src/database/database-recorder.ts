@@ -1,5 +1,4 @@
-import { reasonOf } from "@holdfast/protocol";
-
+import { reasonOf } from "../model/error-reason.ts";
 import type { Clock } from "../model/interfaces/clock.ts";
 import type { StepExecution, StepRecorder } from "../model/interfaces/step-recorder.ts";
 import type { Change, Database } from "./database.ts";

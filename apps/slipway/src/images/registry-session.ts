@@ -1,7 +1,7 @@
-import { reasonOf } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
 import { z } from "zod";
 
+import { reasonOf } from "../model/error-reason.ts";
 import { DOCKER_HUB, isLoopback, registryOf } from "../model/image-name.ts";
 import { RegistryUnavailableError, type RegistryCredentials } from "../model/interfaces/images.ts";
 import { encodedLogin } from "../model/registry-credentials.ts";

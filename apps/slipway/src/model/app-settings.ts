@@ -1,7 +1,7 @@
-import { closestName, parseDuration } from "@holdfast/protocol";
-import { TerminalError } from "@holdfast/sdk";
+import { parseDuration, TerminalError } from "@holdfast/sdk";
 import { findNodeAtLocation, parse, parseTree, visit } from "jsonc-parser";
 
+import { closestName } from "./closest-name.ts";
 import type { PatchDocument } from "./cluster-patch.ts";
 import { jsonFault, jsonLimitFault } from "./json-fault.ts";
 import { readPatch } from "./patch/read-patch.ts";

@@ -1,6 +1,5 @@
-import { reasonOf } from "@holdfast/protocol";
-
 import { appContainersOf, documentsFor, fieldsAt, type PatchDocument } from "./cluster-patch.ts";
+import { reasonOf } from "./error-reason.ts";
 import { portGuessText } from "./image-ports.ts";
 import { hasAccountName, missingUserWarning, resolveUser } from "./image-user.ts";
 import type { Plan } from "./plan.ts";

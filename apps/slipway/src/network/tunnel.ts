@@ -7,8 +7,7 @@ import { connect, isIPv4, type Socket } from "node:net";
 import { unescape } from "node:querystring";
 import type { SecureContext } from "node:tls";
 
-import { reasonOf } from "@holdfast/protocol";
-
+import { reasonOf } from "../model/error-reason.ts";
 import { hostOf, portOf } from "./proxy-choice.ts";
 
 const TIMEOUT_MS = 20_000;

@@ -3,10 +3,11 @@
 import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 
-import { closestName, reasonOf } from "@holdfast/protocol";
 import { getNodeValue, parseTree, type Node } from "jsonc-parser";
 
 import { readText } from "../app-files/text-files.ts";
+import { closestName } from "../model/closest-name.ts";
+import { reasonOf } from "../model/error-reason.ts";
 import { jsonFault } from "../model/json-fault.ts";
 import { lineAt } from "../model/user-text.ts";
 import { clustersText, readClusters } from "../runtimes/kubernetes/cluster-settings.ts";

@@ -4,12 +4,12 @@ import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 
-import { reasonOf } from "@holdfast/protocol";
 import { shellWord } from "@holdfast/ui/text";
 import { parse } from "jsonc-parser";
 
 import { readText } from "../app-files/text-files.ts";
 import { readMysqlAddress, type MysqlAddress } from "../database/mysql/address.ts";
+import { reasonOf } from "../model/error-reason.ts";
 import { isRegistryPath } from "../model/image-name.ts";
 import { ALL_TAGS, readTagPatterns } from "../model/preview-tags.ts";
 import type { AuthoritySettings } from "../proxy/certificates/certificate-authority.ts";

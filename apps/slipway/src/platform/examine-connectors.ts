@@ -1,9 +1,8 @@
 /** Asks the bucket, the registry, the container engine and the clusters of the settings whether they answer and let Slipway in. Changes nothing. */
 
-import { reasonOf } from "@holdfast/protocol";
-
 import { RegistryLogins } from "../images/registry-logins.ts";
 import { RegistrySession } from "../images/registry-session.ts";
+import { reasonOf } from "../model/error-reason.ts";
 import { ContainerEngine } from "../runtimes/containers/container-engine.ts";
 import type { Config } from "./config.ts";
 import { bucketOf } from "./open-store.ts";

@@ -1,8 +1,8 @@
 import { join } from "node:path";
 
-import { reasonOf } from "@holdfast/protocol";
 import { HoldfastError, openBucket } from "@holdfast/server";
 
+import { reasonOf } from "../model/error-reason.ts";
 import type { Blobs } from "../model/interfaces/blobs.ts";
 import type { ObjectStore } from "../model/interfaces/object-store.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";

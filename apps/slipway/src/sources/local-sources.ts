@@ -2,12 +2,12 @@ import { randomBytes } from "node:crypto";
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import { reasonOf } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
 
 import { findSource } from "../builders/source.ts";
 import type { Database } from "../database/database.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
+import { reasonOf } from "../model/error-reason.ts";
 import type { ObjectFacts, ObjectStore } from "../model/interfaces/object-store.ts";
 import type { StepRecorder } from "../model/interfaces/step-recorder.ts";
 import { shownFiles, type Tree, type TreeStore } from "../model/interfaces/tree-store.ts";

@@ -3,10 +3,10 @@ import { existsSync } from "node:fs";
 import { mkdir, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import { reasonOf } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
 
 import { skimText } from "../app-files/text-files.ts";
+import { reasonOf } from "../model/error-reason.ts";
 import { requireFreeSpace } from "../storage/free-space.ts";
 import { SourceBudget } from "../storage/source-budget.ts";
 import { PIECE_BYTES } from "../storage/tar-writer.ts";

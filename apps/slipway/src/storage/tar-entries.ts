@@ -1,8 +1,8 @@
 /** Reads the entries of a tar archive with `tar-stream`: stored trees, uploads, image layers and archives of container engines. */
 
-import { reasonOf } from "@holdfast/protocol";
 import { extract, type Extract, type Header } from "tar-stream";
 
+import { reasonOf } from "../model/error-reason.ts";
 import { BLOCK_BYTES, padded, TarError } from "./tar-header.ts";
 
 export interface TarEntry {

@@ -1,6 +1,6 @@
 /** Slipway without processes: the durable part and its operations on a test engine, with a machine that remembers. */
 
-import { parseDuration, type Servable } from "@holdfast/protocol";
+import { parseDuration, type Servable } from "@holdfast/sdk";
 import { createTestEngine, type TestEngine } from "@holdfast/server/testing";
 import type { Dialect } from "kysely";
 

@@ -1,4 +1,4 @@
-import { formatDuration } from "@holdfast/protocol";
+import { formatDuration } from "@holdfast/sdk";
 
 /** "0.42 s", "12.3 s", "3 min 5 s". */
 export function formatElapsed(ms: number): string {

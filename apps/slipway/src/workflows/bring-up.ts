@@ -1,12 +1,12 @@
 import { once } from "node:events";
 
-import { reasonOf } from "@holdfast/protocol";
 import { TerminalError, type Context, type RetryOptions, type StepContext } from "@holdfast/sdk";
 
 import type { Change, Reader } from "../database/database.ts";
 import { earlierStarts, noteStart, suspendStart } from "../database/requests.ts";
 import { hasReleased, transition } from "../database/transition.ts";
 import { RUNNING } from "../model/deployment-status.ts";
+import { reasonOf } from "../model/error-reason.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Address, Region } from "../model/interfaces/region.ts";
 import { clusterTermsOf, ownCommand, parsePlan, termsOf, type Plan } from "../model/plan.ts";

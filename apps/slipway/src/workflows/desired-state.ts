@@ -1,7 +1,6 @@
-import { reasonOf } from "@holdfast/protocol";
-
 import type { Database } from "../database/database.ts";
 import { RUNNING } from "../model/deployment-status.ts";
+import { reasonOf } from "../model/error-reason.ts";
 import type { Edge, EdgeRoute } from "../model/interfaces/edge.ts";
 import type { InstanceSpec, Region } from "../model/interfaces/region.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";

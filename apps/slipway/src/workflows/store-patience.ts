@@ -1,6 +1,6 @@
-import { reasonOf } from "@holdfast/protocol";
 import { TerminalError, type RetryOptions, type StepContext } from "@holdfast/sdk";
 
+import { reasonOf } from "../model/error-reason.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 
 /** Half an hour. */

@@ -2,11 +2,11 @@ import { createReadStream, existsSync, rmSync, statSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 
-import { reasonOf } from "@holdfast/protocol";
 import type { PackedBackup } from "@holdfast/server";
 import type { Command } from "commander";
 
 import { DatabaseError } from "../../database/database-error.ts";
+import { reasonOf } from "../../model/error-reason.ts";
 import { properties } from "../../model/properties.ts";
 import { BackupError } from "../../platform/backup/backup-error.ts";
 import { MANIFEST, readBackup, type Manifest } from "../../platform/backup/backup-file.ts";

@@ -1,4 +1,4 @@
-import { parseDuration } from "@holdfast/protocol";
+import { parseDuration } from "@holdfast/sdk";
 import type { Command } from "commander";
 
 import { UsageError } from "../../platform/config.ts";

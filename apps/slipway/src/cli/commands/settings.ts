@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 
-import { reasonOf } from "@holdfast/protocol";
 import type { Command } from "commander";
 
+import { reasonOf } from "../../model/error-reason.ts";
 import type { CertificateState } from "../../model/interfaces/certificates.ts";
 import { ALL_PREVIEWS, PRODUCTION } from "../../model/production.ts";
 import type { DomainView } from "../../operations/domains.ts";

@@ -1,10 +1,10 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 
-import { closestName } from "@holdfast/protocol";
 import { shellWord } from "@holdfast/ui/text";
 import type { Command } from "commander";
 
+import { closestName } from "../../model/closest-name.ts";
 import { refuseHalfRestored } from "../../platform/backup/marks.ts";
 import {
   commandFlags,

@@ -10,8 +10,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { reasonOf } from "@holdfast/protocol";
-
+import { reasonOf } from "../../model/error-reason.ts";
 import { refused, type DatabaseError } from "../database-error.ts";
 import type { MysqlAddress } from "./address.ts";
 import { OWNER_TABLE, takeDatabase, type Owner, type Standing } from "./ownership.ts";

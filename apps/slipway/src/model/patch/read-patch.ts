@@ -1,7 +1,6 @@
 /** Validates the documents of a patch. Nothing here depends on the image or on the cluster, so it runs before the build. */
 
-import { closestName } from "@holdfast/protocol";
-
+import { closestName } from "../closest-name.ts";
 import {
   fieldsAt,
   invalidPatch,

@@ -2,11 +2,11 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { backup as copyRows } from "node:sqlite";
 
-import { reasonOf } from "@holdfast/protocol";
 import type { Holdfast } from "@holdfast/server";
 
 import { recordDeed } from "../../database/audit.ts";
 import { copyRowsToFile } from "../../database/copy-rows.ts";
+import { reasonOf } from "../../model/error-reason.ts";
 import { RefusedError } from "../../operations/core.ts";
 import type { LocalMachine } from "../local-machine.ts";
 import { findRows, ROWS } from "../rows/whereabouts.ts";

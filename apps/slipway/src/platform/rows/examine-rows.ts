@@ -1,9 +1,8 @@
-import { reasonOf } from "@holdfast/protocol";
-
 import { shownAddress } from "../../database/mysql/address.ts";
 import { readStanding } from "../../database/mysql/ownership.ts";
 import { Session } from "../../database/mysql/session.ts";
 import { troubleOf } from "../../database/mysql/troubles.ts";
+import { reasonOf } from "../../model/error-reason.ts";
 import type { RowsConfig } from "../config.ts";
 import { requireRightKind } from "./open-rows.ts";
 import { newcomerOf, ownerOf, requireSameMoment } from "./whereabouts.ts";

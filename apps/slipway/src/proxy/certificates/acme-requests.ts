@@ -3,9 +3,9 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { reasonOf } from "@holdfast/protocol";
 import type Acme from "acme-client";
 
+import { reasonOf } from "../../model/error-reason.ts";
 import { DNS_HINT } from "./certificate-state.ts";
 import { OrderError } from "./order-failures.ts";
 

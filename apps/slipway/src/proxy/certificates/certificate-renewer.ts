@@ -3,8 +3,7 @@ import { mkdirSync, readFileSync, statSync, utimesSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
 
-import { reasonOf } from "@holdfast/protocol";
-
+import { reasonOf } from "../../model/error-reason.ts";
 import type { Certificates, CertificateState } from "../../model/interfaces/certificates.ts";
 import type { Clock } from "../../model/interfaces/clock.ts";
 import { findForHost, type Certificate } from "../certificate.ts";

@@ -1,6 +1,6 @@
 /** Why orders of certificates fail, and how long the next one waits. */
 
-import { reasonOf } from "@holdfast/protocol";
+import { reasonOf } from "../../model/error-reason.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;

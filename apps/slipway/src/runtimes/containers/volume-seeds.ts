@@ -7,8 +7,7 @@
 
 import { readFile, writeFile } from "node:fs/promises";
 
-import { reasonOf } from "@holdfast/protocol";
-
+import { reasonOf } from "../../model/error-reason.ts";
 import { listPaths } from "../../model/unsaved-files-text.ts";
 import { entriesOf } from "../local/created-files.ts";
 import type { ImageContents } from "./image-contents.ts";

@@ -3,7 +3,7 @@
 import { homedir } from "node:os";
 import { resolve } from "node:path";
 
-import { closestName } from "@holdfast/protocol";
+import { closestName } from "../../model/closest-name.ts";
 
 export interface ClusterSettings {
   /** Of the region. */

@@ -3,9 +3,8 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { reasonOf } from "@holdfast/protocol";
-
 import { without } from "../../model/cluster-patch.ts";
+import { reasonOf } from "../../model/error-reason.ts";
 import type { Images } from "../../model/interfaces/images.ts";
 import type { CheckRequest, CheckResult } from "../../model/interfaces/region.ts";
 import { ANTI_AFFINITY_WARNING, repelsOtherVersions } from "./anti-affinity.ts";

@@ -1,7 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { reasonOf } from "@holdfast/protocol";
-
+import { reasonOf } from "../../model/error-reason.ts";
 import { ApiError, hasStatus, linesOf, type ClusterApi } from "./cluster-api.ts";
 import type { ClusterObject } from "./kinds.ts";
 

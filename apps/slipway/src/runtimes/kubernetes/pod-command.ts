@@ -4,9 +4,9 @@ import { PassThrough, Writable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { reasonOf } from "@holdfast/protocol";
 import type { WebSocket } from "ws";
 
+import { reasonOf } from "../../model/error-reason.ts";
 import type { CommandOutput, RunningCommand } from "../../model/interfaces/region.ts";
 import { hasFinishedBefore, interruptionOf } from "./interruptions.ts";
 import { CONTAINER, containerOf, type ClusterObject } from "./kinds.ts";

@@ -1,5 +1,4 @@
-import { reasonOf } from "@holdfast/protocol";
-
+import { reasonOf } from "../../model/error-reason.ts";
 import type { Images, Pull } from "../../model/interfaces/images.ts";
 import { withAbsentRenamed, type Reference } from "../../model/patch/references.ts";
 import type { Size } from "./capacity.ts";

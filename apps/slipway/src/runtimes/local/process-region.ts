@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { extname } from "node:path";
 
-import { reasonOf } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
 
+import { reasonOf } from "../../model/error-reason.ts";
 import type {
   Address,
   DesiredInstances,

@@ -1,8 +1,7 @@
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 
-import { reasonOf } from "@holdfast/protocol";
-
+import { reasonOf } from "../../model/error-reason.ts";
 import type { Clock } from "../../model/interfaces/clock.ts";
 import type {
   Address,

@@ -1,6 +1,6 @@
 /** Parts of requests that occur in several routes. */
 
-import { parseDuration } from "@holdfast/protocol";
+import { parseDuration } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { STATUSES, type DeploymentStatus } from "../../model/deployment-status.ts";

@@ -1,11 +1,15 @@
-import { pageAnswer, readPage } from "@holdfast/server/internals";
+import { readFile } from "node:fs/promises";
+import { gunzipSync } from "node:zlib";
 
 /** `npm ci` makes it (tools/package/library.mjs). */
 const FILE = new URL("../../../../../dist/slipway/page.json", import.meta.url);
 const NOT_BUILT =
   "The dashboard is not built. `npm ci` in the checkout of Slipway builds it. The commands and the API work without it.\n";
 
-/** The dashboard, which a browser gets at `/`. It holds no data: what it shows, it asks the API for. Undefined for other requests. */
+/** `policy` is the content security policy. `gzip` is the compressed HTML in base64. */
+type BuiltPage = { readonly policy: string; readonly gzip: string };
+
+/** Responds to `GET /` with the dashboard, which loads its data from the API. Returns undefined for other requests. */
 export async function dashboardPage(request: Request, file: URL = FILE): Promise<Response | undefined> {
   const { method, headers, url } = request;
   const isAsked = ["GET", "HEAD"].includes(method) && new URL(url).pathname === "/";
@@ -13,16 +17,28 @@ export async function dashboardPage(request: Request, file: URL = FILE): Promise
   const page = await readPage(file);
   if (page === undefined)
     return new Response(NOT_BUILT, { status: 404, headers: { "Content-Type": "text/plain; charset=utf-8" } });
-  const answer = pageAnswer(page, /\bgzip\b/i.test(headers.get("accept-encoding") ?? ""));
-  const given = new Headers({
-    "X-Content-Type-Options": "nosniff",
-    "Cache-Control": "no-cache",
-    Vary: "Accept-Encoding",
+  const acceptsGzip = /\bgzip\b/i.test(headers.get("accept-encoding") ?? "");
+  const compressed = Buffer.from(page.gzip, "base64");
+  const body = acceptsGzip ? compressed : gunzipSync(compressed);
+  return new Response(method === "HEAD" ? null : body, {
+    headers: {
+      "Content-Type": "text/html; charset=utf-8",
+      ...(acceptsGzip ? { "Content-Encoding": "gzip" } : {}),
+      "Content-Security-Policy": page.policy,
+      "Cross-Origin-Opener-Policy": "same-origin",
+      "Referrer-Policy": "no-referrer",
+      "X-Content-Type-Options": "nosniff",
+      "Cache-Control": "no-cache",
+      Vary: "Accept-Encoding",
+    },
   });
-  for (let at = 0; at < answer.headers.length; at += 2)
-    given.set(answer.headers[at] ?? "", answer.headers[at + 1] ?? "");
-  return new Response(method === "HEAD" ? null : Buffer.from(answer.body), {
-    status: answer.status,
-    headers: given,
-  });
+}
+
+async function readPage(file: URL): Promise<BuiltPage | undefined> {
+  try {
+    return JSON.parse(await readFile(file, "utf8")) as BuiltPage;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw error;
+  }
 }

@@ -1,8 +1,7 @@
 import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 
-import { reasonOf } from "@holdfast/protocol";
-
+import { reasonOf } from "../../model/error-reason.ts";
 import { hostLabel } from "../../model/host-label.ts";
 import { outsideScope, type Scope } from "../../model/scope.ts";
 import { PackError } from "../../sources/repositories.ts";

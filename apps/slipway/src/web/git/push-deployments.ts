@@ -1,6 +1,5 @@
-import { reasonOf } from "@holdfast/protocol";
-
 import { UNDER_WAY } from "../../model/deployment-status.ts";
+import { reasonOf } from "../../model/error-reason.ts";
 import { PRODUCTION } from "../../model/production.ts";
 import { MAIN, type Branch, type Push } from "../../operations/branches.ts";
 import { RefusedError } from "../../operations/core.ts";

@@ -1,11 +1,11 @@
 import { ReadableStream as NodeStream } from "node:stream/web";
 
-import { reasonOf } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
 
 import { inspectImage } from "../../images/inspect-image.ts";
 import type { LocalImages } from "../../images/local-images.ts";
 import { parseManifest, readDocument, type Manifest } from "../../images/manifests.ts";
+import { reasonOf } from "../../model/error-reason.ts";
 import { hostLabel } from "../../model/host-label.ts";
 import { DIGEST, LATEST, TAG } from "../../model/image-name.ts";
 import { StoreUnavailableError, type BlobRange } from "../../model/interfaces/blobs.ts";

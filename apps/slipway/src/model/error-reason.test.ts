@@ -1,0 +1,22 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { reasonOf } from "./error-reason.ts";
+
+it("appends the causes that the message does not mention", () => {
+  const reset = Object.assign(new Error("socket hang up"), { code: "ECONNRESET" });
+  assert.equal(
+    reasonOf(new Error("fetch failed", { cause: reset })),
+    "fetch failed (cause: socket hang up [ECONNRESET])",
+  );
+  assert.equal(reasonOf(new Error("failed: timeout", { cause: new Error("timeout") })), "failed: timeout");
+  assert.equal(reasonOf(new AggregateError([new Error("IPv6"), new Error("IPv4")])), "IPv6; IPv4");
+  assert.equal(reasonOf("plain"), "plain");
+});
+
+it("ends at a cycle, and omits causes that are not errors or strings", () => {
+  const cyclic = new Error("again");
+  cyclic.cause = cyclic;
+  assert.equal(reasonOf(cyclic), "again");
+  assert.equal(reasonOf(new Error("denied", { cause: { authorization: "secret" } })), "denied");
+});

@@ -1,0 +1,37 @@
+/** Formats errors for users. A failed `fetch` or connection has its real reason only in `cause` or `errors`. */
+
+const CAUSES_MAX = 8;
+/** Characters of each cause. */
+const CAUSE_LENGTH_MAX = 300;
+
+/** Returns the message of an error, followed by the causes that the message does not mention. */
+export function reasonOf(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  const { message } = error;
+  const causes: string[] = [];
+  // Iterating a Set also visits the items that are added meanwhile, each once, so a cycle of causes ends.
+  const chain = new Set([error]);
+  for (const link of chain) {
+    const inner: unknown[] = [
+      ...(link instanceof AggregateError ? (link.errors as unknown[]) : []),
+      link.cause,
+    ];
+    for (const cause of inner) {
+      if (causes.length === CAUSES_MAX) break;
+      if (cause instanceof Error) chain.add(cause);
+      const text = textOf(cause).slice(0, CAUSE_LENGTH_MAX).toWellFormed();
+      if (![message, ...causes].some((known) => known.includes(text))) causes.push(text);
+    }
+  }
+  if (causes.length === 0) return message;
+  return message === "" ? causes.join("; ") : `${message} (cause: ${causes.join("; ")})`;
+}
+
+/** Other fields and other objects are omitted, because they often contain a request with its credentials. */
+function textOf(cause: unknown): string {
+  if (!(cause instanceof Error)) return typeof cause === "string" ? cause : "";
+  const { message, code } = cause as NodeJS.ErrnoException;
+  return typeof code === "string" && message !== "" && !message.includes(code)
+    ? `${message} [${code}]`
+    : message;
+}
