@@ -4,13 +4,8 @@ import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, posix } from "node:path";
 
-/** How a workspace is called where it is installed. */
-const INSTALLED_NAMES = [
-  ["@holdfast/server/testing", "holdfast/testing"],
-  ["@holdfast/server", "holdfast/server"],
-  ["@holdfast/client", "holdfast/client"],
-  ["@holdfast/sdk", "holdfast"],
-];
+import { INSTALLED_NAMES } from "./entry-points.mjs";
+
 const COMMENT = /(\/\*[\s\S]*?\*\/)/;
 const SPECIFIER = /(?<=\bfrom |\bimport |\bimport\()"([^"]+)"/g;
 
@@ -58,7 +53,7 @@ export function declarationPath(source) {
 
 /** @param {string} comment */
 function withInstalledNames(comment) {
-  return INSTALLED_NAMES.reduce((text, [from = "", to = ""]) => text.replaceAll(from, to), comment);
+  return [...INSTALLED_NAMES].reduce((text, [from, to]) => text.replaceAll(from, to), comment);
 }
 
 /**

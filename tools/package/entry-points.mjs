@@ -8,6 +8,14 @@ export const LIBRARY = {
   testing: "packages/server/src/testing.ts",
 };
 
+/** The published entry points: their names in the workspace, and their names where the package is installed. A prefix comes last. */
+export const INSTALLED_NAMES = new Map([
+  ["@holdfast/server/testing", "holdfast/testing"],
+  ["@holdfast/server", "holdfast/server"],
+  ["@holdfast/client", "holdfast/client"],
+  ["@holdfast/sdk", "holdfast"],
+]);
+
 /** Importable in browsers, workers and other runtimes, by the names of their files in dist/portable. */
 export const PORTABLE = {
   index: "packages/sdk/src/index.ts",

@@ -87,6 +87,39 @@ describe("import-arrows", () => {
     rejects(importArrows, { "apps/slipway/src/a.ts": text }, "apps/slipway/src/a.ts:1");
   });
 
+  it("lets an app import only the published entry points and the shared UI package", () => {
+    const importOf = (name) => `import { a } from "@holdfast/${name}";`;
+    for (const path of ["apps/slipway/src/a.ts", "apps/slipway/src/a.test.ts", "apps/slipway/demos/a.ts"]) {
+      for (const name of ["sdk", "client", "server", "server/testing", "ui", "ui/text"])
+        accepts(importArrows, { [path]: importOf(name) });
+      for (const name of [
+        "protocol",
+        "console",
+        "engine",
+        "server/internals",
+        "server/backup",
+        "sdk/internals",
+      ])
+        rejects(importArrows, { [path]: importOf(name) }, `${path}:1`);
+    }
+  });
+
+  it("lets an app's tests and demos use test tools, but not the fixtures of Holdfast's packages", () => {
+    const [product, test] = ["apps/slipway/src/a.ts", "apps/slipway/src/a.test.ts"];
+    const testkit = 'import { a } from "@holdfast/testkit/mariadb";';
+    const browser = 'import { a } from "../../../packages/ui/src/testing/browser.ts";';
+    const fixture = 'import { a } from "../../../packages/server/src/embedded/testing/bank.ts";';
+    accepts(importArrows, { [test]: `${testkit}\n${browser}`, "apps/slipway/demos/a.ts": testkit });
+    rejects(importArrows, { [product]: `${testkit}\n${browser}` }, `${product}:1`, `${product}:2`);
+    rejects(importArrows, { [test]: fixture }, `${test}:1`);
+  });
+
+  it("rejects imports of an app in packages, also in their tests", () => {
+    const text = 'import "@holdfast/slipway";\nimport "../../../apps/slipway/test-servers/s3-server.ts";';
+    for (const path of ["packages/server/src/a.ts", "packages/server/src/a.test.ts", "packages/ui/src/a.ts"])
+      rejects(importArrows, { [path]: text }, `${path}:1`, `${path}:2`);
+  });
+
   it("lets tests use the testkit, and no source that users get", () => {
     const text = 'import { until } from "@holdfast/testkit";';
     accepts(importArrows, { "packages/sdk/src/a.test.ts": text, "bench/src/main.ts": text });

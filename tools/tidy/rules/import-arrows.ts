@@ -3,11 +3,12 @@
 
 import { posix } from "node:path";
 
+import { INSTALLED_NAMES } from "../../package/entry-points.mjs";
 import { isHarness } from "../../source-files.ts";
 import type { Rule } from "../rule.ts";
 import { type Finding, findingAt, type ImportedModule, type SourceFile } from "../source-file.ts";
 
-/** What a workspace's sources may import, by folder. `apps` stands for every app. */
+/** What a workspace's sources may import, by folder. Apps have a stricter rule: see `judgeApp`. */
 const ARROWS: Readonly<Record<string, readonly string[]>> = {
   "packages/protocol": [],
   "packages/engine": ["protocol"],
@@ -22,7 +23,6 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   "packages/console": ["client", "ui", "protocol"],
   "packages/simulator": ["server", "storage", "sdk", "engine", "protocol", "client", "testkit"],
   "packages/testkit": [],
-  apps: ["sdk", "client", "server", "ui", "protocol"],
   examples: ["sdk", "client", "server"],
   bench: ["server", "sdk", "testkit"],
   "fault-tests": ["server", "sdk", "client", "protocol", "testkit"],
@@ -41,7 +41,6 @@ const TEST_ARROWS: Readonly<Record<string, readonly string[]>> = {
   "packages/sdk": ["server", "client"],
   "packages/client": ["server", "sdk"],
   "packages/console": ["sdk", "server"],
-  apps: ["simulator"],
   tools: ["sdk"],
 };
 
@@ -52,6 +51,13 @@ const SHARED_FILES: Readonly<Record<string, readonly string[]>> = {
 
 /** Folders of an app that only a clone of the repository contains. */
 const NOT_SHIPPED = /^apps\/[\w-]+\/(demos|test-servers)\//;
+
+/** What an app may import in addition to the published entry points. */
+const SHARED_UI = ["@holdfast/ui", "@holdfast/ui/text"];
+/** What an app's tests and demos may import in addition. */
+const APP_TEST_TOOLS = /^@holdfast\/testkit(\/|$)|^@holdfast\/simulator\/random$/;
+/** The only files of another workspace that an app's tests may import by path. */
+const UI_TEST_TOOLS = "packages/ui/src/testing/";
 
 const SCOPE = "@holdfast/";
 /** Packages that must run anywhere and stay explainable: they depend on nothing from outside. */
@@ -71,6 +77,7 @@ export const importArrows: Rule = {
 
 function judge(file: SourceFile, { specifier }: ImportedModule): string | undefined {
   if (specifier.startsWith(".")) return judgeRelative(file, specifier);
+  if (specifier.startsWith(SCOPE) && isApp(file)) return judgeApp(file, specifier);
   if (specifier.startsWith(SCOPE)) return judgeWorkspace(file, specifier.slice(SCOPE.length));
   if (WITHOUT_DEPENDENCIES.has(file.workspace) && !file.isTest) {
     return `${file.workspace} imports nothing from outside the repository, and "${specifier}" is outside`;
@@ -85,24 +92,37 @@ function judgeRelative(file: SourceFile, specifier: string): string | undefined 
     return `"${specifier}" is not part of the product: only tests and demos may import it`;
   if (target.startsWith(`${file.workspace}/`)) return undefined;
   if (SHARED_FILES[target]?.includes(file.workspace) === true) return undefined;
+  if (isApp(file) && file.isTest && target.startsWith(UI_TEST_TOOLS)) return undefined;
   // What is in a folder testing/, and a suite for several implementations, has no package name, since packages do not export it.
   const [, owner] =
     /^packages\/([\w-]+)\/src\/(?:.+\/)?(?:testing\/|[\w-]+\.contract\.ts$)/.exec(target) ?? [];
-  if (owner !== undefined && (file.isTest || isHarness(file.path))) return judgeWorkspace(file, owner);
+  if (owner !== undefined && !isApp(file) && (file.isTest || isHarness(file.path)))
+    return judgeWorkspace(file, owner);
   return `"${specifier}" leaves ${file.workspace}: import the other workspace by its package name`;
+}
+
+function isApp({ workspace }: SourceFile): boolean {
+  return workspace.startsWith("apps/");
+}
+
+/** An app is a user of Holdfast, so it has only what the published package has. Subpaths such as `/internals` are not published. */
+function judgeApp(file: SourceFile, specifier: string): string | undefined {
+  const allowed = [...INSTALLED_NAMES.keys(), ...SHARED_UI];
+  const isForTests = file.isTest || NOT_SHIPPED.test(file.path);
+  if (allowed.includes(specifier) || (isForTests && APP_TEST_TOOLS.test(specifier))) return undefined;
+  return `"${specifier}" is not published. An app may import ${allowed.join(", ")}: add a public API, or write the code in the app`;
 }
 
 function judgeWorkspace(file: SourceFile, target: string): string | undefined {
   const name = target.split("/")[0] ?? "";
-  const from = file.workspace.startsWith("apps/") ? "apps" : file.workspace;
+  const from = file.workspace;
   const allowed = ARROWS[from];
   if (allowed === undefined)
     return `${from} has no row in the table of tools/tidy/rules/import-arrows.ts: add one`;
 
   // A package may use its own public entry from its tests, as its users do.
   const own = file.isTest && file.workspace === `packages/${name}`;
-  const forTests =
-    file.isTest || NOT_SHIPPED.test(file.path) ? [FOR_TESTS, ...(TEST_ARROWS[from] ?? [])] : [];
+  const forTests = file.isTest ? [FOR_TESTS, ...(TEST_ARROWS[from] ?? [])] : [];
   if (own || allowed.includes(name) || forTests.includes(name)) return undefined;
   const list = allowed.length === 0 ? "no other workspace" : allowed.join(", ");
   return `${from} may import ${list}; "${SCOPE}${target}" points the wrong way`;
