@@ -30,6 +30,7 @@ describe("npm start", () => {
     assert.match(slipway.output, /built 2 pages/);
     assert.match(slipway.output, /visit .*http:\/\/sample-app\.localhost answers 200/);
     assert.match(slipway.output, /sample-app is live: http:\/\/sample-app\.localhost:\d+/);
+    assert.doesNotMatch(slipway.output, /awaited/, "no result is still awaited when the engine closes");
     await untilNothingRuns(data);
   });
 

@@ -217,8 +217,8 @@ export class Foreground {
   /** Without its steps: nobody reads those of so many. */
   async #untilEnd(id: string): Promise<boolean> {
     try {
-      const { ended } = await this.#parts.platform.deployments.begin(id);
-      return (await ended).outcome === "live";
+      const workflow = await this.#parts.platform.deployments.begin(id);
+      return (await workflow.result()).outcome === "live";
     } catch {
       return false; // Its status has the reason.
     }

@@ -40,6 +40,11 @@ export interface BegunDeployment extends Place {
   readonly isOld: boolean;
 }
 
+interface StartedWorkflow {
+  /** Waits until the workflow has ended. */
+  readonly result: () => Promise<DeployResult>;
+}
+
 /**
  * Begins, continues and cancels deployments.
  *
@@ -94,8 +99,8 @@ export class Deployments {
     });
   }
 
-  /** Starts its workflow if it has none. Resolves with a promise for its end. */
-  async begin(id: string): Promise<{ readonly ended: Promise<DeployResult> }> {
+  /** Starts its workflow if it has none. The workflow outlives the switch, so only callers that need its result wait for it. */
+  async begin(id: string): Promise<StartedWorkflow> {
     const { engine, services, database } = this.#core;
     const submitted = await engine.workflow(services.deployment, id).submit({ deployment: id });
     // After an update, the row may already name a restart of that invocation.
@@ -109,13 +114,11 @@ export class Deployments {
       await change.updateTable("deployment").set({ invocationId: current }).where("id", "=", id).execute();
       return current;
     });
-    const ended = this.#end(id, invocationId);
-    ended.catch(() => undefined); // Whoever waits for it gets it. Until then, a failure must not count as unhandled.
-    return { ended };
+    return { result: () => this.#end(id, invocationId) };
   }
 
-  /** Begins a deployment, or goes on with it after an interruption, and fetches its source. Resolves with a promise for its end. */
-  async resume(id: string): Promise<{ readonly ended: Promise<DeployResult> }> {
+  /** Begins a deployment, or goes on with it after an interruption, and fetches its source. */
+  async resume(id: string): Promise<StartedWorkflow> {
     const begun = await this.begin(id);
     await this.bringSource(id);
     return begun;

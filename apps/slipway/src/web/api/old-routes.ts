@@ -55,8 +55,8 @@ async function deploy(product: Product, { actor }: Visitor, request: Request): P
   const { directory } = check(deployBody, await readJson(request));
   if (directory === undefined) throw new ApiError(400, "invalid", 'Which one? {"directory": "/path/to/app"}');
   const deployment = await product.deploy({ directory, trigger: "command", actor });
-  const { ended } = await product.deployments.resume(deployment.id);
-  const result = await ended;
+  const workflow = await product.deployments.resume(deployment.id);
+  const result = await workflow.result();
   const { project: app, number } = deployment;
   return { ...result, app, number, url: product.urlOf(result.host) };
 }
