@@ -40,6 +40,18 @@ describe("the entries of a tar archive", () => {
     }
   });
 
+  it("end at the first end block, whatever follows it", async () => {
+    const late = Buffer.concat([...header({ path: "late", type: "0", mode: 0o644, size: 0, target: "" })]);
+    for (const size of [1, 7, 512, 513, 20_000, 100_000]) {
+      for (const rest of [late, Buffer.alloc(BLOCK_BYTES, 7), Buffer.alloc(100)])
+        assert.deepEqual(await filesIn(inPieces(Buffer.concat([ARCHIVE, rest]), size)), FILES);
+      const partialEnd = inPieces(Buffer.concat([ENTRIES, Buffer.alloc(100)]), size);
+      assert.deepEqual(await filesIn(partialEnd, { isEndOptional: true }), FILES);
+      const empty = Buffer.concat([late, Buffer.alloc(BLOCK_BYTES), ARCHIVE]);
+      assert.deepEqual(await filesIn(inPieces(empty, size)), { late: "" });
+    }
+  });
+
   it("fail wherever the archive is truncated", async () => {
     for (let length = 0; length < ENTRIES.length + BLOCK_BYTES; length += 256) {
       const pieces = inPieces(ARCHIVE.subarray(0, length), 4_000);

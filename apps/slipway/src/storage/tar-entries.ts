@@ -31,21 +31,28 @@ export async function* tarEntries(
   { isEndOptional = false } = {},
 ): AsyncGenerator<TarEntry, void> {
   const parser = extract(OPTIONS);
-  const input: Input = { bytes: 0, lastBlock: Buffer.alloc(0), hasEnded: false };
+  const input: Input = { bytes: 0, recent: [], nextHeader: 0, zeros: 0, hasEnded: false };
+  const isAtEnd = (): boolean =>
+    input.zeros === BLOCK_BYTES ||
+    (isEndOptional && input.hasEnded && input.zeros === input.bytes - input.nextHeader);
   async function* translated<Item>(items: AsyncIterable<Item>): AsyncGenerator<Item, void> {
     try {
       yield* items;
     } catch (error) {
       if (input.failure !== undefined) throw input.failure.error;
+      if (items === parser && isAtEnd()) return;
       throw input.hasEnded ? truncated() : new TarError(`An archive is damaged: ${reasonOf(error)}`);
     }
   }
   void feed(parser, pieces, input);
-  let end = 0;
   for await (const stream of translated(parser)) {
+    // `tar-stream` continues after an end block. Docker and GNU tar stop there.
+    if (isAtEnd()) return;
     const { header } = stream;
     // No content follows a folder, whatever size it declares.
     const size = header.type === "directory" ? 0 : header.size;
+    input.nextHeader = stream.offset + BLOCK_BYTES + padded(size);
+    input.zeros = input.recent.reduce((sum, piece) => sum + zerosIn(piece, input.nextHeader), 0);
     const chunks = translated((size === 0 ? nothing() : stream) as AsyncIterable<Uint8Array>);
     yield {
       path: header.name,
@@ -57,11 +64,9 @@ export async function* tarEntries(
       content: { [Symbol.asyncIterator]: () => ({ next: () => chunks.next() }) },
     };
     for await (const _ of chunks);
-    end = stream.offset + BLOCK_BYTES + padded(size);
   }
   // `tar-stream` accepts an archive that is cut before any header.
-  const hasEndBlock = input.bytes >= end + BLOCK_BYTES && input.lastBlock.every((byte) => byte === 0);
-  if (!isEndOptional && !hasEndBlock) throw truncated();
+  if (!isEndOptional && !isAtEnd()) throw truncated();
 }
 
 /** Reads at most `bytesMax` bytes from the start of an entry. */
@@ -76,9 +81,15 @@ export async function readContent({ content }: TarEntry, bytesMax: number): Prom
   return Buffer.concat(chunks, Math.min(bytes, bytesMax));
 }
 
+type Piece = { readonly offset: number; readonly bytes: Uint8Array };
+
 interface Input {
   bytes: number;
-  lastBlock: Buffer;
+  /** The piece that the parser is reading, and the one that waits for it. */
+  recent: readonly Piece[];
+  /** The offset of the block after the latest entry, and the number of zero bytes that were seen in that block. */
+  nextHeader: number;
+  zeros: number;
   hasEnded: boolean;
   failure?: { readonly error: unknown };
 }
@@ -89,8 +100,11 @@ async function feed(parser: Extract, pieces: AsyncIterable<Uint8Array>, input: I
   parser.on("drain", () => resume()).on("close", () => resume());
   try {
     for await (const piece of pieces) {
+      if (piece.length === 0) continue;
+      const placed = { offset: input.bytes, bytes: piece };
       input.bytes += piece.length;
-      input.lastBlock = Buffer.concat([input.lastBlock, piece.subarray(-BLOCK_BYTES)]).subarray(-BLOCK_BYTES);
+      input.recent = [...input.recent.slice(-1), placed];
+      input.zeros += zerosIn(placed, input.nextHeader);
       if (!parser.destroying && !parser.write(piece))
         await new Promise<void>((resolve) => (resume = resolve));
       if (parser.destroying) return;
@@ -101,6 +115,12 @@ async function feed(parser: Extract, pieces: AsyncIterable<Uint8Array>, input: I
     input.failure = { error };
     parser.destroy(new Error("The archive could not be read."));
   }
+}
+
+/** Counts the zero bytes of the piece that belong to the block at the offset `block`. */
+function zerosIn({ offset, bytes }: Piece, block: number): number {
+  const part = bytes.subarray(Math.max(0, block - offset), Math.max(0, block + BLOCK_BYTES - offset));
+  return part.reduce((sum, byte) => sum + Number(byte === 0), 0);
 }
 
 async function* nothing(): AsyncGenerator<Uint8Array> {}
