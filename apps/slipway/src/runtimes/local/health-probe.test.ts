@@ -50,6 +50,7 @@ it("a gRPC server is as healthy as its health service says, and healthy without 
     stream.on("error", () => undefined).resume();
     if (headers[":path"] !== "/grpc.health.v1.Health/Check")
       return page === 0 ? stream.close(2) : stream.respond({ ":status": page }, { endStream: true });
+    if (code === "reset") return stream.close(2);
     stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
     stream.once("wantTrailers", () => stream.sendTrailers({ "grpc-status": code }));
     stream.end(code === "0" ? Buffer.from([0, 0, 0, 0, 2, 8, serving]) : undefined);
@@ -63,6 +64,10 @@ it("a gRPC server is as healthy as its health service says, and healthy without 
   page = 415;
   server.once("session", (session) => session.destroy());
   assert.equal((await ask()).kind, "unhealthy", "the first connection of the check fails");
+  code = "reset";
+  assert.equal((await ask()).kind, "silent", "both calls fail");
+  page = 200;
+  assert.equal((await ask()).kind, "healthy", "a server without gRPC may reset the call");
   page = 0;
   for (const [status, kind] of Object.entries({ 12: "healthy", 16: "healthy", 14: "unhealthy" })) {
     code = status;

@@ -17,6 +17,8 @@ const STATUS_NOT_FOUND = 404;
 const STATUS_SERVER_ERROR = 500;
 /** How Django, Rails and others answer a host name that they were not told of. */
 const HOST_REFUSALS = [400, 403, 421];
+/** The responses of a server that accepts only gRPC to a GET. They say nothing about its health. */
+const GRPC_ONLY_STATUSES = [405, 415];
 /** A server that listens on "localhost" may have chosen either. */
 const LOOPBACKS = ["127.0.0.1", "::1"];
 /** For the errors of a server that speaks the other protocol. */
@@ -130,18 +132,18 @@ function acceptsTls({ host, port }: Address): Promise<boolean> {
 
 async function ask(address: Address, hostHeader: string, path: string | undefined): Promise<number | string> {
   if (path !== undefined) return get(address, path, hostHeader);
-  let hasCallFailed = false;
-  const askGrpc = (): Promise<GrpcHealth | undefined> =>
-    checkGrpcHealth(questionTo(address, hostHeader)).catch(() => void (hasCallFailed = true));
-  const grpc = address.protocol === "h2c" ? await askGrpc() : undefined;
-  if (grpc?.isKnown === true) return grpc.status;
+  const askGrpc = (): Promise<GrpcHealth | string | undefined> =>
+    checkGrpcHealth(questionTo(address, hostHeader)).catch(codeOf);
+  let grpc = address.protocol === "h2c" ? await askGrpc() : undefined;
+  if (typeof grpc === "object" && grpc.isKnown) return grpc.status;
   const first = await get(address, "/healthz", hostHeader);
   const status = first === STATUS_NOT_FOUND ? await get(address, "/", hostHeader) : first;
   // A server that knows only gRPC may reset other requests. It has answered the call.
-  if (typeof status === "string") return grpc?.status ?? status;
-  // The server may have begun to listen after the call. Its response to a GET, usually 415, says nothing about its health.
-  const repeated = hasCallFailed ? await askGrpc() : undefined;
-  return repeated?.isKnown === true ? repeated.status : status;
+  if (typeof status === "string") return typeof grpc === "object" ? grpc.status : status;
+  // The server may have begun to listen after the call.
+  if (typeof grpc === "string") grpc = await askGrpc();
+  if (typeof grpc === "string") return GRPC_ONLY_STATUSES.includes(status) ? grpc : status;
+  return grpc?.isKnown === true ? grpc.status : status;
 }
 
 function questionTo(address: Address, hostHeader: string): Question {
