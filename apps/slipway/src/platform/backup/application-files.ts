@@ -50,6 +50,10 @@ export async function snapshotFiles(wanted: FilesWanted): Promise<Snapshot> {
   // An administrator may have put a link to another disk there.
   for (const name of ["data", "volumes", "volume-seeds", "aside"])
     await snapshot.add(bytesOf(join(files.path, name)), `${place}/${name}`, stat);
+  // These are the files of a volume between two moves. An incomplete copy of an image's files is made again.
+  for (const { name } of await entriesOf(join(files.path, "incoming")))
+    if (!name.endsWith(".part") || existsSync(join(files.path, "volumes", name)))
+      await snapshot.add(bytesOf(join(files.path, "incoming", name)), `${place}/incoming/${name}`);
 
   const all = await createdIn(files, versions);
   const heir = await heirAmong(all, wanted.live);

@@ -65,6 +65,7 @@ export interface ContainerWish {
   /** See `ContainerRun`. */
   readonly engineWaitMs?: number;
   readonly graceMs: number;
+  readonly withoutBackup: VolumeRequest["withoutBackup"];
 }
 
 interface EngineInfo {
@@ -149,7 +150,7 @@ export class Containers {
   /** Gets its image and makes its volumes. Also returns the port that it has to listen on. */
   async define(wish: ContainerWish): Promise<{ readonly run: ContainerRun; readonly port: number }> {
     const { socket, network, dataDirectory } = this.#options;
-    const { spec, commandLine, home, data, hasInput, needsCode = false, engineWaitMs } = wish;
+    const { spec, commandLine, home, data, hasInput, needsCode = false, engineWaitMs, withoutBackup } = wish;
     await writeFile(join(dataDirectory, ENGINE_FILE), socket);
     await writeFile(join(home, CONTAINER_MARK), "");
     await rm(join(home, PASSED_FILE), { force: true });
@@ -194,7 +195,10 @@ export class Containers {
         Mounts:
           data === undefined
             ? []
-            : await this.#mount({ data, version: dirname(home), declared, account, contents }, wish.graceMs),
+            : await this.#mount(
+                { data, version: dirname(home), declared, account, contents, withoutBackup },
+                wish.graceMs,
+              ),
         GroupAdd: account.groups.map(String),
         CapDrop: ["ALL"],
         SecurityOpt: ["no-new-privileges"],

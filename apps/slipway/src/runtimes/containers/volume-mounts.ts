@@ -8,7 +8,8 @@
  *   volume-users/NAME   the user for whom the owners in the volume are right
  *
  * No container starts while `incoming/` has an entry for one of its volumes, so none sees a partly filled volume after a crash. The
- * volume's folder is never replaced, because a running container may have it mounted.
+ * volume's folder is never replaced, because a running container may have it mounted. A backup includes `incoming/`, and no file moves
+ * while it runs.
  */
 
 import { execFile } from "node:child_process";
@@ -40,6 +41,8 @@ export interface VolumeRequest {
   readonly contents: Pick<ImageContents, "copy" | "digestsOf">;
   /** Stops the containers that have this folder mounted. */
   readonly vacate: (folder: string) => Promise<void>;
+  /** Runs `move` while no backup reads the environment's files. */
+  readonly withoutBackup: (move: () => Promise<void>) => Promise<void>;
 }
 
 /** Returns the mounts in the engine's format. The caller allows one call at a time for each environment. */
@@ -59,11 +62,11 @@ export async function mountVolumes(request: VolumeRequest): Promise<readonly obj
       if (inParent !== undefined) {
         // The live version would lose the files while it runs. Its restart waits for this call, and then mounts the new volume too.
         await request.vacate(layout.folderOf((await layout.parentOf(path)) ?? path));
-        await takeFromParent(inParent, folder);
+        await request.withoutBackup(() => takeFromParent(inParent, folder));
       } else if (isFirstStart && (await entriesOf(folder)).length === 0)
         await copyFromImage(request, path, folder, paths);
     }
-    if (existsSync(incoming)) await moveIn(incoming, folder);
+    if (existsSync(incoming)) await request.withoutBackup(() => moveIn(incoming, folder));
     // Another version may have had another user, and a backup keeps no owners.
     if (readIfThere(userFile) === user && (await stat(folder)).uid === account.uid) continue;
     await rm(userFile, DELETE);

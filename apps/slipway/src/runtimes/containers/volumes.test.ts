@@ -1,10 +1,20 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
+import { snapshotFiles } from "../../platform/backup/application-files.ts";
+import { EnvironmentFiles } from "../local/environment-files.ts";
 import { VolumeLayout } from "./volume-layout.ts";
 import { mountVolumes } from "./volume-mounts.ts";
 import { hiddenImageFilesWarnings } from "./volume-seeds.ts";
@@ -16,7 +26,7 @@ function write(root, files) {
   }
 }
 
-function open(stored = {}) {
+function open(stored = {}, withoutBackup = (move) => move()) {
   const files = new TemporaryDirectory().path;
   write(files, { "data/.keep": "", ...stored });
   const account = { uid: process.getuid(), gid: process.getgid() };
@@ -33,6 +43,7 @@ function open(stored = {}) {
         account,
         contents: { copy, digestsOf: async () => new Map(Object.entries(image)) },
         vacate: async () => {},
+        withoutBackup,
       });
       return Object.fromEntries(mounts.map(({ Target, Source }) => [Target, Source]));
     },
@@ -54,6 +65,34 @@ describe("volumes", { skip: process.platform === "win32" }, () => {
   it("get the rest of their initial files after a crash during the move", async () => {
     const { mount } = open({ "volumes/%2Fdb/first": "", "incoming/%2Fdb/second": "" });
     assert.deepEqual(readdirSync((await mount(["/db"]))["/db"]), ["first", "second"]);
+  });
+
+  it("move only while no backup runs, and a backup between the moves has their files", async () => {
+    const backups = [];
+    const { files, mount } = open({ "volumes/%2Fshop/data/orders": "7" }, async (move) => {
+      await backUp();
+      await move();
+    });
+    async function backUp() {
+      const root = new TemporaryDirectory().path;
+      mkdirSync(join(root, "files"));
+      cpSync(files, join(root, "files/shop"), { recursive: true });
+      write(root, { "files/shop/incoming/%2Fother.part/orders": "" });
+      const wanted = { dataDirectory: root, environment: "shop", live: null, scratch: root, goOn() {} };
+      const entries = await Array.fromAsync((await snapshotFiles(wanted)).entries());
+      backups.push(entries.map(({ path }) => String(path)).filter((path) => path.endsWith("/orders")));
+    }
+    await mount(["/shop/data"]);
+    assert.deepEqual(backups, [
+      ["files/shop/volumes/%2Fshop/data/orders"],
+      ["files/shop/incoming/%2Fshop%2Fdata/orders"],
+    ]);
+  });
+
+  it("count as the environment's files while they wait to move in", async () => {
+    const parent = new TemporaryDirectory().path;
+    write(parent, { "shop/incoming/%2Fdb/orders": "7" });
+    assert.equal(await new EnvironmentFiles(parent, "shop").hasAny(), true);
   });
 
   it("take their files from a parent volume, and keep them for a rollback", async () => {

@@ -36,7 +36,10 @@ export class EnvironmentFiles {
 
   /** Whether there are files in DATA_DIR or a volume, or some that wait for a version that starts alone. */
   async hasAny(): Promise<boolean> {
-    return (await hasFile(this.data)) || (await hasFile(join(this.path, "volumes"))) || hasFile(this.#app);
+    // A file can move from a volume to `incoming` and into another volume during the search.
+    for (const name of ["data", "volumes", "incoming", "volumes", "app"])
+      if (await hasFile(join(this.path, name))) return true;
+    return false;
   }
 
   /** The files and non-empty folders that wait for a version to start, as they do after a restore. */

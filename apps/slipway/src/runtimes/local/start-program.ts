@@ -80,6 +80,7 @@ export async function enterFolder(
     const { run, port } = await containersIn(options).define({
       ...wish,
       engineWaitMs: options.healthTimeoutMs,
+      withoutBackup: (move) => folders.whileInPlace(spec.files ?? deployment, move),
     });
     return {
       directory: root,
