@@ -151,24 +151,28 @@ export class AppFolders {
   }
 
   /**
-   * Whether the deployment or one before it has written files that the next one has to get. After a restore, only `environment` leads
-   * to the files, until the deployment's folder is unpacked.
+   * Whether the deployment or an earlier one has written files that the next one needs. After a restore, the deployment has no folder
+   * that names its environment yet, so the caller passes `environment`.
    */
   async keepsFiles(deployment: string, environment?: string): Promise<boolean> {
     const files = this.filesOf(deployment) ?? environment;
     if (files === undefined) return false;
     if (await new EnvironmentFiles(this.#files, files).hasAny()) return true;
-    return (await this.filesInFolder(deployment)).length > 0;
+    return (await this.filesInFolder(deployment, files)).length > 0;
   }
 
-  /** What has been created in its folder, without folders that are empty. With `environment`, also the files that wait for its next start. */
+  /**
+   * The files and non-empty folders that were created in the deployment's folder. With `environment`, the result includes the files that
+   * wait for a version to start.
+   */
   async filesInFolder(deployment: string, environment?: string): Promise<readonly string[]> {
     const version = this.#versionOf(deployment);
-    const paths: string[] = [];
-    for (const path of await createdBy(version)) if (await hasFile(join(version.app, path))) paths.push(path);
-    return environment === undefined
-      ? paths
-      : [...paths, ...(await new EnvironmentFiles(this.#files, environment).waiting())];
+    const files = environment === undefined ? undefined : new EnvironmentFiles(this.#files, environment);
+    // Files can move in either direction during the search, so the waiting ones are listed before and after it.
+    const paths = new Set(await files?.waiting());
+    for (const path of await createdBy(version)) if (await hasFile(join(version.app, path))) paths.add(path);
+    for (const name of (await files?.waiting()) ?? []) paths.add(name);
+    return [...paths];
   }
 
   /** Size of an environment's files in bytes, wherever they are at the moment. */
