@@ -8,6 +8,7 @@ import { describe, it } from "node:test";
 
 import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 
+import { DatabaseRecorder } from "../database/database-recorder.ts";
 import { CommandContext } from "./command-context.ts";
 import { CommandHarness } from "./testing/command-harness.ts";
 import { watchDeployment } from "./watch-deployment.ts";
@@ -139,6 +140,28 @@ describe("the command line", () => {
     const held = await fourth.running;
     assert.match(held.output, /is built, and not live/);
     assert.equal(held.code, 3);
+  });
+
+  it("warns of the files that a rollback to an image leaves behind", async () => {
+    await using harness = await CommandHarness.open();
+    const { world } = harness.api;
+    const { builder, recorder, regions } = world.machine;
+    const real = new DatabaseRecorder(world.machine);
+    recorder.record = real.record.bind(real);
+    const build = builder.build.bind(builder);
+    builder.build = async (request, signal) => ({ ...(await build(request, signal)), image: "shop" });
+    const image = await world.deploy({ project: "shop" });
+    builder.build = build;
+    const folder = await world.deploy({ project: "shop" });
+    await world.advance("1h");
+    regions[0].written.set(folder, ["orders.txt"]);
+    const { code, output, errors } = await harness.run("rollback");
+    assert.deepEqual([code, output.trim()], [0, `${image} is live, in place of ${folder}.`]);
+    assert.match(
+      errors,
+      /Warning: \S+ keeps files in its folder, which the image would not see: orders\.txt/,
+    );
+    assert.doesNotMatch((await harness.run("promote", folder)).errors, /Warning/);
   });
 
   it("waits for a Slipway that starts again, but not for ever", async () => {

@@ -6,6 +6,7 @@ import { variablesOf } from "../database/variables-of.ts";
 import { checkFailed, clusterImageWarnings } from "../model/image-warnings.ts";
 import { parsePlan, termsOf, type Plan } from "../model/plan.ts";
 import { unsavedFilesText } from "../model/unsaved-files-text.ts";
+import { filesLeftBehind } from "./leaving-files.ts";
 import type { Machine } from "./machine.ts";
 
 /** What is known once the image has been pulled. This includes the files that are lost with the live version's containers. */
@@ -69,7 +70,9 @@ export async function warningsAfterStart(
   if (plan.image === undefined) return [];
   const local = machine.regions.filter(({ takes }) => takes !== "images");
   const notes = local.flatMap((region) => region.notes?.().get(deployment) ?? []);
-  return [...notes, ...(await unsavedFilesWarning(machine, deployment, plan))];
+  // Only a new deployment is rejected for this. A rollback must stay possible.
+  const leftBehind = (await filesLeftBehind(machine, deployment)) ?? [];
+  return [leftBehind, notes, await unsavedFilesWarning(machine, deployment, plan)].flat();
 }
 
 async function unsavedFilesWarning(

@@ -5,13 +5,20 @@ import type { Machine } from "./machine.ts";
 
 const SHOWN_MAX = 3;
 
+/** @throws TerminalError "files_left_behind" if this deployment of an image would start without the live version's files. */
+export async function refuseLeavingFiles(machine: Machine, deployment: string): Promise<void> {
+  const message = await filesLeftBehind(machine, deployment);
+  if (message !== undefined) throw new TerminalError(message, { code: "files_left_behind", status: 409 });
+}
+
 /**
- * A container sees DATA_DIR, but not the folder in which the version before it ran. It would begin without that version's data and
- * look healthy. That may come unasked: a Dockerfile is ignored until Slipway has containers. A pod sees neither.
- *
- * @throws TerminalError "files_left_behind", unless this deployment of an image says that it needs no files.
+ * A container sees DATA_DIR, but not the folder in which the previous version ran. It would start without that version's data and look
+ * healthy. A pod sees neither. Undefined if the deployment is no image, needs no files, or sees them all.
  */
-export async function refuseLeavingFiles({ database, regions }: Machine, deployment: string): Promise<void> {
+export async function filesLeftBehind(
+  { database, regions }: Machine,
+  deployment: string,
+): Promise<string | undefined> {
   const row = await database.read
     .selectFrom("deployment")
     .innerJoin("environment", "environment.id", "deployment.environmentId")
@@ -20,28 +27,23 @@ export async function refuseLeavingFiles({ database, regions }: Machine, deploym
     .where("deployment.id", "=", deployment)
     .executeTakeFirst();
   const plan = parsePlan(row?.plan ?? null);
-  if (row === undefined || plan?.settings.keepsFiles === false) return;
+  if (row === undefined || plan?.image === undefined || plan.settings.keepsFiles === false) return undefined;
   const local = regions.filter(({ takes }) => takes !== "images");
-  const cluster = plan?.regions.find((name) => !local.some((region) => region.name === name));
+  const cluster = plan.regions.find((name) => !local.some((region) => region.name === name));
   if (
     cluster !== undefined &&
     (await Promise.all(local.map((each) => each.keepsFiles(row.live, row.environmentId)))).includes(true)
-  ) {
-    throw new TerminalError(
-      `${row.live} keeps files on this machine, in DATA_DIR or its folder. No pod in ${cluster} would see them.`,
-      {
-        code: "files_left_behind",
-        status: 409,
-      },
-    );
-  }
-  if (parsePlan(row.livePlan)?.image !== undefined) return;
-  const found = await Promise.all(regions.map((region) => region.filesInFolder(row.live, row.environmentId)));
+  )
+    return `${row.live} keeps files on this machine, in DATA_DIR or its folder. No pod in ${cluster} would see them.`;
+  if (parsePlan(row.livePlan)?.image !== undefined) return undefined;
+  // Once the image has started, the files have moved into its folder, where no container sees them.
+  const found = await Promise.all(
+    regions.flatMap((region) =>
+      [row.live, deployment].map((each) => region.filesInFolder(each, row.environmentId)),
+    ),
+  );
   const paths = [...new Set(found.flat())];
-  if (paths.length === 0) return;
+  if (paths.length === 0) return undefined;
   const shown = [...paths.slice(0, SHOWN_MAX), ...(paths.length > SHOWN_MAX ? ["…"] : [])].join(", ");
-  throw new TerminalError(`${row.live} keeps files in its folder, which the image would not see: ${shown}.`, {
-    code: "files_left_behind",
-    status: 409,
-  });
+  return `${row.live} keeps files in its folder, which the image would not see: ${shown}.`;
 }

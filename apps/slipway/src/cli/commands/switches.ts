@@ -1,3 +1,4 @@
+import { shownLine } from "@holdfast/ui/text";
 import type { Command } from "commander";
 
 import type { Activation } from "../../database/activate.ts";
@@ -149,8 +150,19 @@ function addStopAndWake(program: Command, run: Runner): void {
     );
 }
 
-function answerSwitch(context: CommandContext, made: Activation): ExitCode {
+/** If the version was started for this switch, prints the result of its first request, which has the warnings. */
+async function printStart({ client, caller }: CommandContext, deployment: string): Promise<void> {
+  const { steps } = await client.deployment(deployment);
+  const visit = steps.findLast(({ name }) => name === "visit");
+  const previousSwitch = steps.filter(({ name }) => name === "switch").at(-2);
+  if (visit?.note === undefined || visit.begunAt <= (previousSwitch?.begunAt ?? 0)) return;
+  for (const line of visit.note.split("\n")) caller.printError(shownLine(line));
+}
+
+async function answerSwitch(context: CommandContext, made: Activation): Promise<ExitCode> {
   const { outcome, from, to } = made;
+  // The switch has happened, so a failed request must not hide the result.
+  if (outcome === "switch") await printStart(context, to).catch(() => undefined);
   const instead = from === undefined ? "" : `, in place of ${from}`;
   const text: Readonly<Record<string, string>> = {
     switch: `${to} is live${instead}.`,
