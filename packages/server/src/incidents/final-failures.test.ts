@@ -59,39 +59,29 @@ test("a new surge does not include an earlier one that was resolved", async (t) 
   assert.ok(Date.parse(since) > began - 5 * MINUTE, since);
 });
 
-for (const [name, soldOut, isIncident] of [
-  ["ordinary failures that an undo outage has delayed are no surge", 4, false],
-  ["a surge that an undo outage has delayed is still an incident", 18, true],
-] as const) {
-  test(name, async (t) => {
-    let isDown = false;
-    const undo = () => assert.ok(!isDown, "the provider is down");
-    const retry = { attempts: 100, initial: "5m", max: "5m" } as const;
-    const book = handler({ retry }, async (ctx, fails: boolean) => {
-      await ctx.run("hold", () => {}, { undo });
-      if (fails) throw new TerminalError("sold out");
-    });
-    const seats = service("seats", { book });
-    const harness = await WatchHarness.start(t, [seats]);
-    const run = async (failures: number, intervals: number): Promise<void> => {
-      for (let interval = 0; interval < intervals; interval++) {
-        const calls = Array.from({ length: 20 }, (_, n) =>
-          harness.past.client.send(seats.book, n < failures),
-        );
-        await Promise.all(calls);
-        await harness.after(5);
-      }
-    };
-    await run(4, 4);
-    isDown = true;
-    await run(soldOut, 8);
-    isDown = false;
-    await run(soldOut, 2);
-    assert.equal(harness.past.engine.meters.count("backing-off"), 0);
-    const { open, healed } = await harness.after(0);
-    assert.equal(
-      [...open, ...healed].some(({ kind }) => kind === "failing"),
-      isIncident,
-    );
+test("a surge at the end of an undo outage says that its rate may be overstated", async (t) => {
+  let isDown = false;
+  const undo = () => assert.ok(!isDown, "the provider is down");
+  const retry = { attempts: 100, initial: "5m", max: "5m" } as const;
+  const book = handler({ retry }, async (ctx, fails: boolean) => {
+    await ctx.run("hold", () => {}, { undo });
+    if (fails) throw new TerminalError("sold out");
   });
-}
+  const seats = service("seats", { book });
+  const harness = await WatchHarness.start(t, [seats]);
+  const run = async (intervals: number): Promise<void> => {
+    for (let interval = 0; interval < intervals; interval++) {
+      await Promise.all(Array.from({ length: 20 }, (_, n) => harness.past.client.send(seats.book, n < 4)));
+      await harness.after(5);
+    }
+  };
+  await run(4);
+  isDown = true;
+  await run(8);
+  isDown = false;
+  await run(2);
+  const { open, healed } = await harness.after(0);
+  const { impact } = [...open, ...healed].find(({ kind }) => kind === "failing");
+  assert.match(impact, /An undo step was failing, .* the rate may be overstated$/);
+  assert.match(harness.taken.find(({ kind }) => kind === "failing").text, /the rate may be overstated/);
+});

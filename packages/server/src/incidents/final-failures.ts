@@ -3,7 +3,6 @@
 import { failureGroupOf, failureSeen, type Tables } from "@holdfast/engine";
 import {
   HOUR,
-  MINUTE,
   counted,
   sentenceTime,
   type HistorySeries,
@@ -16,7 +15,6 @@ import { totalOf } from "../history/handler-health.ts";
 import { releasesOf, type JudgedRelease } from "../history/releases.ts";
 import { hasExpired } from "../metrics/handler-meters.ts";
 import { isLostInPause, isPaused, openAction, pauseAction, RULES_ACTION, sharesKeys } from "./actions.ts";
-import { delayOf, withoutDelays, type Delay } from "./delayed-failures.ts";
 import {
   failingIdentity,
   mostCommon,
@@ -47,18 +45,15 @@ const PAUSE_SHARE_MIN = 0.9;
 /** Handlers whose failures one check reads, and how many of each. */
 const HANDLERS_MAX = 20;
 const ROWS = 200;
-/** The length of an interval of the recent history. */
-const INTERVAL_MS = 5 * MINUTE;
-/** Rows that are still missing after this time are not retained. */
-const ROWS_AWAITED_MS = 2 * INTERVAL_MS;
 /** The server does not know which steps have an undo. */
 const KILLED_ADVICE =
   '. Calls were killed when their retries ran out (whenExhausted: "kill"), so no undo step ran. If their completed steps have an undo, reverse them manually';
+/** The history counts a failure when its undo steps have ended, so the failures of a whole undo outage end together. */
+const DELAYED_ADVICE =
+  ". An undo step was failing, so some of these calls may have failed earlier, and the rate may be overstated";
 
 /** `where`: the command at which most calls failed, such as "call bank/charge". */
 type Cause = { readonly finding: Finding; readonly where: string };
-type FindSurge = (delays: readonly Delay[], weight: number) => Surge | undefined;
-type Failures = NonNullable<Awaited<ReturnType<typeof readFailures>>>;
 
 /** A finding has the same identity as that of the handler's open calls that fail. The ledger merges the two. */
 export async function findFinalFailures(survey: Survey, usual: Usual): Promise<Finding[]> {
@@ -66,7 +61,7 @@ export async function findFinalFailures(survey: Survey, usual: Usual): Promise<F
   const isKnown = [...survey.known.values()].some(({ finding }) => finding.kind === "failing");
   if (!isKnown && [...engine.meters.all()].every(({ ended }) => ended.failed === 0)) return [];
   const recent = await usual.recent(now);
-  const surges: Array<readonly [Handler, Surge, FindSurge]> = [];
+  const surges: Array<readonly [Handler, Surge]> = [];
   for (const { kind, service = "", handler = "" } of recent) {
     if (kind !== "failed" || engine.tables.service(service) === undefined) continue;
     await engine.pause();
@@ -76,27 +71,14 @@ export async function findFinalFailures(survey: Survey, usual: Usual): Promise<F
     const older = endedOf(await usual.week(now), of).filter(({ at }) => at <= before);
     // A handler that rejects most calls may be working as designed. One whose calls expire is not.
     const shareWithoutPast = engine.meters.of(of).expired >= FAILED_MIN ? SHARE_MIN : SHARE_WITHOUT_PAST;
-    const findSurge: FindSurge = (delays, weight) => {
-      const intervals = withoutDelays(endedOf(recent, of), delays, weight);
-      // The delayed failures must not count as normal.
-      const since = Math.min(known ?? Infinity, ...delays.map(({ failedAt }) => failedAt - INTERVAL_MS));
-      return surgeIn(intervals, older, shareWithoutPast, since) ?? surgeOnRelease(survey, of);
-    };
-    const surge = findSurge([], 1);
-    if (surge !== undefined) surges.push([of, surge, findSurge]);
+    const surge = surgeIn(endedOf(recent, of), older, shareWithoutPast, known) ?? surgeOnRelease(survey, of);
+    if (surge !== undefined) surges.push([of, surge]);
   }
   const worst = surges.toSorted(([, a], [, b]) => b.share - a.share).slice(0, HANDLERS_MAX);
   const causes = new Map<string, Cause>();
-  for (const [of, surge, findSurge] of worst) {
-    const read = await readFailures(survey, of, surge);
-    if (read === undefined) continue;
-    // The store lists a call a few seconds after it ends. Without the rows, the failures may be ones that a stuck undo has delayed.
-    const lacksRows = read.length < Math.min(ROWS, surge.failed) / 2 && now - surge.at < ROWS_AWAITED_MS;
-    if (lacksRows && survey.known.has(stuckUndoIdentity(of))) continue;
-    const delays = read.flatMap(({ delay }) => delay ?? []);
-    if (delays.length > 0 && findSurge(delays, Math.max(1, surge.failed / read.length)) === undefined)
-      continue;
-    causes.set(`call ${nameOf(of)}`, await causeOf(survey, of, surge, read));
+  for (const [of, surge] of worst) {
+    const cause = await causeOf(survey, of, surge);
+    if (cause !== undefined) causes.set(`call ${nameOf(of)}`, cause);
   }
   const findings = withoutPassedOn(causes);
   return [...findings, ...unresolved(survey, recent, findings)].map((finding) => {
@@ -173,7 +155,6 @@ async function readFailures(survey: Survey, of: Handler, surge: Surge) {
       // A calling invocation would wait instead of failing. It may have a fallback, or hold a key or a slot that other calls need.
       forbidsPause: isLostInPause(row) || row.source.kind === "invocation",
       isKilled: wasKilledByPolicy(tables, row),
-      delay: delayOf(tables, row),
     });
   }
   return cancelled > read.length && read.length < FAILED_MIN ? undefined : read;
@@ -190,8 +171,10 @@ function wasKilledByPolicy(tables: Tables, row: Row): boolean {
   return onMaxAttempts === "kill" && retryCount >= maxAttempts;
 }
 
-async function causeOf(survey: Survey, of: Handler, surge: Surge, read: Failures): Promise<Cause> {
+async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause | undefined> {
   const { tables } = survey.engine;
+  const read = await readFailures(survey, of, surge);
+  if (read === undefined) return undefined;
   const usual = mostCommon(read, ({ group }) => group);
   // If calls keep failing after a release or a rollback, their error replaces the earlier one.
   const change = failedChangeOf(survey.engine, of);
@@ -229,7 +212,7 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge, read: Failures
     title: isExpiring
       ? `Calls to ${nameOf(of)} have been expiring before they start since ${sentenceTime(began)}`
       : `${nameOf(of)} has been failing ${words}${after?.title ?? ""}`,
-    impact: `${counted(surge.failed, "call")}${whose(tags, read.length < surge.failed)} failed permanently (recent failure rate ${shareText(surge)})`,
+    impact: `${counted(surge.failed, "call")}${whose(tags, read.length < surge.failed)} failed permanently (recent failure rate ${shareText(surge)})${survey.known.has(stuckUndoIdentity(of)) ? DELAYED_ADVICE : ""}`,
     ...(cause && { cause }),
     causes: [change ?? [], error ?? []].flat(),
     outlook: `The failed calls are not retried. Their callers have received the error${read.some((one) => one.isKilled) ? KILLED_ADVICE : ""}${after?.advice ?? ""}`,
