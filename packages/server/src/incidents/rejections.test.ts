@@ -99,3 +99,12 @@ test("a release is not blamed for requests that the previous release rejects too
   const [{ severity, title }] = await post(harness, 8, {});
   assert.deepEqual([severity, title.includes("after release")], ["ticket", false]);
 });
+
+test("requests that every release rejects are not blamed on a release because of an earlier incident", async (t) => {
+  const harness = await WatchHarness.start(t, [LENIENT]);
+  await post(harness, 20, OLD_BODY);
+  await harness.release("second", [STRICT]);
+  assert.equal((await post(harness, 8, OLD_BODY))[0].severity, "page");
+  assert.deepEqual(await harness.kindsAfter(120), []);
+  assert.equal((await post(harness, 30, {}))[0].severity, "ticket");
+});

@@ -62,6 +62,7 @@ export class RejectionWatch {
       const identity = IDENTITY_PREFIX + name;
       const known = survey.known.get(identity)?.since;
       expire(traffic, survey.now, known);
+      traffic.isReleaseBlamed = false;
       if (traffic.recent.every(({ failed }) => failed === 0)) continue;
       await survey.engine.pause();
       const shareWithoutPast = known === undefined ? SHARE_WITHOUT_PAST : SHARE_MIN;
