@@ -170,8 +170,12 @@ test("every command of every kind of incident works, and none repeats a side eff
 /** Runs the command of the incident's first action. */
 async function followAdvice(t: TestContext, harness: WatchHarness, kind: string): Promise<string> {
   const find = async () => (await harness.after(0)).open.find((one) => one.kind === kind);
-  const [{ command }] = (await until(find, `an incident of the kind ${kind}`)).actions;
-  const { code, stdout, stderr } = await (await shellOf(t, harness))(command);
+  const { id } = await until(find, `an incident of the kind ${kind}`);
+  const shell = await shellOf(t, harness);
+  const [, command] = /^ {2}[^:\n]+: (holdfast .*)$/m.exec(
+    (await shell(`holdfast incidents describe ${id}`)).stdout,
+  );
+  const { code, stdout, stderr } = await shell(command);
   assert.equal(code, 0, `${command}: ${stdout}${stderr}`);
   return command;
 }

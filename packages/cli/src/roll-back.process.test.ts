@@ -132,6 +132,10 @@ test("new calls and what is stuck go back together, and what failed for good is 
   // A colleague has the same idea.
   const again = await json("services", "roll-back", "billing", ...WHY, "--yes");
   assert.deepEqual([again.to.id, again.going.count, again.failed.count], [before, 0, 0]);
+  assert.match(
+    await text("services", "roll-back", "billing", ...WHY, "--yes"),
+    /To undo the earlier rollback: /,
+  );
   await text("services", "roll-back", "billing", "--to", after, ...WHY, "--yes");
   assert.equal((await admin().services.get("mail")).deployment, after);
   assert.deepEqual(await where("held"), [after, "paused"]);

@@ -111,8 +111,8 @@ export function IncidentFacts({ incident, bulk, onChange }: Props): JSX.Element 
           <Fragment key={action.label}>
             <li>
               <ActionButton action={action} bulk={bulk} />
-              <code dir="ltr">{action.command}</code>
-              <CopyButton text={action.command} />
+              <code dir="ltr">{action.dryRunCommand ?? action.command}</code>
+              <CopyButton text={action.dryRunCommand ?? action.command} />
             </li>
             {action.caution !== undefined && (
               <li>

@@ -30,6 +30,8 @@ export type IncidentAction = {
   readonly label: string;
   /** The equivalent shell command. */
   readonly command: string;
+  /** A command that only shows the action's plan. If there is one, it is shown to operators instead of `command`. */
+  readonly dryRunCommand?: string;
   /** What the action costs or risks, in complete sentences. */
   readonly caution?: string;
 } & (

@@ -165,7 +165,7 @@ export function rollBackCautions(rollBack: RollBack): readonly string[] {
     ...pauses.map((rule) => `${pauseLine(rule)}. Moved invocations wait until the pause ends.`),
     ...(dryRun && services.some(({ wasBack }) => !wasBack)
       ? [
-          `Only the code is rolled back. The server cannot check that ${target} works with today's data, credentials and other services.`,
+          `Only the code changes. The server cannot check that ${target} works with today's data, credentials and other services.`,
         ]
       : []),
   ];

@@ -116,7 +116,7 @@ test("the plan does not say that an unreachable release looks healthy", () => {
   assert.match(planOf(w).warnings, /looks healthy/);
   assert.equal(
     planOf(w, undefined, [historyOf(w).current.info.deployment]).warnings,
-    "The rollback also replaces handlers that work now: shop/buy.",
+    "The rollback also replaces handlers whose last calls succeeded: shop/buy.",
   );
 });
 

@@ -229,15 +229,18 @@ test("a move is suggested again when the calls pass a later check of the same re
   assert.equal((await check()).kinds.includes("move"), true);
 });
 
-test("the command of a rollback is a dry run, and a hotfix is neither paused nor rolled back", async (t) => {
+test("a rollback has a dry run, and a hotfix is neither paused nor rolled back", async (t) => {
   const { harness, send, release, incident } = await start(t);
   await harness.after(5);
   await release("broken", rejects);
   await send(10);
-  const [{ kind, command }] = (await incident()).actions;
+  const [{ command, dryRunCommand }] = (await incident()).actions;
   assert.deepEqual(
-    [kind, command],
-    ["roll-back", "holdfast services rollback plain --to release-1 --dry-run"],
+    [command, dryRunCommand],
+    [
+      "holdfast services rollback plain --to release-1 --reason 'go is failing'",
+      "holdfast services rollback plain --to release-1 --dry-run",
+    ],
   );
   await release("hotfix");
   assert.deepEqual((await incident()).kinds, ["open"]);
@@ -282,7 +285,7 @@ test("a rollback warns that the broken release of an object may have written sta
   await send(4, "key");
   assert.match(
     await warnings(),
-    /^1 call to keyed may have written state.*\nkeyed\/earn does not exist on.*\n.* work now: keyed\/earn\.$/m,
+    /^Later releases of keyed may have written state.*\nkeyed\/earn does not exist on.*\n.* last calls succeeded: keyed\/earn\.$/m,
   );
 });
 
@@ -314,7 +317,10 @@ test("a rollback warns of a handler that failed after the previous rollback", as
   await harness.past.client.send(plainWith(succeed, succeed)[0].earn);
   await until(() => completed() === before + 8, "the call succeeds");
   await failOnNew();
-  assert.match(await warnings(), /^plain\/earn works on release-5, but its last calls on release-3 failed/m);
+  assert.match(
+    await warnings(),
+    /^plain\/earn has succeeded on release-5, but its last calls on release-3 failed/m,
+  );
 });
 
 test("a rollback warns of the risks for a service that is rolled back too", async (t) => {
@@ -330,7 +336,7 @@ test("a rollback warns of the risks for a service that is rolled back too", asyn
   await send(6);
   assert.match(
     await warnings(),
-    /1 call to keyed may have written state.*\nkeyed\/go accepts different requests on/,
+    /Later releases of keyed may have written state.*\nkeyed\/go accepts different requests on/,
   );
 });
 
@@ -362,7 +368,7 @@ for (const [name, { old, next, call, expected }] of Object.entries({
     old: [{}, trip()],
     next: [{}, trip()],
     call: (client, [, flow]) => client.send(flow, "ada"),
-    expected: /^1 call to trip may have written state/m,
+    expected: /^Later releases of trip may have written state/m,
   },
   "the delayed calls of the later release": {
     old: [{ remind: succeed }],
@@ -398,7 +404,7 @@ test("a rollback warns of handlers and services that were removed since the targ
   await send(6);
   assert.match(
     await warnings(),
-    /^Only the code is rolled back\. The server cannot check that release-1 works[^\n]+$/,
+    /^Only the code changes\. The server cannot check that release-1 works[^\n]+$/,
   );
   await harness.release("contracted", [service("stock", { fresh: succeed })]);
   assert.match(
@@ -440,4 +446,30 @@ test("a rollback to a release that was current all along has no undo", async (t)
   await serveAt("second");
   const { releases } = await rollBack({ dryRun: true, to: "release-1" });
   assert.deepEqual((await rollBack({ to: releases.from.id })).undo, []);
+});
+
+test("a rollback warns of state that only stalled calls may have written", async (t) => {
+  const { send, release, warnings } = await start(t);
+  await release("broken", stalls);
+  await send(4, "key");
+  assert.match(await warnings(), /^Later releases of keyed may have written state/);
+});
+
+test("the undo of a rollback does not warn of delayed calls from an earlier release", async (t) => {
+  const { harness, send, release, serveAt, rollBack } = await start(t);
+  await release("second");
+  await send(25);
+  await serveAt("second");
+  const { from } = (await rollBack()).releases;
+  await harness.past.client.send(code().plain.go, undefined, { delay: "1d" });
+  await harness.after(0);
+  assert.equal((await rollBack({ dryRun: true, to: from.name })).delayed, 0);
+});
+
+test("a pause is not suggested for a handler whose failing calls come from a schedule", async (t) => {
+  const go = handler({ retry, schedule: { every: "1m", overlap: "allow" } }, () => Promise.reject(stalls));
+  const harness = await WatchHarness.start(t, [service("plain", { go })]);
+  await harness.after(6);
+  const { severity, actions } = (await harness.after(2)).open.find(({ kind }) => kind === "failing");
+  assert.deepEqual([severity, actions.map(({ kind }) => kind)], ["page", ["retry"]]);
 });

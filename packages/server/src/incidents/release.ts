@@ -18,7 +18,7 @@ import { releasesOf, type JudgedRelease, type ServiceReleases } from "../history
 import { checkInput } from "../ingress/input-check.ts";
 import type { RejectedBody } from "../metrics/rejected-requests.ts";
 import { openAction } from "./actions.ts";
-import { pageOf, type AlertCause, type Handler } from "./finding.ts";
+import { command, pageOf, type AlertCause, type Handler } from "./finding.ts";
 import type { Survey } from "./survey.ts";
 
 /** The text mentions a release that had worked at first if the failures began this soon after it. */
@@ -76,22 +76,21 @@ export async function beginningOf(
   const needsRollback = current === failingOn || isFailing(current, handler) || isUntested;
   const target = needsRollback ? await targetOf(engine, history, first, handler) : undefined;
   if (target === undefined) return { words };
-  return { words, rollBack: rollBackAction(history, target) };
+  return { words, rollBack: rollBackAction(history, target, `${handler} is failing`) };
 }
 
-/** The name of the target, if the latest change of the service was a rollback, and a call began to fail on the target soon after it. */
+/** The name of the target, if the latest change of the service was a rollback, and the failures began on the target soon after it. */
 export function recentRollbackOf(
   engine: Engine,
   service: string,
-  calls: ReadonlyArray<{ readonly since: number; readonly failedOn: string }>,
+  deployments: readonly string[],
+  since: number,
 ): string | undefined {
   const history = releasesOf(engine, service);
   if (history?.isRolledBack !== true) return undefined;
   const { name, deployment } = history.current.info;
-  const at = history.changes.at(-1)?.at ?? 0;
-  const isAffected = ({ since, failedOn }: (typeof calls)[number]): boolean =>
-    failedOn === deployment && since >= at && since - at <= SOON_MS;
-  return calls.some(isAffected) ? name : undefined;
+  const afterMs = since - (history.changes.at(-1)?.at ?? 0);
+  return afterMs >= 0 && afterMs <= SOON_MS && deployments.includes(deployment) ? name : undefined;
 }
 
 /** Undefined unless the handler has failed since the latest change, which was a rollback, and began to fail before it or soon after it. */
@@ -227,16 +226,23 @@ export async function rollBackOfUnreachable(
   if (!isNew || current.info.health === "healthy") return undefined;
   const target = targetBefore(history, current);
   if (target === undefined || !(await isServed(engine, history, target))) return undefined;
-  return rollBackAction(history, target);
+  return rollBackAction(history, target, `${current.info.name} is unreachable`);
 }
 
-/** The command is a dry run, because the server cannot know whether the target still works with today's data and dependencies. */
-function rollBackAction({ service, current }: ServiceReleases, target: JudgedRelease): IncidentAction {
+/** Operators are shown the dry run, because the server cannot know whether the target still works with today's data and dependencies. */
+function rollBackAction(
+  { service, current }: ServiceReleases,
+  target: JudgedRelease,
+  reason: string,
+): IncidentAction {
   const { id, name, deployment } = target.info;
+  const words = ["services", "rollback", service, "--to", target.reference];
   return {
-    ...dryRunAction(name === id ? "Review a rollback" : `Review a rollback to ${name}`, service, target),
     kind: "roll-back",
+    label: name === id ? "Review a rollback" : `Review a rollback to ${name}`,
     page: pageOf(["services", service]),
+    command: command(...words, "--reason", reason),
+    dryRunCommand: command(...words, "--dry-run"),
     service,
     from: current.info.deployment,
     to: deployment,

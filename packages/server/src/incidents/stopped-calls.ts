@@ -210,7 +210,8 @@ async function fewFail(
   const count = calls.length + unread;
   const first = calls.find((one) => one.mayCrash) ?? calls.find(isAbandoned) ?? calls[0];
   const mayCrash = first?.mayCrash === true;
-  const target = recentRollbackOf(survey.engine, handler.service, calls);
+  const failedOn = calls.map((one) => one.failedOn);
+  const target = recentRollbackOf(survey.engine, handler.service, failedOn, since);
   const isLate = survey.now - since >= (queued > 0 || target !== undefined ? BLOCKED_MS : RETRIED_MS);
   const needsPerson = (one: Stopped): boolean =>
     isAbandoned(one) ||

@@ -39,8 +39,8 @@ export function showIncident(incident: Incident, out: Output, isComplete = false
     ["Schedules", schedules.length > 1 ? schedules.join(", ") : undefined],
     ["Cause", cause],
     ["If you do nothing", outlook && withClockTimes(outlook, out.now)],
-    ...actions.flatMap(({ label, command, caution }) => [
-      [label, command],
+    ...actions.flatMap(({ label, command, dryRunCommand, caution }) => [
+      [label, dryRunCommand ?? command],
       ["  Caution", caution],
     ]),
     [

@@ -1,9 +1,10 @@
 /** Finds the known ways in which a rollback could break handlers that work now. */
 
 import { releaseHistory, type Tables } from "@holdfast/engine";
-import { counted, declaredScheduleName } from "@holdfast/protocol";
+import { declaredScheduleName } from "@holdfast/protocol";
 
 import { breakingChangeOf, handlerOn, serviceOn, type BreakingChange } from "../../history/contracts.ts";
+import { totalOf } from "../../history/handler-health.ts";
 import { releasesOf, type ReleaseSource } from "../../history/releases.ts";
 import { replacedAt, type Leg } from "./roll-back-legs.ts";
 
@@ -37,7 +38,9 @@ function listOf(items: readonly string[]): string {
 
 function affectedHandlers(legs: readonly Leg[]): readonly string[] {
   const names = legs.flatMap((leg) => workingHandlers(leg).map((name) => `${leg.history.service}/${name}`));
-  return names.length === 0 ? [] : [`The rollback also replaces handlers that work now: ${listOf(names)}.`];
+  return names.length === 0
+    ? []
+    : [`The rollback also replaces handlers whose last calls succeeded: ${listOf(names)}.`];
 }
 
 /** The handlers that have succeeded on the current release, and are not failing there. */
@@ -64,7 +67,7 @@ function repairedHandlers(leg: Leg): readonly string[] {
     })
     .map(
       ({ outcomes }) =>
-        `${history.service}/${outcomes.handler} works on ${history.current.info.name}, but its last calls on ${target.info.name} failed. The rollback may break it again.`,
+        `${history.service}/${outcomes.handler} has succeeded on ${history.current.info.name}, but its last calls on ${target.info.name} failed. The rollback may break it again.`,
     );
 }
 
@@ -129,21 +132,23 @@ function changesSince(engine: ReleaseSource, service: string, since: number): re
   });
 }
 
-/** Later releases may have changed the shape of the state. State that a failed call has written stays too. */
+/** Later releases may have changed the shape of the state. State that a failed or stalled call has written stays too. */
 function writtenState(tables: Tables, { history: { service, releases }, target }: Leg): readonly string[] {
   const handlers = tables.service(service)?.handlers;
   // A run's own state is covered by its replay. Only a shared handler reads it apart from that.
   const hasReader = [...(handlers?.values() ?? [])].some(({ kind }) => kind === "shared");
-  const calls = releases
+  const mayHaveWritten = releases
     .filter(({ stored, info }) => stored.number > target.stored.number && info.health !== "rolled-back")
     .flatMap((release) => release.handlers)
-    .reduce((sum, { outcomes: { handler, succeeded, failed, suspended } }) => {
-      const kind = handlers?.get(handler)?.kind;
-      if (kind === "run" && hasReader) return sum + Math.max(succeeded + failed, suspended);
-      return kind === "exclusive" ? sum + succeeded + failed : sum;
-    }, 0);
-  if (calls === 0) return [];
-  return [
-    `${counted(calls, "call")} to ${service} may have written state on later releases. ${target.info.name} must be able to read that state.`,
-  ];
+    .some(({ outcomes }) => {
+      const kind = handlers?.get(outcomes.handler)?.kind;
+      return (
+        (kind === "exclusive" || (kind === "run" && hasReader)) && totalOf(outcomes) + outcomes.suspended > 0
+      );
+    });
+  return mayHaveWritten
+    ? [
+        `Later releases of ${service} may have written state. ${target.info.name} must be able to read that state.`,
+      ]
+    : [];
 }
