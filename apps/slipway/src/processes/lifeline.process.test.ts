@@ -63,7 +63,12 @@ it("a process that nobody holds ends by itself, and leaves no socket", async () 
   using folder = new TemporaryDirectory();
   const holder = await start(folder.path, 50);
   const pid = await pidFrom(holder);
-  await new Promise((resolve) => setTimeout(resolve, 200));
+  // A second process lingers for longer, so its exit proves that the linger time of the first has passed.
+  using otherFolder = new TemporaryDirectory();
+  const other = await start(otherFolder.path, 200);
+  const otherPid = await pidFrom(other);
+  other.destroy();
+  await until(() => !isRunning(otherPid));
   assert.equal(isRunning(pid), true, "it does not end while it is held");
   holder.destroy();
   await until(() => !isRunning(pid));

@@ -3,6 +3,8 @@ import { request as httpRequest, type IncomingMessage, type ServerResponse } fro
 import { connect, createServer as createTcpServer, type AddressInfo, type Socket } from "node:net";
 import { afterEach, beforeEach, describe, it } from "node:test";
 
+import { freePort, until } from "@holdfast/testkit";
+
 import { fetchPage } from "../testing/slipway-process.ts";
 import { EdgeServer } from "./edge-server.ts";
 import { FRONT_DEFAULTS } from "./front.ts";
@@ -95,12 +97,13 @@ describe("the edge", () => {
 
   it("holds requests until the host name is open again", async () => {
     fra.serve("shop-1", await serve((_, response) => response.end("one")));
+    fra.serve("shop-2", await serve((_, response) => response.end("two")));
     edge.route(HOST, { deployment: "shop-1", version: 1, state: "held" });
-    const isEarly = Symbol("nothing yet");
     const visit = fetchPage(port, HOST);
-    assert.equal(await Promise.race([visit, new Promise((done) => setTimeout(done, 20, isEarly))]), isEarly);
-    route("shop-1", 2);
-    assert.equal((await visit).body, "one");
+    await until(() => edge.lastVisit(HOST) !== undefined);
+    // A request that was not held would already be at shop-1.
+    route("shop-2", 2);
+    assert.equal((await visit).body, "two");
   });
 
   it("says why a host name is offline", async () => {
@@ -118,8 +121,9 @@ describe("the edge", () => {
     });
     route("shop-1", 1);
     assert.equal(edge.lastVisit(HOST), undefined);
+    const before = Date.now();
     assert.equal((await fetchPage(port, HOST)).body, "awake");
-    assert.ok(Date.now() - (edge.lastVisit(HOST) ?? 0) < 60_000);
+    assert.ok((edge.lastVisit(HOST) ?? 0) >= before);
   });
 
   it("tells when the last request at a deployment has ended", async () => {
@@ -351,7 +355,7 @@ describe("the edge", () => {
 
   it("can listen with other settings, on the same port", async () => {
     const server = new VisitorServer();
-    const { port: first } = await server.listen(FRONT_DEFAULTS);
+    const { port: first } = await server.listen({ ...FRONT_DEFAULTS, port: await freePort() });
     const settings = { ...FRONT_DEFAULTS, port: first, tlsPort: 0 };
     const ports = await server.listen(settings);
     assert.equal(ports.port, first);

@@ -3,6 +3,8 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { it } from "node:test";
 
+import { freePort, until } from "@holdfast/testkit";
+
 import { listen } from "../network/listen.ts";
 import { VisitorServer } from "./visitor-server.ts";
 
@@ -10,7 +12,8 @@ it("an application is reached at a port of its own, by any name, as long as it h
   const application = createServer((request, response) => response.end(`asked for ${request.headers.host}`));
   await listen(application, 0, "127.0.0.1");
   const blocker = createServer();
-  const port = (await listen(blocker, 0, "127.0.0.1")) ?? 0;
+  const port = await freePort();
+  await listen(blocker, port, "127.0.0.1");
   const edge = new VisitorServer();
   t.after(async () => {
     application.close();
@@ -24,15 +27,8 @@ it("an application is reached at a port of its own, by any name, as long as it h
   // As if an edge that is replaced still had it.
   blocker.close();
   const url = `http://127.0.0.1:${port}/`;
-  for (let tries = 0; tries < 100; tries++) {
-    const answer = await fetch(url).catch(() => undefined);
-    if (answer === undefined) await new Promise((resolve) => setTimeout(resolve, 50));
-    else {
-      assert.equal(await answer.text(), `asked for 127.0.0.1:${port}`);
-      break;
-    }
-    assert.ok(tries < 99, "it never listens");
-  }
+  const answer = await until(() => fetch(url).catch(() => undefined));
+  assert.equal(await answer.text(), `asked for 127.0.0.1:${port}`);
   edge.take({ ...snapshot, hosts: [["shop.localhost", { deployment: "shop-1", version: 2 }]] });
   await assert.rejects(fetch(url, { headers: { connection: "close" } }));
 });

@@ -2,9 +2,11 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { request as httpRequest, type IncomingMessage } from "node:http";
-import type { Socket } from "node:net";
+import { request as httpRequest, type IncomingMessage, type ServerResponse } from "node:http";
+import { connect, type Socket } from "node:net";
 import { afterEach, beforeEach, describe, it } from "node:test";
+
+import { until } from "@holdfast/testkit";
 
 import { fetchPage } from "../testing/slipway-process.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
@@ -55,7 +57,8 @@ describe("the edge and odd visitors", () => {
       const answer = harness.talk(
         `POST / HTTP/1.1\r\nHost: ${HOST}\r\nConnection: close\r\nContent-Length: 8\r\n\r\none boat`,
       );
-      setTimeout(() => harness.iad.serve("shop-1", port), 50);
+      await until(() => harness.edge.lastVisit(HOST) !== undefined);
+      harness.iad.serve("shop-1", port);
       assert.match(await answer, /^HTTP\/1\.1 200 [^]*taken/);
       assert.deepEqual(orders, ["one boat"]);
     });
@@ -78,9 +81,10 @@ describe("the edge and odd visitors", () => {
 
   it("an answer that breaks off does so for the visitor, too, and one that is left is given up", async () => {
     const left = Promise.withResolvers<void>();
+    const broken = Promise.withResolvers<Socket>();
     const port = await harness.serve((request, response) => {
       response.write("half");
-      if (request.url === "/broken") setTimeout(() => request.socket.destroy(), 20);
+      if (request.url === "/broken") broken.resolve(request.socket);
       else {
         const more = setInterval(() => response.write("more"), 20);
         response.once("close", () => {
@@ -90,7 +94,10 @@ describe("the edge and odd visitors", () => {
       }
     });
     harness.fra.serve("shop-1", port);
-    await assert.rejects(fetchPage(harness.port, HOST, "/broken"), /aborted/);
+    const options = { host: "127.0.0.1", port: harness.port, headers: { host: HOST }, agent: false };
+    const [half] = await once(httpRequest({ ...options, path: "/broken" }).end(), "response");
+    (await broken.promise).destroy();
+    await assert.rejects(half.toArray(), /aborted/);
     const visit = httpRequest(
       { host: "127.0.0.1", port: harness.port, headers: { host: HOST } },
       (response) => {
@@ -185,14 +192,14 @@ describe("the edge and odd visitors", () => {
 
   describe("a visitor that is no browser", () => {
     it("may end its side before the answer comes", async () => {
-      const port = await harness.serve(
-        (_, response) => void setTimeout(() => response.end("patience"), 1_500),
-      );
-      harness.fra.serve("shop-1", port);
-      assert.match(
-        await harness.talk(`GET / HTTP/1.1\r\nHost: ${HOST}\r\n\r\n`),
-        /HTTP\/1\.1 200 [^]*patience/,
-      );
+      const reached = Promise.withResolvers<ServerResponse>();
+      harness.fra.serve("shop-1", await harness.serve((_, response) => reached.resolve(response)));
+      const socket = connect({ port: harness.port, host: "127.0.0.1", allowHalfOpen: true });
+      socket.setEncoding("utf8").end(`GET / HTTP/1.1\r\nHost: ${HOST}\r\n\r\n`);
+      // The edge probes a half-closed connection with "100 Continue".
+      await once(socket, "readable");
+      (await reached.promise).end("patience");
+      assert.match((await socket.toArray()).join(""), /^HTTP\/1\.1 100 [^]*HTTP\/1\.1 200 [^]*patience/);
     });
 
     it("may speak HTTP/1.0", async () => {

@@ -3,6 +3,8 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { connect, type AddressInfo } from "node:net";
 
+import { freePort } from "@holdfast/testkit";
+
 import type { Instance } from "../../model/interfaces/region.ts";
 import { EdgeServer } from "../edge-server.ts";
 import type { FrontSettings } from "../front.ts";
@@ -89,11 +91,9 @@ export class EdgeHarness implements AsyncDisposable {
     return { server, port: (server.address() as AddressInfo).port };
   }
 
-  /** Returns a port without a listener. */
-  async deadPort(): Promise<number> {
-    const { server, port } = await this.server(() => undefined);
-    await new Promise((resolve) => server.close(resolve));
-    return port;
+  /** Returns a port without a listener. The system does not assign it to another server. */
+  deadPort(): Promise<number> {
+    return freePort();
   }
 
   route(deployment: string | undefined, version: number): void {

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
+import { until } from "@holdfast/testkit";
+
 import { Answers } from "./answers.ts";
 
 const noErrors = (error: unknown): void => assert.fail(String(error));
@@ -33,7 +35,7 @@ it("a change while a request is under way leads to another one, and a hundred ch
   await answers.changed({ projectId: "blog" });
   const changes = Array.from({ length: 100 }, () => answers.changed({ projectId: "shop" }));
   begun[0]?.resolve("old");
-  while (begun.length < 2) await new Promise((resolve) => setTimeout(resolve, 10));
+  await until(() => begun.length >= 2);
   begun[1]?.resolve("new");
   await Promise.all(changes);
   assert.equal(answers.get("shop").value, "new");
