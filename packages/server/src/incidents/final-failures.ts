@@ -183,7 +183,10 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
   const first = Math.min(survey.now, ...usual.map(({ at }) => at));
   const began = read.length > 0 && read.length < ROWS ? first : surge.at;
   const deployments = usual.map(({ deployment }) => deployment);
-  const { words, rollBack } = await beginningOf(survey, of, deployments, began);
+  const { words, rollBack, blamed } = await beginningOf(survey, of, deployments, began);
+  // An interval of the history can mix the calls of two releases, so the counts of the releases are more exact.
+  const failed = Math.max(surge.failed, blamed?.failed ?? 0);
+  const usualShare = blamed?.usualShare ?? surge.usualShare;
   const createdAfter = iso(Math.min(surge.at, ...read.map(({ createdAt }) => createdAt - 1)));
   const list = { ...of, result: "failure", createdAfter };
   const tags = tagsOf(read, list);
@@ -212,11 +215,11 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
     title: isExpiring
       ? `Calls to ${nameOf(of)} have been expiring before they start since ${sentenceTime(began)}`
       : `${nameOf(of)} has been failing ${words}${after?.title ?? ""}`,
-    impact: `${counted(surge.failed, "call")}${whose(tags, read.length < surge.failed)} failed permanently (recent failure rate ${shareText(surge)})${survey.known.has(stuckUndoIdentity(of)) ? DELAYED_ADVICE : ""}`,
+    impact: `${counted(failed, "call")}${whose(tags, read.length < failed)} failed permanently (recent failure rate ${shareText({ ...surge, usualShare })})${survey.known.has(stuckUndoIdentity(of)) ? DELAYED_ADVICE : ""}`,
     ...(cause && { cause }),
     causes: [change ?? [], error ?? []].flat(),
     outlook: `The failed calls are not retried. Their callers have received the error${read.some((one) => one.isKilled) ? KILLED_ADVICE : ""}${after?.advice ?? ""}`,
-    calls: surge.failed,
+    calls: failed,
     tags,
     page: pageOf(["invocations"], list),
     actions: [

@@ -75,6 +75,18 @@ test("after a broken hotfix, the incident names the first broken release and the
   assert.deepEqual(await r.beginning("c", since), [words, undefined]);
 });
 
+test("a rollback does not change which release is blamed", async () => {
+  const r = new Releases();
+  r.release("a", "v1", 12, 0);
+  const since = r.release("b", "v2", 0, 12);
+  r.release("c", "v3", 0, 30);
+  r.register("a", { intent: "rollback" });
+  assert.deepEqual(await r.beginning(["b", "c"], since), [
+    `since release v2 of ${sentenceTime(since)}`,
+    undefined,
+  ]);
+});
+
 test("no rollback is suggested if the healthy release was overwritten, or if a hotfix works", async () => {
   const r = new Releases();
   r.release("a", "v1", 12, 0);

@@ -7,13 +7,14 @@ import {
   MINUTE,
   sentenceTime,
   type IncidentAction,
+  type ReleaseInfo,
 } from "@holdfast/protocol";
 
 import { legOf } from "../admin/versions/roll-back-legs.ts";
 import { lastHealthyBefore, verifyServed } from "../admin/versions/roll-back-target.ts";
 import type { Engine } from "../engine/engine.ts";
 import { breakingChangeOf, handlerOn } from "../history/contracts.ts";
-import type { HandlerHealth } from "../history/handler-health.ts";
+import { totalOf, type HandlerHealth } from "../history/handler-health.ts";
 import { releasesOf, type JudgedRelease, type ServiceReleases } from "../history/releases.ts";
 import { checkInput } from "../ingress/input-check.ts";
 import type { RejectedBody } from "../metrics/rejected-requests.ts";
@@ -37,6 +38,8 @@ export type Beginning = {
    * undo, if the failures began with a rollback.
    */
   readonly rollBack?: IncidentAction;
+  /** If a release is blamed: the permanent failures on it and on later releases, and their share on the last healthy release. */
+  readonly blamed?: { readonly failed: number; readonly usualShare: number | undefined };
 };
 
 /**
@@ -75,8 +78,45 @@ export async function beginningOf(
   const isUntested = blocksKeys && !history.isRolledBack && healthOn(current, handler)?.verdict !== "healthy";
   const needsRollback = current === failingOn || isFailing(current, handler) || isUntested;
   const target = needsRollback ? await targetOf(engine, history, first, handler) : undefined;
-  if (target === undefined) return { words };
-  return { words, rollBack: rollBackAction(history, target, `${handler} is failing`) };
+  const blamed = countsFrom(history, first, handler);
+  if (target === undefined) return { words, blamed };
+  return { words, blamed, rollBack: rollBackAction(history, target, `${handler} is failing`) };
+}
+
+function countsFrom(
+  { releases }: ServiceReleases,
+  first: JudgedRelease,
+  handler: string,
+): NonNullable<Beginning["blamed"]> {
+  const healths = releases.map((release) => healthOn(release, handler));
+  const index = releases.indexOf(first);
+  const usual = healths.slice(0, index).findLast((health) => health?.baseline !== undefined)?.baseline;
+  const broken = healths.slice(index).filter(isBroken);
+  return {
+    failed: broken.reduce((sum, health) => sum + (health?.outcomes.failed ?? 0), 0),
+    usualShare: usual && usual.failed / totalOf(usual),
+  };
+}
+
+/** The name of the release that receives new calls, if it has done so only since `since`, and the handler has not failed on it. */
+export function untriedReleaseOf(engine: Engine, of: Handler, since: number): string | undefined {
+  const history = releasesOf(engine, of.service);
+  const isLater = (history?.changes.at(-1)?.at ?? 0) > since;
+  return isLater && failureSinceChange(engine, of) === undefined ? history?.current.info.name : undefined;
+}
+
+/** Undefined unless the latest change was a rollback to `deployment`, and the release that it left still serves the handler. */
+export function leftReleaseOf(
+  engine: Engine,
+  of: Handler,
+  deployment: string | undefined,
+): { readonly from: ReleaseInfo; readonly to: ReleaseInfo } | undefined {
+  const { current, previous, isRolledBack } = releasesOf(engine, of.service) ?? {};
+  if (isRolledBack !== true || current === undefined || previous?.info.status !== "standby") return undefined;
+  const isOnTarget = deployment === undefined || deployment === current.info.deployment;
+  return isOnTarget && handlerOn(engine.tables, previous, of) !== undefined
+    ? { from: previous.info, to: current.info }
+    : undefined;
 }
 
 /** The name of the target, if the latest change of the service was a rollback, and the failures began on the target soon after it. */
@@ -299,7 +339,7 @@ function isOutage(
  * the handler has worked on `failingOn`, has never worked, or was already failing on the release on which it had worked.
  */
 function firstBroken(
-  { releases }: ServiceReleases,
+  { releases, changes }: ServiceReleases,
   failingOn: JudgedRelease,
   failures: Failures,
 ): JudgedRelease | undefined {
@@ -309,8 +349,11 @@ function firstBroken(
   if (failingOn.stored.reconstructed && since - failingOn.stored.registeredAt > SOON_MS) return undefined;
   let first = failingOn;
   for (const release of releases.slice(0, releases.indexOf(failingOn)).toReversed()) {
-    // Its failures belong to an earlier incident.
-    if (release.info.health === "rolled-back") continue;
+    // The failures of a release that was rolled back before `failingOn` existed belong to an earlier incident.
+    const { number, registeredAt } = release.stored;
+    const leftIt = ({ at, release: to }: (typeof changes)[number]): boolean =>
+      to < number && at >= registeredAt && at <= failingOn.stored.registeredAt;
+    if (release.info.health === "rolled-back" && changes.some(leftIt)) continue;
     const health = healthOn(release, handler);
     if (health === undefined) continue;
     if (isBroken(health)) first = release;

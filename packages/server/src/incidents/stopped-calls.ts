@@ -17,6 +17,7 @@ import {
   movesOf,
   openAction,
   pauseAction,
+  RULES_ACTION,
   type Selection,
 } from "./actions.ts";
 import {
@@ -39,6 +40,7 @@ import {
   moveCautionOf,
   pastRollbackOf,
   recentRollbackOf,
+  untriedReleaseOf,
 } from "./release.ts";
 import { BLOCKED_MS } from "./standing-queues.ts";
 import { knownFailing, LASTING_MS, readStopped, STOPPED, type Held, type Stopped } from "./stopped-rows.ts";
@@ -172,7 +174,12 @@ async function manyFail(
   const moves = mayMove
     ? movesOf(calls, (some) => selectionOf(handler, some, unread), moveCautionOf(engine, handler))
     : undefined;
-  const outlook = outlookOf(survey, handler, calls);
+  const untried = isPaused(engine.tables, handler) ? untriedReleaseOf(engine, handler, since) : undefined;
+  const outlook =
+    outlookOf(survey, handler, calls) +
+    (untried === undefined
+      ? ""
+      : `. New calls now go to ${untried}, which the pause has kept from being tried`);
   return {
     identity: failingIdentity(handler),
     kind: "failing",
@@ -189,6 +196,7 @@ async function manyFail(
       ...(rollBack === undefined ? [] : [rollBack]),
       ...(stranded === undefined ? [] : [stranded.review]),
       ...(moves?.actions ?? []),
+      ...(untried === undefined ? [] : [RULES_ACTION]),
       ...(mayPause ? [pauseAction(engine.tables, handler)] : []),
       ...retryActions(survey, handler, stranded?.others ?? calls, unread),
     ],
@@ -235,7 +243,8 @@ async function fewFail(
       : (mostCommon(calls, ({ group }) => group)[0]?.cause ?? ""),
     outlook: outlookOf(survey, handler, calls) + (stranded?.advice ?? ""),
     ...hit,
-    causes: errorsOf(calls.filter(needsPerson), 1),
+    // After "Retry now", the incident is older than the failures of its calls.
+    causes: errorsOf(isLate && !calls.some(needsPerson) ? calls : calls.filter(needsPerson), 1),
     ...(count === 1 && first !== undefined ? { page: pageOf(["invocations", first.id]) } : {}),
     actions: [
       ...(first === undefined ? [] : [describeAction(count === 1 ? "Inspect it" : "Inspect one", first.id)]),
@@ -297,6 +306,8 @@ async function undoFails(
 ): Promise<Finding> {
   const finding = await fewFail(survey, handler, calls, unread);
   const isLasting = survey.now - finding.since >= LASTING_MS;
+  const deployments = calls.map(({ failedOn }) => failedOn);
+  const { words, rollBack } = await beginningOf(survey, handler, deployments, finding.since);
   return {
     ...finding,
     identity: stuckUndoIdentity(handler),
@@ -306,7 +317,8 @@ async function undoFails(
       isLasting ? "ticket" : "note",
       calls.length >= FEW ? ofHandler : "note",
     ),
-    title: `An undo step of ${nameOf(handler)} has been failing since ${sentenceTime(finding.since)}`,
+    title: `An undo step of ${nameOf(handler)} has been failing ${words}`,
+    actions: [...(rollBack === undefined ? [] : [rollBack]), ...finding.actions],
     outlook: `The step is not undone until its undo succeeds. ${finding.outlook}`,
   };
 }

@@ -15,7 +15,7 @@ import { isSilent } from "../admin/deployments/deployment-reach.ts";
 import { hasStoppedAtCode, moveTargetOf, placeOf, REPLACEMENT_CAUTION } from "../admin/versions/unserved.ts";
 import { movesOf, openAction, type Moves } from "./actions.ts";
 import { nameOf, pageOf, short, type Finding } from "./finding.ts";
-import { isSafeToMove, moveCautionOf, rollBackOfUnreachable } from "./release.ts";
+import { isSafeToMove, leftReleaseOf, moveCautionOf, rollBackOfUnreachable } from "./release.ts";
 import { STOPPED } from "./stopped-rows.ts";
 import type { Row, Seen, Survey } from "./survey.ts";
 
@@ -84,6 +84,7 @@ export class UnservedCalls {
         outlook: groupOutlookOf(group, firstStart) + (moves?.advice ?? ""),
         ...hit,
         actions: [...(moves?.actions ?? []), LIST],
+        ...afterRollback(survey, group, seen, firstStart),
       });
     }
     await explainUnlisted(survey, findings);
@@ -124,6 +125,23 @@ function movesToHandler({ engine }: Survey, group: CheckGroup, seen: readonly Se
     return undefined;
   const { deployment } = row;
   return movesOf(seen, () => ({ service, handler, deployment }), moveCautionOf(engine, group));
+}
+
+/** The calls are typically delayed calls of the release that was left. That release can still run them. */
+function afterRollback(
+  { engine }: Survey,
+  group: CheckGroup,
+  [first]: readonly Seen[],
+  firstStart: number,
+): Pick<Finding, "title" | "outlook"> | undefined {
+  const left = leftReleaseOf(engine, group, engine.tables.invocations.get(first?.id ?? "")?.deployment);
+  if (left === undefined) return undefined;
+  const { from, to } = left;
+  const advice = `Release ${from.name} has this handler, so keep ${from.deployment} registered. To run a failed call there: holdfast invocations resume ID --on ${from.deployment}`;
+  return {
+    title: `Calls to ${nameOf(group)} cannot run on ${to.name}, after the rollback from ${from.name}`,
+    outlook: outlookOf(firstStart, `${FAILING_OUTLOOK}. ${advice}`),
+  };
 }
 
 function groupOutlookOf({ cause }: CheckGroup, firstStart: number): string {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { TestContext } from "node:test";
 
-import { HOUR, MINUTE } from "@holdfast/protocol";
+import { HOUR, MINUTE, type CheckReport } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import type { Problem } from "../../admin/problems.ts";
@@ -26,6 +26,7 @@ export class WatchHarness {
   asked = 0;
   problems: Problem[] = [];
   away = new Set<string>();
+  unserved: CheckReport | undefined;
   freeBytes = () => 1e12;
   past: Past;
   watch: IncidentWatch;
@@ -71,7 +72,7 @@ export class WatchHarness {
       clock: { after: (ms, wake) => engine.clock.after(this.#untilNextCheck(ms), wake) },
       history,
       problems: () => [...this.problems, ...this.alerts.problems()],
-      unserved: () => ({ away: this.away, report: undefined }),
+      unserved: () => ({ away: this.away, report: this.unserved }),
       consoleUrl,
       alerts: this.alerts,
       onDefect: (error) => {
