@@ -47,6 +47,10 @@ describe("the entries of a tar archive", () => {
         assert.deepEqual(await filesIn(inPieces(Buffer.concat([ARCHIVE, rest]), size)), FILES);
       const partialEnd = inPieces(Buffer.concat([ENTRIES, Buffer.alloc(100)]), size);
       assert.deepEqual(await filesIn(partialEnd, { isEndOptional: true }), FILES);
+      const layer = (bytes: number) =>
+        filesIn(inPieces(ENTRIES.subarray(0, BLOCK_BYTES + bytes), size), { isEndOptional: true });
+      assert.deepEqual(await layer(FILES.a.length), { a: FILES.a });
+      await assert.rejects(layer(FILES.a.length - 1), { isCut: true });
       const empty = Buffer.concat([late, Buffer.alloc(BLOCK_BYTES), ARCHIVE]);
       assert.deepEqual(await filesIn(inPieces(empty, size)), { late: "" });
     }

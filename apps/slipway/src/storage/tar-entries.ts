@@ -32,9 +32,14 @@ export async function* tarEntries(
 ): AsyncGenerator<TarEntry, void> {
   const parser = extract(OPTIONS);
   const input: Input = { bytes: 0, recent: [], nextHeader: 0, zeros: 0, hasEnded: false };
+  let contentEnd = 0;
   const isAtEnd = (): boolean =>
     input.zeros === BLOCK_BYTES ||
-    (isEndOptional && input.hasEnded && input.zeros === input.bytes - input.nextHeader);
+    // Some tools also omit the padding of a layer's last entry.
+    (isEndOptional &&
+      input.hasEnded &&
+      input.bytes >= contentEnd &&
+      input.zeros === Math.max(0, input.bytes - input.nextHeader));
   async function* translated<Item>(items: AsyncIterable<Item>): AsyncGenerator<Item, void> {
     try {
       yield* items;
@@ -51,6 +56,7 @@ export async function* tarEntries(
     const { header } = stream;
     // No content follows a folder, whatever size it declares.
     const size = header.type === "directory" ? 0 : header.size;
+    contentEnd = stream.offset + BLOCK_BYTES + size;
     input.nextHeader = stream.offset + BLOCK_BYTES + padded(size);
     input.zeros = input.recent.reduce((sum, piece) => sum + zerosIn(piece, input.nextHeader), 0);
     const chunks = translated((size === 0 ? nothing() : stream) as AsyncIterable<Uint8Array>);
