@@ -45,11 +45,13 @@ it("a starting server that responds with 400 is unhealthy only if it requires TL
 });
 
 it("a gRPC server is as healthy as its health service says, and healthy without one", async () => {
-  let [code, serving, page] = ["0", 1, 0];
+  let [code, serving, page, pageHeaders] = ["0", 1, 0, {}];
   await using server = createHttp2Server().on("stream", (stream, headers) => {
     stream.on("error", () => undefined).resume();
     if (headers[":path"] !== "/grpc.health.v1.Health/Check")
-      return page === 0 ? stream.close(2) : stream.respond({ ":status": page }, { endStream: true });
+      return page === 0
+        ? stream.close(2)
+        : stream.respond({ ":status": page, ...pageHeaders }, { endStream: true });
     if (code === "reset") return stream.close(2);
     stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
     stream.once("wantTrailers", () => stream.sendTrailers({ "grpc-status": code }));
@@ -68,6 +70,9 @@ it("a gRPC server is as healthy as its health service says, and healthy without 
   assert.equal((await ask()).kind, "silent", "both calls fail");
   page = 200;
   assert.equal((await ask()).kind, "healthy", "a server without gRPC may reset the call");
+  pageHeaders = { "content-type": "application/grpc", "grpc-status": "12" };
+  assert.equal((await ask()).kind, "silent", "a response in gRPC to a GET proves nothing");
+  pageHeaders = {};
   page = 0;
   for (const [status, kind] of Object.entries({ 12: "healthy", 16: "healthy", 14: "unhealthy" })) {
     code = status;

@@ -14,11 +14,12 @@ const PROBE_TIMEOUT_MS = 2_000;
 const STATUS_OK = 200;
 const STATUS_CLIENT_ERROR = 400;
 const STATUS_NOT_FOUND = 404;
+const STATUS_UNSUPPORTED_TYPE = 415;
 const STATUS_SERVER_ERROR = 500;
 /** How Django, Rails and others answer a host name that they were not told of. */
 const HOST_REFUSALS = [400, 403, 421];
 /** The responses of a server that accepts only gRPC to a GET. They say nothing about its health. */
-const GRPC_ONLY_STATUSES = [405, 415];
+const GRPC_ONLY_STATUSES = [405, STATUS_UNSUPPORTED_TYPE];
 /** A server that listens on "localhost" may have chosen either. */
 const LOOPBACKS = ["127.0.0.1", "::1"];
 /** For the errors of a server that speaks the other protocol. */
@@ -136,8 +137,8 @@ async function ask(address: Address, hostHeader: string, path: string | undefine
     checkGrpcHealth(questionTo(address, hostHeader)).catch(codeOf);
   let grpc = address.protocol === "h2c" ? await askGrpc() : undefined;
   if (typeof grpc === "object" && grpc.isKnown) return grpc.status;
-  const first = await get(address, "/healthz", hostHeader);
-  const status = first === STATUS_NOT_FOUND ? await get(address, "/", hostHeader) : first;
+  const first = await get(address, "/healthz", hostHeader, true);
+  const status = first === STATUS_NOT_FOUND ? await get(address, "/", hostHeader, true) : first;
   // A server that knows only gRPC may reset other requests. It has answered the call.
   if (typeof status === "string") return typeof grpc === "object" ? grpc.status : status;
   // The server may have begun to listen after the call.
@@ -155,11 +156,20 @@ function codeOf({ name, code, message }: NodeJS.ErrnoException): string {
   return code ?? message;
 }
 
-/** The status, or the code of the error. */
-function get(address: Address, path: string, hostHeader: string): Promise<number | string> {
+/** The status, or the code of the error. With `isGrpcIgnored`, a response in gRPC counts as 415. */
+function get(
+  address: Address,
+  path: string,
+  hostHeader: string,
+  isGrpcIgnored = false,
+): Promise<number | string> {
   const { host, port, protocol } = address;
   if (protocol === "h2c")
-    return getWithHttp2(questionTo(address, hostHeader), path).then(({ status }) => status, codeOf);
+    return getWithHttp2(questionTo(address, hostHeader), path).then(
+      // Some gRPC servers respond to every request with 200, and report the error in a header.
+      ({ status, headers }) => (isGrpcIgnored && "grpc-status" in headers ? STATUS_UNSUPPORTED_TYPE : status),
+      codeOf,
+    );
   return new Promise((resolve) => {
     const asked = request({
       host,
