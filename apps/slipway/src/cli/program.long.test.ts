@@ -159,7 +159,7 @@ describe("the command line", () => {
     assert.deepEqual([code, output.trim()], [0, `${image} is live, in place of ${folder}.`]);
     assert.match(
       errors,
-      /Warning: \S+ keeps files in its folder, which the image would not see: orders\.txt/,
+      /Warning: \S+ has written files to its folder, which the image would not see: orders\.txt/,
     );
     assert.doesNotMatch((await harness.run("promote", folder)).errors, /Warning/);
   });

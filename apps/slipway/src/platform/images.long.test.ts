@@ -172,7 +172,7 @@ describe("images", { skip }, () => {
     await push({ dockerfile: false });
     await serves("moved", "plain");
     await push({}).catch(() => undefined);
-    await slipway.says(/keeps files in its folder.*: rows/);
+    await slipway.says(/has written files to its folder.*: rows/);
     await push({ keepsFiles: false });
     await serves("moved", "moved");
     await slipway.terminate();

@@ -45,5 +45,5 @@ export async function filesLeftBehind(
   const paths = [...new Set(found.flat())];
   if (paths.length === 0) return undefined;
   const shown = [...paths.slice(0, SHOWN_MAX), ...(paths.length > SHOWN_MAX ? ["…"] : [])].join(", ");
-  return `${row.live} keeps files in its folder, which the image would not see: ${shown}.`;
+  return `${row.live} has written files to its folder, which the image would not see: ${shown}.`;
 }

@@ -8,8 +8,8 @@
  *   volume-users/NAME   the user for whom the owners in the volume are right
  *
  * No container starts while `incoming/` has an entry for one of its volumes, so none sees a partly filled volume after a crash. The
- * volume's folder is never replaced, because a running container may have it mounted. A backup includes `incoming/`, and no file moves
- * while it runs.
+ * volume's folder is never replaced, because a running container may have it mounted. A backup includes `incoming/`, and no user's
+ * file moves while it runs.
  */
 
 import { execFile } from "node:child_process";

@@ -6,6 +6,7 @@ import {
   readFileSync,
   statSync,
   symlinkSync,
+  utimesSync,
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
@@ -237,6 +238,38 @@ describe("files that an application creates where it runs", () => {
     await start("v2");
     assert.equal(has("v2", "shop.db"), `${SQLITE}with orders`);
     assert.equal(has("v2", "config.json"), "1");
+  });
+
+  // v2 starts beside v1, because v1 has written nothing.
+  for (const next of ["v1", "v3"]) {
+    for (const order of [
+      ["v1", "write", "v2"],
+      ["write", "v1", "v2"],
+      ["write", "v2", "v1"],
+    ]) {
+      it(`reach ${next} from a version that started beside the first one (${order.join(", ")})`, async (t) => {
+        const { start, stop, app, has } = open(t);
+        await start("v1");
+        await start("v2");
+        for (const step of order)
+          await (step === "write" ? write(app("v2"), { "orders.db": "customers" }) : stop(step));
+        await start(next);
+        assert.equal(has(next, "orders.db"), "customers");
+      });
+    }
+  }
+
+  it("go back in a rollback if they are newer than what the earlier version wrote after it was replaced", async (t) => {
+    const { start, stop, app, has } = open(t);
+    await start("v1");
+    await start("v2");
+    write(app("v1"), { "orders.db": "late" });
+    utimesSync(join(app("v1"), "orders.db"), 1, 1);
+    await stop("v1");
+    write(app("v2"), { "orders.db": "customers" });
+    await stop("v2");
+    await start("v1");
+    assert.equal(has("v1", "orders.db"), "customers");
   });
 
   it("stay with the version that has them while another one runs beside it", async (t) => {

@@ -244,8 +244,10 @@ export class AppFolders {
   async #putAway(version: VersionFolder): Promise<void> {
     const files = version.read()?.files;
     if (files !== undefined) {
+      // An owner that has no files must not displace those of the version that replaced it.
       const isInUse = async (deployment: string): Promise<boolean> =>
-        (await this.#versionOf(deployment).instances()).length > 0;
+        (await this.#versionOf(deployment).instances()).length > 0 &&
+        (await this.filesInFolder(deployment)).length > 0;
       await new EnvironmentFiles(this.#files, files).moveOutOf(version, isInUse);
     }
     await mkdir(this.#trash, PRIVATE);

@@ -64,7 +64,7 @@ export class EnvironmentFiles {
     for (const { name } of moving) await moveOver(join(this.#app, name), join(version.app, name));
   }
 
-  /** Moves what a version has created out of its folder, which no instance uses. */
+  /** Moves what a version has created out of its folder, which no instance uses. `isInUse`: a deployment runs and has files of its own. */
   async moveOutOf(version: VersionFolder, isInUse: (deployment: string) => Promise<boolean>): Promise<void> {
     const created = await createdBy(version);
     if (created.length === 0) return;

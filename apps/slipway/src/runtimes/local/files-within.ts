@@ -10,7 +10,11 @@ export async function* filesWithin(path: string): AsyncGenerator<Stats> {
     yield stats;
     return;
   }
-  for await (const { name } of await opendir(path)) yield* filesWithin(join(path, name));
+  const entries = await opendir(path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== "ENOENT") throw error;
+    return [];
+  });
+  for await (const { name } of entries) yield* filesWithin(join(path, name));
 }
 
 export async function hasFile(path: string): Promise<boolean> {
