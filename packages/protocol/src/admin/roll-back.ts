@@ -65,7 +65,7 @@ export type RollBack = {
   };
   /** Queued calls that have had no attempt yet, and whose handler `to` has. They begin on `to`. */
   readonly notBegun: number;
-  /** Delayed calls that were sent while a later release was current. They start on `to`. Servers of version 0.1.0 omit it. */
+  /** Delayed calls that were sent since `to` was replaced. They start on `to`. Servers of version 0.1.0 omit it. */
   readonly delayed?: number;
   /** Open invocations that stay where they are, and why. */
   readonly staying: readonly CheckGroup[];
@@ -159,7 +159,7 @@ export function rollBackCautions(rollBack: RollBack): readonly string[] {
     ...warnings,
     ...(delayed > 0
       ? [
-          `${counted(delayed, "delayed call was", "delayed calls were")} sent while a later release was current, and will start on ${target}, which must accept the input.`,
+          `${counted(delayed, "delayed call was", "delayed calls were")} sent since ${target} was replaced. They will start on it, so it must accept their input.`,
         ]
       : []),
     ...pauses.map((rule) => `${pauseLine(rule)}. Moved invocations wait until the pause ends.`),

@@ -79,9 +79,13 @@ test("a surge at the end of an undo outage says that its rate may be overstated"
   isDown = true;
   await run(8);
   isDown = false;
-  await run(2);
+  await harness.after(20);
   const { open, healed } = await harness.after(0);
-  const { impact } = [...open, ...healed].find(({ kind }) => kind === "failing");
+  const { impact, actions } = [...open, ...healed].find(({ kind }) => kind === "failing");
   assert.match(impact, /An undo step was failing, .* the rate may be overstated$/);
+  assert.deepEqual(
+    actions.map(({ kind }) => kind),
+    ["open"],
+  );
   assert.match(harness.taken.find(({ kind }) => kind === "failing").text, /the rate may be overstated/);
 });

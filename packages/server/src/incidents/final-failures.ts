@@ -194,7 +194,9 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
   const isExpiring = newest?.isExpired === true;
   const paused = isExpiring && isPaused(tables, of) ? "The handler is paused. " : "";
   const failures = pageOf(["failures"], { service: of.service });
+  const isAfterUndo = mayBeDelayed(survey, of, failed);
   const mayPause =
+    !isAfterUndo &&
     surge.share >= PAUSE_SHARE_MIN &&
     isFailingNow(survey.engine, of) &&
     !sharesKeys(tables, of) &&
@@ -215,7 +217,7 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
     title: isExpiring
       ? `Calls to ${nameOf(of)} have been expiring before they start since ${sentenceTime(began)}`
       : `${nameOf(of)} has been failing ${words}${after?.title ?? ""}`,
-    impact: `${counted(failed, "call")}${whose(tags, read.length < failed)} failed permanently (recent failure rate ${shareText({ ...surge, usualShare })})${survey.known.has(stuckUndoIdentity(of)) ? DELAYED_ADVICE : ""}`,
+    impact: `${counted(failed, "call")}${whose(tags, read.length < failed)} failed permanently (recent failure rate ${shareText({ ...surge, usualShare })})${isAfterUndo ? DELAYED_ADVICE : ""}`,
     ...(cause && { cause }),
     causes: [change ?? [], error ?? []].flat(),
     outlook: `The failed calls are not retried. Their callers have received the error${read.some((one) => one.isKilled) ? KILLED_ADVICE : ""}${after?.advice ?? ""}`,
@@ -226,9 +228,16 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
       ...(after?.remedies ?? remedies),
       openAction("List the failures", failures, "invocations", "failures", nameOf(of)),
     ],
-    state: { isFinal: true },
+    state: { isFinal: true, ...(isAfterUndo && { isAfterUndo }) },
   };
   return { finding, where: newest?.where ?? "" };
+}
+
+/** True if so many undo steps were stuck that their calls can be most of these failures. */
+function mayBeDelayed({ known }: Survey, of: Handler, failed: number): boolean {
+  const earlier = known.get(failingIdentity(of))?.finding;
+  if (earlier?.state?.isAfterUndo === true && failed <= 2 * earlier.calls) return true;
+  return (known.get(stuckUndoIdentity(of))?.callsMax ?? 0) >= failed / 2;
 }
 
 /** `title` and `advice` continue the finding's title and outlook. */

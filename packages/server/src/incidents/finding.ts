@@ -30,6 +30,8 @@ export type DetectorState = {
   readonly missed?: readonly MissedRange[];
   /** The finding is about completed invocations only. */
   readonly isFinal?: true;
+  /** Its failures began to count while undo steps of the handler were stuck. */
+  readonly isAfterUndo?: true;
 };
 
 /** A reason to alert again if it appears in an incident that was already announced. */
@@ -58,8 +60,13 @@ export type Finding = Omit<
   readonly state?: DetectorState;
 };
 
-/** An incident that is not closed yet, with its most recent finding. */
-export type Known = { readonly since: number; readonly finding: Finding; readonly acknowledgedAt?: number };
+/** An incident that is not closed yet, with its most recent finding. `callsMax`: its calls when it was at its worst. */
+export type Known = {
+  readonly since: number;
+  readonly finding: Finding;
+  readonly callsMax: number;
+  readonly acknowledgedAt?: number;
+};
 
 export type Handler = { readonly service: string; readonly handler: string };
 

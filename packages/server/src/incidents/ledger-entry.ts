@@ -64,6 +64,7 @@ const state = object<DetectorState>({
     ),
   ),
   isFinal: flag,
+  isAfterUndo: flag,
 });
 
 const finding = object<StoredFinding>({

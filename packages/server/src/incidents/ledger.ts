@@ -93,7 +93,12 @@ export class Ledger {
         const acknowledged = acknowledgement === undefined ? {} : { acknowledgedAt: acknowledgement.at };
         return [
           identity,
-          { since, finding: this.#found.get(identity) ?? { ...worst, callIds }, ...acknowledged },
+          {
+            since,
+            finding: this.#found.get(identity) ?? { ...worst, callIds },
+            callsMax: worst.calls,
+            ...acknowledged,
+          },
         ];
       }),
     );

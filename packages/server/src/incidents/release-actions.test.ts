@@ -316,7 +316,7 @@ for (const [name, { old, next, call, expected }] of Object.entries({
     old: [{ remind: succeed }],
     next: [{ remind: succeed }],
     call: (client, [plain]) => client.send(plain.remind, undefined, { delay: "1d" }),
-    expected: /^1 delayed call was sent while a later release was current/m,
+    expected: /^1 delayed call was sent since release-3 was replaced/m,
   },
 })) {
   test(`a rollback warns of ${name}`, async (t) => {
@@ -395,17 +395,6 @@ test("a rollback warns of state that only stalled calls may have written", async
   await release("broken", stalls);
   await send(4, "key");
   assert.match(await warnings(), /^Later releases of keyed may have written state/);
-});
-
-test("the undo of a rollback does not warn of delayed calls from an earlier release", async (t) => {
-  const { harness, send, release, serveAt, rollBack } = await start(t);
-  await release("second");
-  await send(25);
-  await serveAt("second");
-  const { from } = (await rollBack()).releases;
-  await harness.past.client.send(code().plain.go, undefined, { delay: "1d" });
-  await harness.after(0);
-  assert.equal((await rollBack({ dryRun: true, to: from.name })).delayed, 0);
 });
 
 test("a pause is not suggested for a handler whose failing calls come from a schedule", async (t) => {

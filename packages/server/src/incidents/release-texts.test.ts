@@ -32,7 +32,7 @@ test("an undo step that a release has broken names the release, and suggests a r
   assert.equal(kinds[0], "roll-back");
 });
 
-test("a pause that keeps the target of a rollback from being tried is named", async (t) => {
+test("the incident of a paused handler names the target of a rollback", async (t) => {
   const { harness, send, release, rollBack, incident } = await start(t);
   await release("broken", stalls);
   await send(6);
@@ -40,12 +40,12 @@ test("a pause that keeps the target of a rollback from being tried is named", as
   await harness.setRule("handler:plain/*", { concurrency: 0 });
   await rollBack();
   const { outlook, actions } = await incident();
-  assert.match(outlook, /New calls now go to release-1, which the pause has kept from being tried/);
+  assert.match(outlook, /New calls now go to release-1, on which no call has failed yet/);
   assert.equal(actions.length, 1);
   assert.equal(harness.past.engine.meters.count("ready"), 6);
 });
 
-test("calls whose handler a rollback has removed name the release that has it", async (t) => {
+test("calls whose handler a rollback has removed name the rollback", async (t) => {
   const { harness, rollBack, serveAt, incident } = await start(t);
   const plain = service("plain", { go: succeed, remind: succeed });
   await harness.release("second", [plain, code().keyed]);
@@ -63,7 +63,7 @@ test("calls whose handler a rollback has removed name the release that has it", 
   });
   const { title, outlook } = await incident();
   assert.equal(title, `Calls to plain/remind cannot run on release-1, after the rollback from ${from.name}`);
-  assert.ok(outlook.endsWith(`resume ID --on ${from.deployment}`), outlook);
+  assert.match(outlook, /register a fixed release that accepts them$/);
 });
 
 test("the error of a blocking call is not sent as new after a retry", async (t) => {
@@ -76,4 +76,26 @@ test("the error of a blocking call is not sent as new after a retry", async (t) 
   await until(() => harness.past.engine.meters.count("backing-off") === 1, "the call fails again");
   for (let step = 0; step < 4; step++) await harness.after(8);
   assert.deepEqual(await harness.sent(1), ["began poisoned ticket"]);
+});
+
+test("a call that begins to fail after a rollback is a ticket, although an older call is failing too", async (t) => {
+  const { harness, send, rollBack, serveAt, incident } = await start(t);
+  const go = handler({ retry }, (_ctx, fails?: boolean) => (fails ? Promise.reject(stalls) : succeed()));
+  const plain = service("plain", { go });
+  const failing = (count: number) =>
+    until(() => harness.past.engine.meters.count("backing-off") === count, "the call fails");
+  await harness.release("old", [plain]);
+  await send(25);
+  await serveAt("old", [plain]);
+  await harness.past.client.send(plain.go, true);
+  await failing(1);
+  await harness.after(30);
+  await harness.release("new", [code().plain]);
+  await rollBack({ to: "release-3" });
+  await harness.past.client.send(plain.go, true);
+  await failing(2);
+  const { title, severity } = await incident();
+  assert.match(title, /^2 calls .*, some after the rollback to release-3$/);
+  assert.equal(severity, "note");
+  assert.deepEqual(await harness.kindsAfter(15), ["poisoned ticket"]);
 });

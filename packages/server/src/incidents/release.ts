@@ -20,6 +20,7 @@ import { checkInput } from "../ingress/input-check.ts";
 import type { RejectedBody } from "../metrics/rejected-requests.ts";
 import { openAction } from "./actions.ts";
 import { command, pageOf, type AlertCause, type Handler } from "./finding.ts";
+import { PAST_MIN } from "./surges.ts";
 import type { Survey } from "./survey.ts";
 
 /** The text mentions a release that had worked at first if the failures began this soon after it. */
@@ -78,9 +79,12 @@ export async function beginningOf(
   const isUntested = blocksKeys && !history.isRolledBack && healthOn(current, handler)?.verdict !== "healthy";
   const needsRollback = current === failingOn || isFailing(current, handler) || isUntested;
   const target = needsRollback ? await targetOf(engine, history, first, handler) : undefined;
-  const blamed = countsFrom(history, first, handler);
-  if (target === undefined) return { words, blamed };
-  return { words, blamed, rollBack: rollBackAction(history, target, `${handler} is failing`) };
+  return {
+    words,
+    // Otherwise the release's counts may include an earlier incident.
+    ...(since - registeredAt <= SOON_MS && { blamed: countsFrom(history, first, handler) }),
+    ...(target && { rollBack: rollBackAction(history, target, `${handler} is failing`) }),
+  };
 }
 
 function countsFrom(
@@ -90,7 +94,10 @@ function countsFrom(
 ): NonNullable<Beginning["blamed"]> {
   const healths = releases.map((release) => healthOn(release, handler));
   const index = releases.indexOf(first);
-  const usual = healths.slice(0, index).findLast((health) => health?.baseline !== undefined)?.baseline;
+  const usual = healths
+    .slice(0, index)
+    .map((health) => health?.baseline)
+    .findLast((counts) => counts && totalOf(counts) >= PAST_MIN);
   const broken = healths.slice(index).filter(isBroken);
   return {
     failed: broken.reduce((sum, health) => sum + (health?.outcomes.failed ?? 0), 0),
@@ -99,38 +106,24 @@ function countsFrom(
 }
 
 /** The name of the release that receives new calls, if it has done so only since `since`, and the handler has not failed on it. */
-export function untriedReleaseOf(engine: Engine, of: Handler, since: number): string | undefined {
+export function laterReleaseOf(engine: Engine, of: Handler, since: number): string | undefined {
   const history = releasesOf(engine, of.service);
   const isLater = (history?.changes.at(-1)?.at ?? 0) > since;
   return isLater && failureSinceChange(engine, of) === undefined ? history?.current.info.name : undefined;
 }
 
-/** Undefined unless the latest change was a rollback to `deployment`, and the release that it left still serves the handler. */
-export function leftReleaseOf(
-  engine: Engine,
-  of: Handler,
-  deployment: string | undefined,
-): { readonly from: ReleaseInfo; readonly to: ReleaseInfo } | undefined {
-  const { current, previous, isRolledBack } = releasesOf(engine, of.service) ?? {};
-  if (isRolledBack !== true || current === undefined || previous?.info.status !== "standby") return undefined;
-  const isOnTarget = deployment === undefined || deployment === current.info.deployment;
-  return isOnTarget && handlerOn(engine.tables, previous, of) !== undefined
-    ? { from: previous.info, to: current.info }
-    : undefined;
+export type LastRollback = { readonly at: number; readonly from: JudgedRelease; readonly to: ReleaseInfo };
+
+/** Undefined unless the latest change of the service was a rollback. */
+export function lastRollbackOf(engine: Engine, service: string): LastRollback | undefined {
+  const { current, previous, changes, isRolledBack } = releasesOf(engine, service) ?? {};
+  if (isRolledBack !== true || current === undefined || previous === undefined) return undefined;
+  return { at: changes?.at(-1)?.at ?? 0, from: previous, to: current.info };
 }
 
-/** The name of the target, if the latest change of the service was a rollback, and the failures began on the target soon after it. */
-export function recentRollbackOf(
-  engine: Engine,
-  service: string,
-  deployments: readonly string[],
-  since: number,
-): string | undefined {
-  const history = releasesOf(engine, service);
-  if (history?.isRolledBack !== true) return undefined;
-  const { name, deployment } = history.current.info;
-  const afterMs = since - (history.changes.at(-1)?.at ?? 0);
-  return afterMs >= 0 && afterMs <= SOON_MS && deployments.includes(deployment) ? name : undefined;
+/** True if a call that has failed on this deployment since `since` began to fail on the rollback's target, soon after the rollback. */
+export function isCausedBy({ at, to }: LastRollback, deployment: string, since: number): boolean {
+  return deployment === to.deployment && since >= at && since - at <= SOON_MS;
 }
 
 /** Undefined unless the handler has failed since the latest change, which was a rollback, and began to fail before it or soon after it. */

@@ -35,12 +35,13 @@ import { outlookOf } from "./outlooks.ts";
 import {
   beginningOf,
   failedChangeOf,
+  isCausedBy,
   isFailingNow,
   isSafeToMove,
+  lastRollbackOf,
+  laterReleaseOf,
   moveCautionOf,
   pastRollbackOf,
-  recentRollbackOf,
-  untriedReleaseOf,
 } from "./release.ts";
 import { BLOCKED_MS } from "./standing-queues.ts";
 import { knownFailing, LASTING_MS, readStopped, STOPPED, type Held, type Stopped } from "./stopped-rows.ts";
@@ -174,12 +175,10 @@ async function manyFail(
   const moves = mayMove
     ? movesOf(calls, (some) => selectionOf(handler, some, unread), moveCautionOf(engine, handler))
     : undefined;
-  const untried = isPaused(engine.tables, handler) ? untriedReleaseOf(engine, handler, since) : undefined;
+  const later = isPaused(engine.tables, handler) ? laterReleaseOf(engine, handler, since) : undefined;
   const outlook =
     outlookOf(survey, handler, calls) +
-    (untried === undefined
-      ? ""
-      : `. New calls now go to ${untried}, which the pause has kept from being tried`);
+    (later === undefined ? "" : `. New calls now go to ${later}, on which no call has failed yet`);
   return {
     identity: failingIdentity(handler),
     kind: "failing",
@@ -196,7 +195,7 @@ async function manyFail(
       ...(rollBack === undefined ? [] : [rollBack]),
       ...(stranded === undefined ? [] : [stranded.review]),
       ...(moves?.actions ?? []),
-      ...(untried === undefined ? [] : [RULES_ACTION]),
+      ...(later === undefined ? [] : [RULES_ACTION]),
       ...(mayPause ? [pauseAction(engine.tables, handler)] : []),
       ...retryActions(survey, handler, stranded?.others ?? calls, unread),
     ],
@@ -218,13 +217,20 @@ async function fewFail(
   const count = calls.length + unread;
   const first = calls.find((one) => one.mayCrash) ?? calls.find(isAbandoned) ?? calls[0];
   const mayCrash = first?.mayCrash === true;
-  const failedOn = calls.map((one) => one.failedOn);
-  const target = recentRollbackOf(survey.engine, handler.service, failedOn, since);
-  const isLate = survey.now - since >= (queued > 0 || target !== undefined ? BLOCKED_MS : RETRIED_MS);
+  const rollback = lastRollbackOf(survey.engine, handler.service);
+  const afterRollback = calls.filter(
+    (one) => rollback !== undefined && isCausedBy(rollback, one.failedOn, one.since),
+  );
+  const suffix =
+    afterRollback.length === 0
+      ? ""
+      : `, ${afterRollback.length < calls.length ? "some " : ""}after the rollback to ${rollback?.to.name}`;
+  const isLate = survey.now - since >= (queued > 0 ? BLOCKED_MS : RETRIED_MS);
   const needsPerson = (one: Stopped): boolean =>
     isAbandoned(one) ||
     one.mayCrash ||
-    survey.now - one.since >= (one.queued + one.dropped > 0 ? BLOCKED_MS : RETRIED_MS);
+    survey.now - one.since >=
+      (one.queued + one.dropped > 0 || afterRollback.includes(one) ? BLOCKED_MS : RETRIED_MS);
   const pausedAt = Math.min(...calls.map(({ pause }) => pause?.at ?? Infinity));
   const state = calls.every(isAbandoned)
     ? `paused by an error since ${sentenceTime(pausedAt)}`
@@ -233,10 +239,10 @@ async function fewFail(
   return {
     identity: `poisoned ${nameOf(handler)}`,
     kind: "poisoned",
-    severity: isLate || mayCrash || calls.some(isAbandoned) ? "ticket" : "note",
+    severity: isLate || calls.some(needsPerson) ? "ticket" : "note",
     ...handler,
     since,
-    title: `${counted(count, "call")} to ${nameOf(handler)} ${count === 1 ? "has" : "have"} been ${state}${target === undefined ? "" : `, after the rollback to ${target}`}`,
+    title: `${counted(count, "call")} to ${nameOf(handler)} ${count === 1 ? "has" : "have"} been ${state}${suffix}`,
     impact: who + behind,
     cause: mayCrash
       ? `${first.id} has lost its connection in several attempts in a row. The call may be crashing the handlers' process, which also interrupts other calls`
@@ -307,7 +313,13 @@ async function undoFails(
   const finding = await fewFail(survey, handler, calls, unread);
   const isLasting = survey.now - finding.since >= LASTING_MS;
   const deployments = calls.map(({ failedOn }) => failedOn);
-  const { words, rollBack } = await beginningOf(survey, handler, deployments, finding.since);
+  // One failing undo is no evidence against a release.
+  const { words, rollBack } = await beginningOf(
+    survey,
+    handler,
+    calls.length < FEW ? [] : deployments,
+    finding.since,
+  );
   return {
     ...finding,
     identity: stuckUndoIdentity(handler),

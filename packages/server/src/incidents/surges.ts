@@ -4,7 +4,7 @@
 export const FAILED_MIN = 5;
 const ENDED_MIN = 20;
 /** With fewer earlier calls than this, a handler has no history. */
-const PAST_MIN = 10;
+export const PAST_MIN = 10;
 /** The smallest abnormal increase of the share, and the share that is abnormal without a history. */
 export const SHARE_MIN = 0.2;
 export const SHARE_WITHOUT_PAST = 0.9;

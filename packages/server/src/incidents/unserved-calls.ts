@@ -15,7 +15,7 @@ import { isSilent } from "../admin/deployments/deployment-reach.ts";
 import { hasStoppedAtCode, moveTargetOf, placeOf, REPLACEMENT_CAUTION } from "../admin/versions/unserved.ts";
 import { movesOf, openAction, type Moves } from "./actions.ts";
 import { nameOf, pageOf, short, type Finding } from "./finding.ts";
-import { isSafeToMove, leftReleaseOf, moveCautionOf, rollBackOfUnreachable } from "./release.ts";
+import { isSafeToMove, lastRollbackOf, moveCautionOf, rollBackOfUnreachable } from "./release.ts";
 import { STOPPED } from "./stopped-rows.ts";
 import type { Row, Seen, Survey } from "./survey.ts";
 
@@ -127,20 +127,26 @@ function movesToHandler({ engine }: Survey, group: CheckGroup, seen: readonly Se
   return movesOf(seen, () => ({ service, handler, deployment }), moveCautionOf(engine, group));
 }
 
-/** The calls are typically delayed calls of the release that was left. That release can still run them. */
+/** Undefined unless the calls were sent before a rollback, and its target cannot start them. The release that was left may still be running. */
 function afterRollback(
   { engine }: Survey,
   group: CheckGroup,
   [first]: readonly Seen[],
   firstStart: number,
 ): Pick<Finding, "title" | "outlook"> | undefined {
-  const left = leftReleaseOf(engine, group, engine.tables.invocations.get(first?.id ?? "")?.deployment);
-  if (left === undefined) return undefined;
-  const { from, to } = left;
-  const advice = `Release ${from.name} has this handler, so keep ${from.deployment} registered. To run a failed call there: holdfast invocations resume ID --on ${from.deployment}`;
+  const rollback = lastRollbackOf(engine, group.service);
+  const row = engine.tables.invocations.get(first?.id ?? "");
+  if (rollback === undefined || row === undefined || row.createdAt > rollback.at || row.commandCount > 1)
+    return undefined;
+  const { from, to } = rollback;
+  if ((row.deployment ?? to.deployment) !== to.deployment || row.createdAt < from.stored.registeredAt)
+    return undefined;
   return {
-    title: `Calls to ${nameOf(group)} cannot run on ${to.name}, after the rollback from ${from.name}`,
-    outlook: outlookOf(firstStart, `${FAILING_OUTLOOK}. ${advice}`),
+    title: `Calls to ${nameOf(group)} cannot run on ${to.name}, after the rollback from ${from.info.name}`,
+    outlook: outlookOf(
+      firstStart,
+      `${FAILING_OUTLOOK}. They were sent while ${from.info.name} was current, so register a fixed release that accepts them`,
+    ),
   };
 }
 

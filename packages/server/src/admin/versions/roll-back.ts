@@ -184,7 +184,7 @@ async function notBegun(
         if (deployment === "" && handlers.some(({ name }) => name === handler)) sums[field] += count;
       });
     await add("notBegun", { status: ["queued", "ready"] });
-    if (current.stored.number > leg.target.stored.number)
+    if (current !== leg.target)
       await add("delayed", { status: ["scheduled"], createdAfter: replacedAt(leg) - 1 });
   }
   return sums;
