@@ -99,3 +99,17 @@ test("a call that begins to fail after a rollback is a ticket, although an older
   assert.equal(severity, "note");
   assert.deepEqual(await harness.kindsAfter(15), ["poisoned ticket"]);
 });
+
+test("a retry does not change when the failures began", async (t) => {
+  const { harness, send, release, post, incident } = await start(t);
+  await release("broken", stalls);
+  await send(2);
+  const { since, actions } = await incident();
+  await harness.after(10);
+  for (const id of actions.at(-1).filter.ids)
+    assert.equal((await post(`/invocations/${id}/resume`, {})).status, 200);
+  await until(() => harness.past.engine.meters.count("backing-off") === 2, "the calls fail again");
+  await send(4);
+  const later = await incident();
+  assert.deepEqual([later.kind, later.calls, later.since], ["failing", 6, since]);
+});

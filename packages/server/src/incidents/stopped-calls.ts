@@ -249,8 +249,7 @@ async function fewFail(
       : (mostCommon(calls, ({ group }) => group)[0]?.cause ?? ""),
     outlook: outlookOf(survey, handler, calls) + (stranded?.advice ?? ""),
     ...hit,
-    // After "Retry now", the incident is older than the failures of its calls.
-    causes: errorsOf(isLate && !calls.some(needsPerson) ? calls : calls.filter(needsPerson), 1),
+    causes: errorsOf(calls.filter(needsPerson), 1),
     ...(count === 1 && first !== undefined ? { page: pageOf(["invocations", first.id]) } : {}),
     actions: [
       ...(first === undefined ? [] : [describeAction(count === 1 ? "Inspect it" : "Inspect one", first.id)]),

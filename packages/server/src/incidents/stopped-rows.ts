@@ -110,7 +110,10 @@ function stoppedOf(
   const steps = [...row.open.values()].filter(({ failures }) => failures > 0);
   return {
     ...survey.see(row),
-    since: steps.reduce((first, { since }) => Math.min(first, since), Math.min(seen.at, failingSince(row))),
+    since: steps.reduce(
+      (first, { since }) => Math.min(first, since),
+      Math.min(seen.at, failingSince(row), failureBeforeRetry(tables, row)),
+    ),
     group: failureGroupOf(row, seen),
     cause: short(seen.where === "" ? seen.message : `${seen.where}: ${seen.message}`),
     deployment: row.deployment ?? "",
@@ -125,6 +128,16 @@ function stoppedOf(
     end: pause === undefined ? retriesEnd(tables, row, survey.now) : undefined,
     nextRetryAt: row.status === "backing-off" ? row.nextRetryAt : 0,
   };
+}
+
+/** "Retry now" resets a call's count of failures. If it has made no progress since, this is the time of its first failure; otherwise Infinity. */
+function failureBeforeRetry(tables: Tables, row: Row): number {
+  if (!row.events.some(({ kind, afterEntry }) => kind === "resumed" && afterEntry === row.journalLength))
+    return Infinity;
+  const [last] = tables.journalFromEnd(row);
+  return (
+    row.breaks.find(({ why, from }) => why === "backing-off" && from >= (last?.at ?? 0))?.from ?? Infinity
+  );
 }
 
 /** Undefined if a step's own retry policy or an error's `retryAfter` applies instead of the handler's. */
