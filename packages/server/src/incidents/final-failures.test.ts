@@ -82,7 +82,7 @@ test("a surge at the end of an undo outage says that its rate may be overstated"
   await harness.after(20);
   const { open, healed } = await harness.after(0);
   const { impact, actions } = [...open, ...healed].find(({ kind }) => kind === "failing");
-  assert.match(impact, /An undo step was failing, .* the rate may be overstated$/);
+  assert.match(impact, /rate \d+%\)\. An undo step was failing, .* the rate may be overstated$/);
   assert.deepEqual(
     actions.map(({ kind }) => kind),
     ["open"],

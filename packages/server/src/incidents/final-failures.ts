@@ -183,10 +183,12 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
   const first = Math.min(survey.now, ...usual.map(({ at }) => at));
   const began = read.length > 0 && read.length < ROWS ? first : surge.at;
   const deployments = usual.map(({ deployment }) => deployment);
-  const { words, rollBack, blamed } = await beginningOf(survey, of, deployments, began);
+  const isAfterUndo = mayBeDelayed(survey, of, surge.failed);
+  // The time at which delayed failures end is no evidence against a release, and the rate during their delay was too low.
+  const { words, rollBack, blamed } = await beginningOf(survey, of, isAfterUndo ? [] : deployments, began);
   // An interval of the history can mix the calls of two releases, so the counts of the releases are more exact.
   const failed = Math.max(surge.failed, blamed?.failed ?? 0);
-  const usualShare = blamed?.usualShare ?? surge.usualShare;
+  const usualShare = isAfterUndo ? undefined : (blamed?.usualShare ?? surge.usualShare);
   const createdAfter = iso(Math.min(surge.at, ...read.map(({ createdAt }) => createdAt - 1)));
   const list = { ...of, result: "failure", createdAfter };
   const tags = tagsOf(read, list);
@@ -194,7 +196,6 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
   const isExpiring = newest?.isExpired === true;
   const paused = isExpiring && isPaused(tables, of) ? "The handler is paused. " : "";
   const failures = pageOf(["failures"], { service: of.service });
-  const isAfterUndo = mayBeDelayed(survey, of, failed);
   const mayPause =
     !isAfterUndo &&
     surge.share >= PAUSE_SHARE_MIN &&

@@ -113,3 +113,12 @@ test("a retry does not change when the failures began", async (t) => {
   const later = await incident();
   assert.deepEqual([later.kind, later.calls, later.since], ["failing", 6, since]);
 });
+
+test("a move is suggested for a few calls that are left on a broken release", async (t) => {
+  const { send, release, incident } = await start(t);
+  await release("broken", stalls);
+  await send(2);
+  await release("hotfix");
+  await send(5);
+  assert.deepEqual((await incident()).kinds, ["open", "move", "retry"]);
+});

@@ -18,6 +18,7 @@ import {
   openAction,
   pauseAction,
   RULES_ACTION,
+  type Moves,
   type Selection,
 } from "./actions.ts";
 import {
@@ -158,8 +159,7 @@ async function manyFail(
     since,
     queued > 0,
   );
-  const current = engine.tables.service(handler.service)?.deployment;
-  const areLeftBehind = calls.every(({ deployment }) => deployment !== current);
+  const areLeftBehind = areOnEarlierCode(survey, handler, calls);
   const others = calls.length - usual.length;
   const stranded = strandedOf(survey, handler, calls);
   // A pause stops every caller, so it is suggested only if the handler fails for all of them.
@@ -170,11 +170,7 @@ async function manyFail(
     !areLeftBehind &&
     isFailingNow(engine, handler) &&
     !calls.some((one) => one.isLostInPause);
-  const mayMove =
-    areLeftBehind && stranded === undefined && isSafeToMove(engine, handler.service, handler.handler);
-  const moves = mayMove
-    ? movesOf(calls, (some) => selectionOf(handler, some, unread), moveCautionOf(engine, handler))
-    : undefined;
+  const moves = stranded === undefined ? movesToCurrent(survey, handler, calls, unread) : undefined;
   const later = isPaused(engine.tables, handler) ? laterReleaseOf(engine, handler, since) : undefined;
   const outlook =
     outlookOf(survey, handler, calls) +
@@ -200,6 +196,24 @@ async function manyFail(
       ...retryActions(survey, handler, stranded?.others ?? calls, unread),
     ],
   };
+}
+
+function areOnEarlierCode({ engine }: Survey, { service }: Handler, calls: readonly Stopped[]): boolean {
+  const current = engine.tables.service(service)?.deployment;
+  return calls.every(({ deployment }) => deployment !== current);
+}
+
+/** Undefined unless all calls are on earlier code, and the code that receives new calls is not failing. */
+function movesToCurrent(
+  survey: Survey,
+  handler: Handler,
+  calls: readonly Stopped[],
+  unread: number,
+): Moves | undefined {
+  const { engine } = survey;
+  if (!areOnEarlierCode(survey, handler, calls) || !isSafeToMove(engine, handler.service, handler.handler))
+    return undefined;
+  return movesOf(calls, (some) => selectionOf(handler, some, unread), moveCautionOf(engine, handler));
 }
 
 async function fewFail(
@@ -236,6 +250,9 @@ async function fewFail(
     ? `paused by an error since ${sentenceTime(pausedAt)}`
     : `failing since ${sentenceTime(since)}`;
   const stranded = strandedOf(survey, handler, calls);
+  // A call that crashes its process could also crash the one that receives new calls.
+  const moves =
+    stranded === undefined && !mayCrash ? movesToCurrent(survey, handler, calls, unread) : undefined;
   return {
     identity: `poisoned ${nameOf(handler)}`,
     kind: "poisoned",
@@ -247,13 +264,14 @@ async function fewFail(
     cause: mayCrash
       ? `${first.id} has lost its connection in several attempts in a row. The call may be crashing the handlers' process, which also interrupts other calls`
       : (mostCommon(calls, ({ group }) => group)[0]?.cause ?? ""),
-    outlook: outlookOf(survey, handler, calls) + (stranded?.advice ?? ""),
+    outlook: outlookOf(survey, handler, calls) + ((stranded ?? moves)?.advice ?? ""),
     ...hit,
     causes: errorsOf(calls.filter(needsPerson), 1),
     ...(count === 1 && first !== undefined ? { page: pageOf(["invocations", first.id]) } : {}),
     actions: [
       ...(first === undefined ? [] : [describeAction(count === 1 ? "Inspect it" : "Inspect one", first.id)]),
       ...(stranded === undefined ? [] : [stranded.review]),
+      ...(moves?.actions ?? []),
       ...(mayCrash ? crashActions(first) : retryActions(survey, handler, stranded?.others ?? calls, unread)),
     ],
   };
@@ -310,6 +328,8 @@ async function undoFails(
   ofHandler: IncidentSeverity,
 ): Promise<Finding> {
   const finding = await fewFail(survey, handler, calls, unread);
+  // The oldest calls are the first to recover.
+  const since = Math.min(finding.since, survey.known.get(stuckUndoIdentity(handler))?.since ?? Infinity);
   const isLasting = survey.now - finding.since >= LASTING_MS;
   const deployments = calls.map(({ failedOn }) => failedOn);
   // One failing undo is no evidence against a release.
@@ -317,7 +337,7 @@ async function undoFails(
     survey,
     handler,
     calls.length < FEW ? [] : deployments,
-    finding.since,
+    since,
   );
   return {
     ...finding,
