@@ -2,7 +2,7 @@
 // the lock file says, then hand over to the Node this repository pins. Plain JavaScript without dependencies, because it
 // runs before there are any.
 //
-//   node tools/bootstrap.mjs start|test|package|bench|sim|fault-tests|fuzz|interop [arguments]
+//   node tools/bootstrap.mjs start|test|package|package-slipway|bench|sim|fault-tests|fuzz|interop [arguments]
 
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -12,9 +12,10 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
+import { fail, hideSecretArguments, run } from "./launcher.mjs";
+
 const BOOTSTRAP_MAJOR_MIN = 20;
 const NODE_MAJOR_MIN = 24;
-const PARENT_POLL_MS = 500;
 const INSTALL_POLL_MS = 200;
 const PROGRESS_MS = 5_000;
 
@@ -22,6 +23,7 @@ const ENTRIES = {
   start: "apps/slipway/src/main.ts",
   test: "tools/test/main.ts",
   package: "tools/package/main.ts",
+  "package-slipway": "tools/package/slipway/main.ts",
   bench: "bench/src/main.ts",
   sim: "packages/simulator/src/main.ts",
   "fault-tests": "fault-tests/src/main.ts",
@@ -42,11 +44,13 @@ const entry = Object.hasOwn(ENTRIES, verb ?? "") ? ENTRIES[verb] : undefined;
 if (entry === undefined)
   fail(`usage: node tools/bootstrap.mjs ${Object.keys(ENTRIES).join("|")} [arguments]`);
 
-// Every user of this machine can read the command line of a process. Slipway's main.ts has the same rule.
-if (/:\/\/[^:]*:.*@|\0--token|\0env\0(.*\0)?set\0/s.test(process.argv.join("\0"))) process.title = "slipway";
-
+hideSecretArguments();
 await install();
-run(findNode(), [join(root, entry), ...args]);
+run(findNode(), [join(root, entry), ...args], {
+  isSlipway: verb === "start",
+  // Node caches its compilation of each source file, which halves the time until the second `npm start` prints its first line.
+  env: { NODE_COMPILE_CACHE: join(root, "node_modules", ".cache", "node-compile"), ...process.env },
+});
 
 /**
  * Brings node_modules in line with package-lock.json. A hash of the lock file left behind says that it is, and so does npm's own list
@@ -179,61 +183,4 @@ function findNode() {
     `There is no packaged Node for ${process.platform}-${process.arch} and this one is ${process.versions.node}. ` +
       `Install Node ${NODE_MAJOR_MIN} or newer and run the same command again.`,
   );
-}
-
-/** Runs the program in our place: it gets our terminal and our signals, we take over its exit. */
-function run(node, nodeArgs) {
-  // Node keeps what it makes of each source file: the second `npm start` shows its first line in half the time.
-  const cache = join(root, "node_modules", ".cache", "node-compile");
-  const child = spawn(node, nodeArgs, {
-    // No signal handler passes `kill -9` on. Slipway learns of it from the end of this channel.
-    stdio: verb === "start" ? ["inherit", "inherit", "inherit", "ipc"] : "inherit",
-    env: { NODE_COMPILE_CACHE: cache, ...process.env },
-  });
-  let isTold = false;
-  const tell = (signal) => {
-    isTold = true;
-    child.kill(signal);
-  };
-  // A terminal sends Ctrl-C to the whole group; sending it again would look like an impatient second one.
-  process.on("SIGINT", () => process.stdin.isTTY || tell("SIGINT"));
-  process.on("SIGTERM", () => tell("SIGTERM"));
-  process.on("SIGHUP", () => tell("SIGHUP"));
-
-  // npm puts a shell between itself and us that dies of a signal without passing it on. Losing our parent is then
-  // the only sign that the program should end.
-  const parent = process.ppid;
-  // `kill -9` of npm leaves that shell running. For Slipway it counts as a crash, so its applications keep running.
-  const npm = process.env.npm_command === undefined ? undefined : parentOfShell(parent);
-  const watch = setInterval(() => {
-    if (isTold) return;
-    if (process.ppid !== parent) {
-      console.error("Stopping, because the process that started this program has exited.");
-      tell("SIGTERM");
-    } else if (npm !== undefined && (parentOfShell(parent) ?? npm) !== npm)
-      tell(verb === "start" ? "SIGKILL" : "SIGTERM");
-  }, PARENT_POLL_MS);
-
-  child.on("error", (error) => fail(`${node} could not be started: ${error.message}`));
-  child.on("exit", (code, signal) => {
-    clearInterval(watch);
-    if (signal === null) process.exit(code ?? 1);
-    process.removeAllListeners(signal);
-    process.kill(process.pid, signal);
-  });
-}
-
-/** The parent of a process that is `sh -c`. Undefined for other processes, and on systems without /proc. */
-function parentOfShell(pid) {
-  try {
-    if (readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0")[1] !== "-c") return undefined;
-    return /^PPid:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
-  } catch {
-    return undefined;
-  }
-}
-
-function fail(message) {
-  console.error(message);
-  process.exit(1);
 }

@@ -30,7 +30,7 @@ export const DASHBOARD = {
   file: "slipway/page.json",
   folder: "apps/slipway/src/web/dashboard",
   styles: "dashboard.css",
-  withoutScript: "The dashboard needs JavaScript. The command line does the same: npm start -- --help",
+  withoutScript: "The dashboard needs JavaScript. The command line does the same: slipway --help",
 };
 
 /** What a browser may have to load before it shows something, compressed. */

@@ -107,6 +107,17 @@ export const AREAS: readonly Area[] = [
     dependsOn: [`${SERVER}embedded/`],
   },
   {
+    name: "slipway-package",
+    minutes: 2,
+    paths: [
+      "tools/package/slipway/",
+      "tools/launcher.",
+      `${SLIPWAY}platform/installation.`,
+      "apps/slipway/package.json",
+    ],
+    dependsOn: [SLIPWAY, "packages/ui/"],
+  },
+  {
     name: "slipway-demos",
     minutes: 10,
     paths: ["apps/slipway/demos/"],

@@ -1,8 +1,8 @@
-// Slipway, a deployment platform. `npm start -- --help` says what it takes.
+// Slipway, a deployment platform. `slipway --help` lists its commands.
 
 import { enableCompileCache } from "node:module";
 
-// The launcher (tools/bootstrap.mjs) stands for this process, so `kill -9` of it is a crash of Slipway: the applications go on, and the
+// The launcher (tools/launcher.mjs) stands for this process, so `kill -9` of it is a crash of Slipway: the applications go on, and the
 // data directory is free for the next start.
 if (process.send !== undefined) {
   const crash = (): void => void process.kill(process.pid, "SIGKILL");

@@ -1,6 +1,7 @@
 import type { Writable } from "node:stream";
 
 import { userFolder, type Environment } from "../platform/config.ts";
+import { programOf } from "../platform/installation.ts";
 import { printable } from "../text/printable.ts";
 import { openTerminal, type Terminal } from "./terminal.ts";
 
@@ -9,7 +10,7 @@ export interface Caller {
   readonly environment: Environment;
   /** The folder of the user's shell. */
   readonly folder: string;
-  /** What the user typed before the command: "npm start --". */
+  /** What the user typed before the command, such as "npx slipway". */
   readonly program: string;
   readonly terminal: Terminal;
   readonly input: NodeJS.ReadStream;
@@ -24,7 +25,7 @@ export function callerOf(process: NodeJS.Process): Caller {
   return {
     environment,
     folder: userFolder(environment, process.cwd()),
-    program: environment["SLIPWAY_CALLED_AS"] ?? "npm start --",
+    program: programOf(environment),
     terminal: openTerminal({ input, output }, environment),
     input,
     outputs: { stdout: output, stderr },

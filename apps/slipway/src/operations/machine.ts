@@ -9,6 +9,8 @@ import type { Core } from "./core.ts";
 export interface MachineView {
   /** Where visitors arrive. With the host name of an environment in place of this one, it is the environment's address. */
   readonly url: string;
+  /** The words that run Slipway's commands on this machine, such as "npx slipway". */
+  readonly program: string;
   readonly regions: ReadonlyArray<{
     readonly name: string;
     readonly instances: number;
@@ -22,13 +24,14 @@ export interface MachineView {
 
 export interface MachineFacts {
   readonly dataDirectory: string;
+  readonly program: string;
   readonly urlOf: (host: string) => string;
 }
 
 /** With a scope, only the instances of its projects are counted. */
 export async function viewMachine(
   core: Core,
-  { dataDirectory, urlOf }: MachineFacts,
+  { dataDirectory, program, urlOf }: MachineFacts,
   scope?: Scope,
 ): Promise<MachineView> {
   const { database, regions, instancesMax, baseDomain } = core;
@@ -43,6 +46,7 @@ export async function viewMachine(
   const { bavail, blocks, bsize } = await statfs(dataDirectory);
   return {
     url: urlOf(baseDomain),
+    program,
     regions: regions.map((region) => {
       const instances = region.list().filter(({ deployment }) => isCounted(deployment));
       const healthy = instances.filter(({ status }) => status === "healthy").length;

@@ -1,8 +1,6 @@
 import { existsSync } from "node:fs";
 import { isIP } from "node:net";
-import { homedir } from "node:os";
-import { join, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
+import { resolve } from "node:path";
 
 import { shellWord } from "@holdfast/ui/text";
 import { parse } from "jsonc-parser";
@@ -19,6 +17,7 @@ import { trustProxies } from "../proxy/origin.ts";
 import type { ContainerSettings } from "../runtimes/containers/containers.ts";
 import { containerSocket } from "../runtimes/containers/engine-address.ts";
 import { readClusters, type ClusterSettings } from "../runtimes/kubernetes/cluster-settings.ts";
+import { DEFAULT_DATA, SAMPLE_DIRECTORY } from "./installation.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -206,18 +205,13 @@ export type GivenSettings = { readonly [Name in keyof typeof SETTINGS]?: string 
   readonly data?: string;
 };
 
-/** Where data was kept by default at first. It stays there, but nothing begins there: applications would find the repository's packages. */
-const FIRST_DATA = fileURLToPath(new URL("../../../../.slipway", import.meta.url));
-const DEFAULT_DATA = existsSync(FIRST_DATA) ? FIRST_DATA : join(homedir(), ".slipway");
-const SAMPLE = fileURLToPath(new URL("../../sample-app", import.meta.url));
-
 /** Flags come before the environment, and that before the defaults. Throws `UsageError` with the reason if they are invalid. */
 export function readConfig(given: GivenSettings, environment: Environment, cwd: string): Config {
   const value = <Value>(name: keyof typeof SETTINGS, setting: Setting<Value>): Value =>
     readSetting(setting, given[name] ?? environment[setting.variable]);
   return {
     ...readRowsConfig(given, environment, cwd),
-    sampleDirectory: SAMPLE,
+    sampleDirectory: SAMPLE_DIRECTORY,
     edgePort: value("edgePort", SETTINGS.edgePort),
     edge: edgeConfig((name) => value(name, SETTINGS[name]), userFolder(environment, cwd)),
     controlPort: value("controlPort", SETTINGS.controlPort),

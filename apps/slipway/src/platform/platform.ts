@@ -19,6 +19,7 @@ import { defineServices, servablesOf } from "../workflows/services.ts";
 import { settleRestored } from "./backup/first-start.ts";
 import { RunningBackups } from "./backup/running-backups.ts";
 import type { Config } from "./config.ts";
+import { programOf } from "./installation.ts";
 import { disown, resumePaused } from "./left-running.ts";
 import { openMachine, type LocalMachine, type PlatformEvents } from "./local-machine.ts";
 import { upgradeData } from "./upgrade/upgrade.ts";
@@ -51,6 +52,7 @@ export class Platform extends Operations {
   readonly #core: Core;
   readonly #engine: Holdfast;
   readonly #machine: LocalMachine;
+  readonly #program: string;
   readonly #watch: Watch;
   readonly #news: InstanceNews;
 
@@ -58,6 +60,7 @@ export class Platform extends Operations {
     readonly core: Core;
     readonly engine: Holdfast;
     readonly machine: LocalMachine;
+    readonly program: string;
     readonly leftovers: number;
     readonly edgePort: number;
     readonly events: PlatformEvents;
@@ -68,6 +71,7 @@ export class Platform extends Operations {
     this.#core = core;
     this.#engine = parts.engine;
     this.#machine = parts.machine;
+    this.#program = parts.program;
     this.#watch = new Watch(core, onWarning);
     this.#news = new InstanceNews(core, onWarning);
     this.leftovers = parts.leftovers;
@@ -119,7 +123,8 @@ export class Platform extends Operations {
     // 3. Start what has to run, and serve what is live.
     await machine.desired.apply();
     const edgePort = await machine.edge.listen(config.edgePort);
-    return new Platform({ core, engine, machine, leftovers, edgePort, events });
+    const program = programOf(config.environment);
+    return new Platform({ core, engine, machine, program, leftovers, edgePort, events });
   }
 
   /** Aborts when `close` begins. */
@@ -133,7 +138,11 @@ export class Platform extends Operations {
 
   machine(scope?: Scope): Promise<MachineView> {
     const { dataDirectory } = this.#machine;
-    return viewMachine(this.#core, { dataDirectory, urlOf: (host) => this.urlOf(host) }, scope);
+    return viewMachine(
+      this.#core,
+      { dataDirectory, program: this.#program, urlOf: (host) => this.urlOf(host) },
+      scope,
+    );
   }
 
   /** Directory of a deployment's logs. */

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { closeSync, mkdirSync, openSync, readdirSync, readFileSync } from "node:fs";
 import type { Socket } from "node:net";
-import { dirname, join } from "node:path";
+import { dirname, extname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
@@ -234,7 +234,8 @@ function versionOfProgram(lingerMs: number): string {
   const digest = createHash("sha256").update(`${process.version} ${lingerMs}`);
   const folder = fileURLToPath(new URL(".", import.meta.url));
   for (const name of readdirSync(folder).toSorted()) {
-    if (name.endsWith(".ts") && !name.endsWith(".test.ts")) digest.update(readFileSync(join(folder, name)));
+    if (name.endsWith(extname(PROGRAM)) && !name.endsWith(".test.ts"))
+      digest.update(readFileSync(join(folder, name)));
   }
   return digest.digest("hex");
 }

@@ -29,7 +29,7 @@ export function addDemo(program: Command, run: Runner): void {
           throw new UsageError(`--seed is "${seed}"; it has to be a whole number.`);
         if (!existsSync(DEMOS))
           throw new UsageError(
-            "This installation has no demos. Run `npm start -- demo` in a clone of the repository.",
+            "The demos are not part of an installed Slipway. Clone the Holdfast repository, and run `npm start -- demo` in the clone.",
           );
         const { runDemos } = (await import(DEMOS.href)) as { readonly runDemos: RunDemos };
         return runDemos(context, name, Number(seed));

@@ -1,8 +1,8 @@
 import { readFile } from "node:fs/promises";
 import { gunzipSync } from "node:zlib";
 
-/** `npm ci` makes it (tools/package/library.mjs). */
-const FILE = new URL("../../../../../dist/slipway/page.json", import.meta.url);
+import { DASHBOARD_FILE } from "../../platform/installation.ts";
+
 const NOT_BUILT =
   "The dashboard is not built. `npm ci` in the checkout of Slipway builds it. The commands and the API work without it.\n";
 
@@ -10,11 +10,11 @@ const NOT_BUILT =
 type BuiltPage = { readonly policy: string; readonly gzip: string };
 
 /** Responds to `GET /` with the dashboard, which loads its data from the API. Returns undefined for other requests. */
-export async function dashboardPage(request: Request, file: URL = FILE): Promise<Response | undefined> {
+export async function dashboardPage(request: Request): Promise<Response | undefined> {
   const { method, headers, url } = request;
   const isAsked = ["GET", "HEAD"].includes(method) && new URL(url).pathname === "/";
   if (!isAsked) return undefined;
-  const page = await readPage(file);
+  const page = await readPage();
   if (page === undefined)
     return new Response(NOT_BUILT, { status: 404, headers: { "Content-Type": "text/plain; charset=utf-8" } });
   const acceptsGzip = /\bgzip\b/i.test(headers.get("accept-encoding") ?? "");
@@ -34,9 +34,9 @@ export async function dashboardPage(request: Request, file: URL = FILE): Promise
   });
 }
 
-async function readPage(file: URL): Promise<BuiltPage | undefined> {
+async function readPage(): Promise<BuiltPage | undefined> {
   try {
-    return JSON.parse(await readFile(file, "utf8")) as BuiltPage;
+    return JSON.parse(await readFile(DASHBOARD_FILE, "utf8")) as BuiltPage;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     throw error;

@@ -27,7 +27,7 @@ describe("the dashboard", IN_BROWSER, () => {
   test("without a project, it says how to deploy one, and shows it when it comes", async () => {
     const page = await harness.open("/");
     await heading(page, "Deploy your first application");
-    await page.getByText("npm start -- deploy path/to/your/application").waitFor();
+    await page.getByText("npx slipway deploy path/to/your/application").waitFor();
     first = await harness.world.deploy();
     await heading(page, "Your project runs well");
     await page.getByRole("link", { name: "shop.localhost" }).waitFor();

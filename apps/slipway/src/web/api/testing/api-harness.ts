@@ -57,7 +57,8 @@ export function productOf(world: World, logs: string): Product {
     acceptUpload: async (_upload, _pass, content) => {
       for await (const _ of content); // The test says when a source has arrived.
     },
-    machine: (scope) => viewMachine(world.core, { dataDirectory: import.meta.dirname, urlOf }, scope),
+    machine: (scope) =>
+      viewMachine(world.core, { dataDirectory: import.meta.dirname, program: "npx slipway", urlOf }, scope),
     deploy: ({ directory, ...wanted }) =>
       operations.deployments.create({
         ...wanted,

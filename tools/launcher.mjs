@@ -1,0 +1,68 @@
+// Runs a program on another Node, and stands in for it until it exits. `bootstrap.mjs` and Slipway's tarball use this file, so it is plain
+// JavaScript for Node 20, without dependencies.
+
+import { spawn } from "node:child_process";
+import { readFileSync } from "node:fs";
+
+const PARENT_POLL_MS = 500;
+
+/** Every user of this machine can read the command line of a process. Slipway's main.ts has the same rule. */
+export function hideSecretArguments() {
+  if (/:\/\/[^:]*:.*@|\0--token|\0env\0(.*\0)?set\0/s.test(process.argv.join("\0")))
+    process.title = "slipway";
+}
+
+/** Runs the program in our place: it gets our terminal and our signals, we take over its exit. */
+export function run(node, nodeArgs, { isSlipway, env }) {
+  const child = spawn(node, nodeArgs, {
+    // No signal handler passes `kill -9` on. Slipway learns of it from the end of this channel.
+    stdio: isSlipway ? ["inherit", "inherit", "inherit", "ipc"] : "inherit",
+    env,
+  });
+  let isTold = false;
+  const tell = (signal) => {
+    isTold = true;
+    child.kill(signal);
+  };
+  // A terminal sends Ctrl-C to the whole group; sending it again would look like an impatient second one.
+  process.on("SIGINT", () => process.stdin.isTTY || tell("SIGINT"));
+  process.on("SIGTERM", () => tell("SIGTERM"));
+  process.on("SIGHUP", () => tell("SIGHUP"));
+
+  // npm puts a shell between itself and us that dies of a signal without passing it on. Losing our parent is then
+  // the only sign that the program should end.
+  const parent = process.ppid;
+  // `kill -9` of npm leaves that shell running. For Slipway it counts as a crash, so its applications keep running.
+  const npm = process.env.npm_command === undefined ? undefined : parentOfShell(parent);
+  const watch = setInterval(() => {
+    if (isTold) return;
+    if (process.ppid !== parent) {
+      console.error("Stopping, because the process that started this program has exited.");
+      tell("SIGTERM");
+    } else if (npm !== undefined && (parentOfShell(parent) ?? npm) !== npm)
+      tell(isSlipway ? "SIGKILL" : "SIGTERM");
+  }, PARENT_POLL_MS);
+
+  child.on("error", (error) => fail(`${node} could not be started: ${error.message}`));
+  child.on("exit", (code, signal) => {
+    clearInterval(watch);
+    if (signal === null) process.exit(code ?? 1);
+    process.removeAllListeners(signal);
+    process.kill(process.pid, signal);
+  });
+}
+
+/** The parent of a process that is `sh -c`. Undefined for other processes, and on systems without /proc. */
+function parentOfShell(pid) {
+  try {
+    if (readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0")[1] !== "-c") return undefined;
+    return /^PPid:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
+  } catch {
+    return undefined;
+  }
+}
+
+export function fail(message) {
+  console.error(message);
+  process.exit(1);
+}

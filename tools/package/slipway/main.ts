@@ -1,0 +1,116 @@
+// Builds Slipway's tarball. It contains the package `holdfast`, which no registry has. docs/packaging.md describes its contents.
+//
+//   npm run package:slipway [-- FOLDER]     default: dist
+
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join, resolve } from "node:path";
+
+import { build } from "esbuild";
+
+import { listSourceFiles, ROOT } from "../../source-files.ts";
+import { DASHBOARD } from "../console.mjs";
+import { runQuietly } from "../run-quietly.ts";
+import { compileSources, SLIPWAY } from "./sources.ts";
+
+type Manifest = {
+  readonly version: string;
+  readonly description: string;
+  readonly license: string;
+  readonly dependencies: Readonly<Record<string, string>>;
+  readonly optionalDependencies?: Readonly<Record<string, string>>;
+};
+
+const BIN = "bin/slipway.mjs";
+const BYTES_PER_MB = 1e6;
+
+// Node warns that stripTypeScriptTypes is experimental. The repository pins its Node.
+process.removeAllListeners("warning");
+
+const [given] = process.argv.slice(2);
+const destination = given === undefined ? join(ROOT, "dist") : resolve(process.env["INIT_CWD"] ?? "", given);
+const work = mkdtempSync(join(tmpdir(), "slipway-package-"));
+try {
+  const stage = join(work, "slipway");
+  // This also builds the dashboard.
+  addHoldfast(join(stage, "node_modules"));
+  await addSlipway(stage);
+  const packed = pack(stage);
+  const tarball = join(destination, `slipway-${manifestOf(SLIPWAY).version}.tgz`);
+  cpSync(packed, tarball);
+  console.log(`${tarball}: ${(statSync(tarball).size / BYTES_PER_MB).toFixed(1)} MB`);
+} finally {
+  rmSync(work, { recursive: true, force: true });
+}
+
+/** npm does not download the dependencies of a bundled package, so they are bundled too. They have none of their own. */
+function addHoldfast(modules: string): void {
+  const folder = join(modules, "holdfast");
+  mkdirSync(folder, { recursive: true });
+  runQuietly("tar", ["-xzf", pack(ROOT), "--strip-components=1"], folder);
+  for (const name of Object.keys(manifestOf(ROOT).dependencies))
+    cpSync(join(ROOT, "node_modules", name), join(modules, name), { recursive: true });
+}
+
+async function addSlipway(stage: string): Promise<void> {
+  const files = await compileSources();
+  files.set("package.json", `${JSON.stringify(packageManifest(), undefined, 2)}\n`);
+  for (const [path, text] of files) {
+    mkdirSync(dirname(join(stage, path)), { recursive: true });
+    writeFileSync(join(stage, path), text);
+  }
+  await build({
+    entryPoints: [join(import.meta.dirname, "slipway.mjs")],
+    outfile: join(stage, BIN),
+    bundle: true,
+    format: "esm",
+    platform: "node",
+    target: "node20",
+  });
+  cpSync(join(ROOT, "dist", DASHBOARD.file), join(stage, "dashboard.json"));
+  cpSync(join(ROOT, "LICENSE"), join(stage, "LICENSE"));
+  for (const path of listSourceFiles()) {
+    const [, copied] =
+      /^apps\/slipway\/(sample-app\/.+)$/.exec(path) ?? /^(docs\/slipway\/.+\.md)$/.exec(path) ?? [];
+    if (copied !== undefined) cpSync(join(ROOT, path), join(stage, copied));
+  }
+}
+
+function packageManifest(): object {
+  const { version, description, license, dependencies } = manifestOf(SLIPWAY);
+  const published = Object.entries(dependencies).filter(([name]) => !name.startsWith("@holdfast/"));
+  return {
+    name: "slipway",
+    version,
+    description,
+    license,
+    private: true,
+    type: "module",
+    bin: { slipway: BIN },
+    dependencies: { ...Object.fromEntries(published), holdfast: manifestOf(ROOT).version },
+    bundleDependencies: ["holdfast"],
+    // The pinned Node, for machines whose own is too old. npm installs only the package for its platform.
+    optionalDependencies: manifestOf(join(ROOT, "tools")).optionalDependencies,
+    engines: { node: ">=20" },
+  };
+}
+
+/** Runs `npm pack` in a folder, and returns the path of the tarball. */
+function pack(folder: string): string {
+  const output = mkdtempSync(join(work, "packed-"));
+  runQuietly("npm", ["pack", "--pack-destination", output], folder);
+  return join(output, readdirSync(output)[0] ?? "");
+}
+
+function manifestOf(folder: string): Manifest {
+  return JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as Manifest;
+}

@@ -1,0 +1,61 @@
+#!/usr/bin/env node
+// The command `slipway` of the tarball. It starts Slipway on a Node that is new enough, so it is plain JavaScript for Node 20.
+
+import { existsSync, realpathSync } from "node:fs";
+import { createRequire } from "node:module";
+import { delimiter, dirname, join, sep } from "node:path";
+import { fileURLToPath } from "node:url";
+
+import { fail, hideSecretArguments, run } from "../../launcher.mjs";
+
+const self = fileURLToPath(import.meta.url);
+const require = createRequire(self);
+const root = join(dirname(self), "..");
+const { engines } = require("holdfast/package.json");
+const [MAJOR_MIN, MINOR_MIN] = engines.node.replace(">=", "").split(".").map(Number);
+
+hideSecretArguments();
+// npm sets INIT_CWD to the folder of its user. An inherited value may name another folder.
+const folder = (process.env.npm_command === "exec" && process.env.INIT_CWD) || process.cwd();
+run(findNode(), [join(root, "src", "main.js"), ...process.argv.slice(2)], {
+  isSlipway: true,
+  env: { SLIPWAY_CALLED_AS: calledAs(), ...process.env, INIT_CWD: folder },
+});
+
+/** Prefers the running Node. The packaged one is an optional dependency, so it may be missing. */
+function findNode() {
+  const [major, minor] = process.versions.node.split(".").map(Number);
+  if (major > MAJOR_MIN || (major === MAJOR_MIN && minor >= MINOR_MIN)) return process.execPath;
+  const isWindows = process.platform === "win32";
+  const platform = `${isWindows ? "win" : process.platform}-${process.arch}`;
+  const binaries = require.resolve
+    .paths("node")
+    .flatMap((modules) => [`node-${platform}`, `node-bin-${platform}`].map((name) => join(modules, name)))
+    .map((name) => join(name, "bin", isWindows ? "node.exe" : "node"));
+  return (
+    binaries.find((binary) => existsSync(binary)) ??
+    fail(
+      `Slipway needs Node ${MAJOR_MIN}.${MINOR_MIN} or newer. This is Node ${process.versions.node}, and no packaged Node for ${platform} is installed. ` +
+        "Install a newer Node, or install Slipway again without --omit=optional.",
+    )
+  );
+}
+
+/** The command that messages name. It must work in the user's shell, which lacks the folders that npm adds to PATH. */
+function calledAs() {
+  const isUnderNpm = process.env.npm_command !== undefined;
+  const onPath = (process.env.PATH ?? "")
+    .split(delimiter)
+    .filter((entry) => !(isUnderNpm && entry.endsWith(join("node_modules", ".bin"))))
+    .map((entry) => join(entry, "slipway"))
+    .find((file) => existsSync(file));
+  // On Windows, npm installs a script instead of a link.
+  if (onPath !== undefined && (process.platform === "win32" || realpathSync(onPath) === self))
+    return "slipway";
+  // Elsewhere, npx would download a package with this name from the registry.
+  const project = dirname(dirname(root));
+  const isInProject = `${folder}${sep}`.startsWith(`${project}${sep}`);
+  if (isInProject && existsSync(join(project, "node_modules", ".bin", "slipway"))) return "npx slipway";
+  const path = process.argv[1];
+  return /^[\w@%+=:,./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
+}

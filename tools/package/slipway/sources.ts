@@ -1,0 +1,65 @@
+// Converts Slipway's sources to JavaScript, because Node does not strip types under node_modules. Each file keeps its place and its line
+// numbers, so paths that are relative to `import.meta` and stack traces are the same as in a clone.
+
+import { readFileSync } from "node:fs";
+import { stripTypeScriptTypes } from "node:module";
+import { join, posix } from "node:path";
+
+import { build } from "esbuild";
+
+import { ROOT } from "../../source-files.ts";
+import { readSource } from "../../tidy/source-file.ts";
+import { INSTALLED_NAMES } from "../entry-points.mjs";
+
+export const SLIPWAY = join(ROOT, "apps/slipway");
+
+/** The only unpublished module that Slipway imports on Node. It is bundled into one file. */
+const UI_TEXT = { specifier: "@holdfast/ui/text", path: "src/ui-text.js" };
+/** A program that Slipway starts or copies by its path. */
+const PROGRAM_URL = /(?<=new URL\(")[\w-]+\.ts(?=", import\.meta\.url\))/g;
+
+/** Returns the files that `src/main.ts` imports or starts, directly or not, by their paths in the package. */
+export async function compileSources(): Promise<Map<string, string>> {
+  const files = new Map([[UI_TEXT.path, await bundle(UI_TEXT.specifier)]]);
+  // Iterating a Set also visits the paths that are added meanwhile.
+  const sources = new Set(["src/main.ts"]);
+  for (const source of sources) {
+    const folder = posix.dirname(source);
+    const rewrite = (specifier: string): string => {
+      if (specifier === UI_TEXT.specifier) return `./${posix.relative(folder, UI_TEXT.path)}`;
+      if (specifier.startsWith("@holdfast/")) return installedName(specifier, source);
+      if (!specifier.endsWith(".ts")) return specifier;
+      sources.add(posix.join(folder, specifier));
+      return asJavaScript(specifier);
+    };
+    const path = asJavaScript(source);
+    let text = stripTypeScriptTypes(readFileSync(join(SLIPWAY, source), "utf8"));
+    const imports = readSource(path, text).syntax?.imports ?? [];
+    // From the end, so that a replacement does not move the remaining offsets.
+    for (const { specifier, offset } of imports.toSorted((a, b) => b.offset - a.offset))
+      text = text.slice(0, offset) + text.slice(offset).replace(specifier, rewrite);
+    files.set(path, text.replaceAll(PROGRAM_URL, rewrite));
+  }
+  return files;
+}
+
+function asJavaScript(path: string): string {
+  return path.replace(/\.ts$/, ".js");
+}
+
+function installedName(specifier: string, source: string): string {
+  const name = INSTALLED_NAMES.get(specifier);
+  if (name === undefined) throw new Error(`${source} imports ${specifier}, which is not published`);
+  return name;
+}
+
+async function bundle(specifier: string): Promise<string> {
+  const { outputFiles } = await build({
+    absWorkingDir: ROOT,
+    entryPoints: [specifier],
+    bundle: true,
+    format: "esm",
+    write: false,
+  });
+  return outputFiles.map(({ text }) => text).join("");
+}
