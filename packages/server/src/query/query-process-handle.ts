@@ -1,6 +1,8 @@
 /** The engine's handle of a query process, which runs one query at a time. It does not keep the engine's process alive. */
 
 import { spawn, type ChildProcess } from "node:child_process";
+import module from "node:module";
+import { dirname } from "node:path";
 
 import type { QueryProgram } from "./query-program.ts";
 import { QueryRefusal, type QueryReply, type QueryTask } from "./query-task.ts";
@@ -17,6 +19,16 @@ type Waiting = {
   readonly late: NodeJS.Timeout;
 };
 
+/** The query process does not inherit this process's environment, which may contain secrets. It shares only the compile cache. */
+function environment(): NodeJS.ProcessEnv {
+  // Node appends a folder for its version to the configured path. Other runtimes may lack the function.
+  const cache = module.getCompileCacheDir?.();
+  return {
+    ...(cache === undefined ? {} : { NODE_COMPILE_CACHE: dirname(cache) }),
+    ...(process.platform === "win32" ? { SystemRoot: process.env["SystemRoot"] } : {}),
+  };
+}
+
 export class QueryProcess {
   readonly #child: ChildProcess;
   readonly #onEnded: () => void;
@@ -29,8 +41,7 @@ export class QueryProcess {
       // Its error output only contains the cause of its own failure.
       stdio: ["ignore", "ignore", "inherit", "ipc"],
       serialization: "advanced",
-      // Does not inherit this process's environment, which may contain secrets. Windows needs SystemRoot.
-      env: process.platform === "win32" ? { SystemRoot: process.env["SystemRoot"] } : {},
+      env: environment(),
       windowsHide: true,
     });
     this.#child.on("message", (reply: QueryReply) => this.#onReply(reply));

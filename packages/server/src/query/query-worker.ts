@@ -1,5 +1,6 @@
 /** The thread that runs queries, one at a time, in the query process. It may block for ever, see `query-supervisor.ts`. */
 
+import module from "node:module";
 import { parentPort } from "node:worker_threads";
 
 import { QueryRefusal, type QueryFailure, type QueryReply, type QueryTask } from "./query-task.ts";
@@ -9,6 +10,8 @@ function main(): void {
   const port = parentPort;
   if (port === null) throw new Error("Cannot run queries: this is not a worker");
   const reply = (message: QueryReply): void => port.postMessage(message);
+  // Node writes the cache on an orderly exit, but this process is always killed.
+  module.flushCompileCache?.();
   reply({ kind: "ready" });
   port.on("message", (task: QueryTask) => {
     try {
