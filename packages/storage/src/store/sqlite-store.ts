@@ -10,8 +10,9 @@ import { FILTERED_TABLES, KnownKeys, type FilteredTable } from "./known-keys.ts"
 import { SearchThread } from "./search-thread.ts";
 import { asDamage, storeDamage, type DamagedPlace } from "./store-damage.ts";
 import { statementsOf } from "./store-file.ts";
+import { prepareStoreFile } from "./store-preparation.ts";
 import { StoreRows } from "./store-rows.ts";
-import { openForReading, prepareStoreFile } from "./store-schema.ts";
+import { openForReading } from "./store-schema.ts";
 import { SELECT_STATE, stateOf, type StoreState } from "./store-state.ts";
 import { StoreThread } from "./store-thread.ts";
 import { columnOfKey } from "./store-writer.ts";

@@ -1,0 +1,61 @@
+/** Separate from `store-schema.ts`, so that the store's writer thread does not load the engine, which only upgrades need. */
+
+import { closeSync, openSync, statSync } from "node:fs";
+import { dirname } from "node:path";
+import type { DatabaseSync } from "node:sqlite";
+
+import { asDamage, storeDamage } from "./store-damage.ts";
+import { syncFile } from "./store-file.ts";
+import { OLD_FORMATS, PRESENT_FORMAT, RENUMBERED_FORMATS } from "./store-format.ts";
+import { openForWriting, pragma, requireFormat } from "./store-schema.ts";
+import { SCHEMA, STORE_VERSION } from "./store-tables.ts";
+import { upgradedNotice, upgradeStore } from "./store-upgrade.ts";
+import { damageIn, schemaDamage } from "./store-verification.ts";
+
+/** Rows hold what callers sent: only the server's own user may read them. */
+const FILE_MODE = 0o600;
+
+/** A store up to this size is checked as a whole when it is opened: a tenth of a second or two. */
+const CHECKED_BYTES_MAX = 8 * 1024 * 1024;
+
+export type PrepareOptions = {
+  /** Largest store that is checked as a whole. */
+  readonly checkedBytesMax?: number | undefined;
+  readonly fileBytesMax?: number | undefined;
+  /** Is told when a store of an older format is brought to the present one. */
+  readonly onNotice?: ((message: string) => void) | undefined;
+};
+
+/** Creates the file if needed, brings it to the present format, and checks its contents. In a large store, only its schema. */
+export async function prepareStoreFile(path: string, options: PrepareOptions): Promise<void> {
+  closeSync(openSync(path, "a", FILE_MODE));
+  let database = openForWriting(path);
+  try {
+    if (isBlank(database)) database.exec(`BEGIN IMMEDIATE; ${SCHEMA} COMMIT;`);
+    const format = requireFormat(database, path);
+    const old = OLD_FORMATS.find((each) => each === format);
+    if (old !== undefined) {
+      await upgradeStore(database, old, { path, ...options });
+      database = openForWriting(path);
+    }
+    // What takes a moment is checked as a whole. In a larger store every row is checked when it is read.
+    const isChecked = statSync(path).size <= (options.checkedBytesMax ?? CHECKED_BYTES_MAX);
+    const [found] = isChecked ? damageIn(database, PRESENT_FORMAT) : [schemaDamage(database, PRESENT_FORMAT)];
+    if (found !== undefined) throw storeDamage(path, found, found.what);
+    if (RENUMBERED_FORMATS.includes(format)) {
+      // One synced commit. The log is opened after it, so an older program never finds new records under the old number.
+      database.exec(`PRAGMA user_version = ${STORE_VERSION}`);
+      options.onNotice?.(upgradedNotice(path));
+    }
+    syncFile(dirname(path));
+  } catch (error) {
+    throw asDamage(error, path, { table: "(pages)" });
+  } finally {
+    if (database.isOpen) database.close();
+  }
+}
+
+function isBlank(database: DatabaseSync): boolean {
+  const tables = database.prepare("SELECT count(*) AS count FROM sqlite_schema").get();
+  return tables?.["count"] === 0 && pragma(database, "application_id") === 0;
+}
