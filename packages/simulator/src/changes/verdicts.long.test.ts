@@ -8,3 +8,16 @@ it("the check predicts what happens to thousands of changed programs", async () 
   const tally = await compareVerdicts(SHARDS === 1 ? "long" : `long${SHARD}`, 25_000 / SHARDS);
   assert.deepEqual(problemsOf(tally), []);
 });
+
+it("every kind of change gets the expected verdicts", async () => {
+  const tally = await compareVerdicts("sample", 600);
+  assert.deepEqual(problemsOf(tally), []);
+  for (const [change, row] of tally.counts) {
+    assert.ok(row.compatible > 0, `no program is compatible after "${change}"`);
+    assert.equal(
+      row.incompatible > 0,
+      change !== "insert with ctx.since",
+      `${row.incompatible} are incompatible after "${change}"`,
+    );
+  }
+});

@@ -8,30 +8,11 @@ import fc from "fast-check";
 import { playHistory } from "../../../engine/src/testing/any-history.ts";
 import { object, RESTATE, service, workflow } from "../../../engine/src/testing/handlers.ts";
 import { World, type WorldWatcher } from "../../../engine/src/testing/world.ts";
-import { THEMES } from "../themes.ts";
+import { histories, testRandomHistories } from "../testing/random-histories.ts";
 import { modelWatcher } from "./histories.ts";
 
-/** HOLDFAST_HISTORIES=1000 npm test -- --only model looks longer. */
-const RUNS = Number(process.env["HOLDFAST_HISTORIES"] ?? 60);
-
-const histories = fc.array(fc.nat(100_000), { minLength: 400, maxLength: 1_500, size: "max" });
-
-test("in random histories model and product agree, a restart changes nothing, and nothing is left behind", () => {
-  fc.assert(
-    fc.property(histories, (numbers) => playHistory(numbers, { watcher: modelWatcher() })),
-    { numRuns: RUNS },
-  );
-});
-
-for (const [name, { history }] of Object.entries(THEMES)) {
-  if (history === undefined) continue;
-  test(`they do so with the verbs of ${name} too`, () => {
-    fc.assert(
-      fc.property(histories, (numbers) => playHistory(numbers, { watcher: modelWatcher() }, history)),
-      { numRuns: Math.ceil(RUNS / 3) },
-    );
-  });
-}
+// model.long.test.ts runs more histories.
+testRandomHistories(15);
 
 test("those histories hold every kind of record and every message of a handler, accepted and refused", () => {
   const seen = new Set<string>();

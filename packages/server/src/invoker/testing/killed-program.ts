@@ -1,5 +1,5 @@
 /**
- * The handlers that `killed-handler.process.test.ts` kills. Prints its port, and records every execution of a step in a ledger,
+ * The handlers that `killed-handler.long.test.ts` kills. Prints its port, and records every execution of a step in a ledger,
  * with one write to the system each.
  */
 

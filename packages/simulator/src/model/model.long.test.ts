@@ -1,0 +1,3 @@
+import { testRandomHistories } from "../testing/random-histories.ts";
+
+testRandomHistories(60);

@@ -1,0 +1,34 @@
+import { test } from "node:test";
+
+import fc from "fast-check";
+
+import { playHistory } from "../../../engine/src/testing/any-history.ts";
+import { modelWatcher } from "../model/histories.ts";
+import { THEMES } from "../themes.ts";
+
+export const histories: fc.Arbitrary<number[]> = fc.array(fc.nat(100_000), {
+  minLength: 400,
+  maxLength: 1_500,
+  size: "max",
+});
+
+/** Declares tests that compare the engine with the model. HOLDFAST_HISTORIES overrides the number of histories. */
+export function testRandomHistories(count: number): void {
+  const runs = Number(process.env["HOLDFAST_HISTORIES"] ?? count);
+  test("in random histories model and product agree, a restart changes nothing, and nothing is left behind", () => {
+    fc.assert(
+      fc.property(histories, (numbers) => playHistory(numbers, { watcher: modelWatcher() })),
+      { numRuns: runs },
+    );
+  });
+
+  for (const [name, { history }] of Object.entries(THEMES)) {
+    if (history === undefined) continue;
+    test(`they do so with the verbs of ${name} too`, () => {
+      fc.assert(
+        fc.property(histories, (numbers) => playHistory(numbers, { watcher: modelWatcher() }, history)),
+        { numRuns: Math.ceil(runs / 3) },
+      );
+    });
+  }
+}
