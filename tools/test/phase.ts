@@ -17,7 +17,7 @@ export interface PhaseReport {
 }
 
 export interface ProcessTime {
-  /** A test file, or the folder of several. */
+  /** A test file, or the first of several. */
   readonly what: string;
   readonly seconds: number;
 }

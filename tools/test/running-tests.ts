@@ -1,7 +1,8 @@
 // Loaded before the test files. Keeps the names of the tests that are running in a file beside the report, written at once: a
 // test that blocks the event loop says nothing by itself, and the report of a process that was killed ends too early.
 
-import { writeFileSync } from "node:fs";
+import { openSync, writeSync } from "node:fs";
+import { flushCompileCache } from "node:module";
 import { relative } from "node:path";
 import type { TestContext } from "node:test";
 import { isMainThread } from "node:worker_threads";
@@ -13,8 +14,21 @@ const report = process.execArgv.find((arg) => arg.startsWith(DESTINATION))?.slic
 if (isMainThread && report !== undefined) {
   const { beforeEach, afterEach } = await import("node:test");
   const running = new Set<string>();
-  const write = (): void => writeFileSync(`${report}.running`, [...running].join("\n"));
+  const file = openSync(`${report}.running`, "w");
+  let fileBytes = 1;
+  // Pads with newlines instead of truncating: ext4 flushes a file that is truncated and rewritten.
+  const write = (): void => {
+    const names = Buffer.from([...running].join("\n"));
+    fileBytes = Math.max(fileBytes, names.length);
+    const padded = Buffer.alloc(fileBytes, "\n");
+    names.copy(padded);
+    writeSync(file, padded, 0, fileBytes, 0);
+  };
+  let hasBegun = false;
   beforeEach((test) => {
+    // Node writes the cache only on exit. Until then, threads and child processes would compile the same modules again.
+    if (!hasBegun) flushCompileCache();
+    hasBegun = true;
     running.add(nameOf(test as TestContext));
     write();
   });

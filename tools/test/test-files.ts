@@ -1,6 +1,6 @@
-// Runs *.test.ts files with node:test. Unit tests of one workspace share a process, which is two orders of magnitude
-// faster than a process per file and fails when a test leaks state into the next. Each of the others has a process to
-// itself, and the end of its name says when it runs:
+// Runs *.test.ts files with node:test. Unit tests of one workspace share processes, which is two orders of magnitude
+// faster than a process per file and fails when a test leaks state into the next. Every other file has its own process,
+// and its suffix determines when it runs:
 //
 //   *.process.test.ts   with `npm test`
 //   *.long.test.ts      with `npm run test:long`: what takes more than about five seconds, or needs a program in another language
@@ -27,7 +27,18 @@ const BLOCKED_MS_MAX = 660_000;
  * have to close one after the other.
  */
 const OPEN_MS_MAX = 300_000;
-const PROCESSES_AT_ONCE = 2;
+/**
+ * Concurrent test processes, chosen for two cores. Quick tests often wait for a disk or a child process, so a third process keeps both
+ * cores busy. A build uses all cores, and Maven does not support concurrent downloads.
+ */
+const CONCURRENCY: Readonly<Record<TestFileKind, number>> = { unit: 3, process: 3, long: 2, build: 1 };
+/** A workspace with more unit test files is split, so that no single process determines the duration of the phase. */
+const UNIT_FILES_MAX = 80;
+/**
+ * node:test tracks every promise, which makes garbage collection expensive. A larger young generation needs fewer collections, and
+ * helper threads only add overhead while all cores are busy.
+ */
+const UNIT_V8_FLAGS = ["--min-semi-space-size=32", "--single-threaded-gc"];
 /** How a line begins that is shown although nothing failed. */
 const NOT_TRIED = "NOT TRIED: ";
 
@@ -40,7 +51,7 @@ export async function runTestFiles(
   isChosen: (path: string) => boolean,
 ): Promise<PhaseReport> {
   const files = listSourceFiles().filter((path) => kindOf(path) === kind && isChosen(path));
-  const runs = kind === "unit" ? byWorkspace(files) : files.map((path) => [path]);
+  const runs = kind === "unit" ? groupUnitFiles(files) : files.map((path) => [path]);
   const results: RunResult[] = [];
 
   const queue = [...runs];
@@ -48,8 +59,7 @@ export async function runTestFiles(
     for (let run = queue.shift(); run !== undefined; run = queue.shift())
       results.push(await runTogether(run));
   };
-  // A build uses all processors by itself, and Maven's downloads are for one process at a time.
-  await Promise.all(Array.from({ length: kind === "build" ? 1 : PROCESSES_AT_ONCE }, work));
+  await Promise.all(Array.from({ length: CONCURRENCY[kind] }, work));
 
   // Several files may lack the same.
   const notTried = [...new Set(results.flatMap((result) => result.notTried))];
@@ -70,13 +80,19 @@ function kindOf(path: string): TestFileKind | undefined {
   return OWN_PROCESS.find((kind) => path.endsWith(`.${kind}.test.ts`)) ?? "unit";
 }
 
-/** The largest first, so that it does not run alone at the end. */
-function byWorkspace(files: readonly string[]): string[][] {
-  const groups = Map.groupBy(files, (path) => {
+/** Returns the files of each process. The largest workspace comes first, so that it does not run alone at the end. */
+export function groupUnitFiles(files: readonly string[]): string[][] {
+  const workspaces = Map.groupBy(files, (path) => {
     const [top, second] = path.split("/");
     return top === "packages" || top === "apps" ? `${top}/${second}` : (top ?? path);
   });
-  return [...groups.values()].toSorted((a, b) => b.length - a.length);
+  return [...workspaces.values()].toSorted((a, b) => b.length - a.length).flatMap(splitEvenly);
+}
+
+function splitEvenly(files: readonly string[]): string[][] {
+  const count = Math.ceil(files.length / UNIT_FILES_MAX);
+  const size = Math.ceil(files.length / count);
+  return Array.from({ length: count }, (_, index) => files.slice(index * size, (index + 1) * size));
 }
 
 interface RunResult extends ProcessTime {
@@ -97,7 +113,7 @@ type Summary = Omit<RunResult, keyof ProcessTime>;
 
 function nameOf(files: readonly string[]): string {
   const [first = ""] = files;
-  return files.length === 1 ? first : first.split("/").slice(0, 2).join("/");
+  return files.length === 1 ? first : `${first} and ${files.length - 1} more`;
 }
 
 /** Runs the files in one child without isolation between them. */
@@ -131,6 +147,7 @@ export function testArguments(files: readonly string[], events: string, testTime
   if (files.every((path) => kindOf(path) === "unit" || kindOf(path) === "long"))
     preloaded.push("tools/test/seeded-properties.ts");
   return [
+    ...(files.every((path) => kindOf(path) === "unit") ? UNIT_V8_FLAGS : []),
     "--test",
     "--test-isolation=none",
     `--test-timeout=${testTimeoutMs}`,
@@ -149,9 +166,10 @@ export function runningTests(events: string): readonly string[] {
 
 /** Whether no test has begun or ended for too long. */
 function hangs(events: string): boolean {
-  const changedAt = statSync(`${events}.running`, { throwIfNoEntry: false })?.mtimeMs;
-  if (changedAt === undefined) return false;
-  return Date.now() - changedAt > (runningTests(events).length === 0 ? OPEN_MS_MAX : BLOCKED_MS_MAX);
+  const file = statSync(`${events}.running`, { throwIfNoEntry: false });
+  // The file is empty until the first test begins.
+  if (file === undefined || file.size === 0) return false;
+  return Date.now() - file.mtimeMs > (runningTests(events).length === 0 ? OPEN_MS_MAX : BLOCKED_MS_MAX);
 }
 
 function readEvents(path: string): readonly TestLine[] {
