@@ -78,18 +78,16 @@ async function main(): Promise<number> {
   const names = values.phase ?? ["unit", "process"];
   const unknown = names.find((name) => !Object.hasOwn(PHASES, name));
   if (unknown !== undefined) {
-    console.error(`There is no phase "${unknown}". There are: ${Object.keys(PHASES).join(", ")}.`);
+    console.error(`Unknown phase "${unknown}". Use one of: ${Object.keys(PHASES).join(", ")}.`);
     return 1;
   }
   const unknownArea = values.area?.find((name) => !AREAS.some((area) => area.name === name));
   if (unknownArea !== undefined) {
-    console.error(
-      `There is no area "${unknownArea}". There are: ${AREAS.map(({ name }) => name).join(", ")}.`,
-    );
+    console.error(`Unknown area "${unknownArea}". Use one of: ${AREAS.map(({ name }) => name).join(", ")}.`);
     return 1;
   }
   if (values.shard !== undefined && !/^[1-5]\/5$/.test(values.shard)) {
-    console.error(`There is no shard "${values.shard}". There are 1/5 to 5/5.`);
+    console.error(`Invalid shard "${values.shard}". Use a value from 1/5 to 5/5.`);
     return 1;
   }
   let areas = values.area && AREAS.filter(({ name }) => values.area?.includes(name));
