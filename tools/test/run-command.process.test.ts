@@ -2,15 +2,14 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import { Child, isRunning, temporaryDirectory, until } from "@holdfast/testkit";
 
 const PROGRAM = `
   import { runNode, stopChildrenOnSignal } from ${JSON.stringify(new URL("run-command.ts", import.meta.url).href)};
   stopChildrenOnSignal();
-  // It says its process id, and ignores that it shall end.
-  const child = "process.on('SIGTERM', () => {}); fs.writeFileSync(process.argv[1], String(process.pid)); setInterval(() => {}, 1000)";
+  // The child writes its process id, and reports SIGTERM instead of exiting.
+  const child = "process.on('SIGTERM', () => fs.writeFileSync(process.argv[1] + '.term', '')); fs.writeFileSync(process.argv[1], String(process.pid)); setInterval(() => {}, 1000)";
   await runNode(["--eval", child, process.argv[1]], 60_000);
 `;
 
@@ -20,10 +19,10 @@ test("whoever is told twice to end leaves no child behind", async (t) => {
     command: process.execPath,
     args: ["--input-type=module-typescript", "--eval", PROGRAM, "--", file],
   });
-  const pid = await until(() => (existsSync(file) ? Number(readFileSync(file, "utf8")) : undefined));
+  const pid = await until(() => (existsSync(file) && Number(readFileSync(file, "utf8"))) || undefined);
   parent.signal("SIGTERM");
-  // The system makes one of two that come at once.
-  await sleep(100);
+  // The system merges two pending signals, so the first must have been handled.
+  await until(() => existsSync(`${file}.term`) || parent.exit !== undefined);
   parent.signal("SIGTERM");
   await parent.exited;
   await until(() => !isRunning(pid));

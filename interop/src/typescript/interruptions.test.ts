@@ -27,6 +27,8 @@ class Gate {
 }
 
 const THREE = ["one", "two", "three"];
+/** Interval at which a draining engine checks its attempts. */
+const DRAIN_POLL_MS = 10;
 
 const HOUR_MS = 3_600_000;
 
@@ -88,12 +90,16 @@ describe("a handler of Restate's SDK goes on with the results it had", () => {
 
     it(`after a planned stop of the engine, which waits for the running step, over ${mode}`, async () => {
       const gate = new Gate();
-      const world = await World.open([await serve({ services: [gated(gate)] })], { drainMs: HOUR_MS });
+      let drainPolls = 0;
+      const after: typeof systemClock.after = (ms, wake) => {
+        if (ms === DRAIN_POLL_MS) drainPolls += 1;
+        return systemClock.after(ms, wake);
+      };
+      const world = await World.open([await serve({ services: [gated(gate)] })], { drainMs: HOUR_MS, after });
       const { invocationId } = await world.client.send(ref("gated/go"));
       await until(() => world.countOf(invocationId, "Run") === 2, "the second step");
       const restarted = world.restart();
-      // A stop that did not wait would be over by now.
-      await setTimeout(20);
+      await until(() => drainPolls > 2, "a stop that waits for the step");
       gate.open();
       await restarted;
       assert.deepEqual(await world.client.handle(invocationId).attach(), THREE);

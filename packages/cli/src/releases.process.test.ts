@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 
 import { serve, service, TerminalError } from "@holdfast/sdk";
-import { until } from "@holdfast/testkit";
+import { freePort, until } from "@holdfast/testkit";
 
 import { CommandHarness } from "./testing/command-harness.ts";
 
@@ -36,7 +36,7 @@ class Address {
   }
 
   async start(version: string, release?: string, more = []): Promise<string> {
-    const port = this.#endpoint?.port ?? 0;
+    const port = this.#endpoint?.port ?? (await freePort());
     await this.#endpoint?.close();
     const services = [...this.#names.map((name) => versionOf(name, version)), ...more];
     this.#endpoint = await serve({ services, port, release, log: () => {} });

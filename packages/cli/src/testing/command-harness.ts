@@ -4,7 +4,13 @@ import { after } from "node:test";
 
 import { connect, type Client } from "@holdfast/client";
 import { serve, type Servable, type ServedEndpoint } from "@holdfast/sdk";
-import { EngineProcess, TemporaryDirectory, type EngineOptions, type Json } from "@holdfast/testkit";
+import {
+  freePort,
+  EngineProcess,
+  TemporaryDirectory,
+  type EngineOptions,
+  type Json,
+} from "@holdfast/testkit";
 
 import { runHere } from "./run-here.ts";
 
@@ -46,9 +52,10 @@ export function commandsWith(variables: () => Variables = () => ({})) {
 /** Handlers, by default at a free port. */
 export async function served(
   services: readonly Servable[],
-  port = 0,
+  port?: number,
 ): Promise<ServedEndpoint & AsyncDisposable> {
-  const endpoint = await serve({ services, port, log: () => {} });
+  // Tests close endpoints, and then expect that the port is unused or reopen it.
+  const endpoint = await serve({ services, port: port ?? (await freePort()), log: () => {} });
   return Object.assign(endpoint, { [Symbol.asyncDispose]: () => endpoint.close() });
 }
 

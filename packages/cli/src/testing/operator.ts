@@ -49,7 +49,7 @@ export class Operator {
   }
 
   /** Serves the services until the test ends, without registering them. */
-  async serve(services: readonly Servable[], port = 0): Promise<Omit<Version, "id">> {
+  async serve(services: readonly Servable[], port?: number): Promise<Omit<Version, "id">> {
     const endpoint = await served(services, port);
     this.#t.after(() => endpoint.close());
     return { url: endpoint.url, port: Number(new URL(endpoint.url).port), close: () => endpoint.close() };

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { channel } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import { test, type TestContext } from "node:test";
@@ -21,7 +22,11 @@ test("an aborted request rejects with the reason of its signal", async (t) => {
   const halfway = await serve(t, (_, response) => response.write("begun"));
   const reason = new Error("enough");
   const controller = new AbortController();
-  setTimeout(() => controller.abort(reason), 20);
+  // Node publishes this when the response headers have arrived.
+  const responses = channel("http.client.response.finish");
+  const abort = (): void => void setImmediate(() => controller.abort(reason));
+  responses.subscribe(abort);
+  t.after(() => responses.unsubscribe(abort));
   await assert.rejects(defaultFetch(halfway, { signal: controller.signal }), reason);
 });
 

@@ -5,7 +5,6 @@ import { once } from "node:events";
 import { createServer, request } from "node:http";
 import { connect } from "node:net";
 import { afterEach, beforeEach, describe, it } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import { HoldfastError } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
@@ -15,6 +14,7 @@ import { ReceiveBudget } from "../http/receive-budget.ts";
 import { readBody } from "../http/request-body.ts";
 import { sendError } from "../http/response.ts";
 import { turns } from "../partition/testing/partition-harness.ts";
+import { RETRY_MS } from "./call-link.ts";
 import { forwarding, receiveForwarded } from "./forwarding.ts";
 import { LeaderWatch } from "./leader-watch.ts";
 import { receiveCalls } from "./linked-calls.ts";
@@ -35,6 +35,8 @@ function requestsToFollower(hasLinks) {
   let dials;
   /** What the server that follows would count. */
   let refusals;
+  /** While `held` is a list, it collects the pauses before a reconnect, and only the test ends them. */
+  let retries;
   let client;
   let watch;
   let front;
@@ -45,14 +47,18 @@ function requestsToFollower(hasLinks) {
 
   beforeEach(async () => {
     [skippedMs, isIdle, dials, refusals] = [0, false, 0, []];
+    // Connections of the previous test can still be closing, and must not add to this test's list.
+    const own = { held: undefined };
+    retries = own;
     const clock = {
       ...systemClock,
       elapsed: () => systemClock.elapsed() + skippedMs,
-      // The wait for a hand-over.
-      after: (ms, wake) =>
-        ms > 1_000 && ms <= 2_000
-          ? systemClock.after(1, () => ((skippedMs += ms), wake()))
-          : systemClock.after(ms, wake),
+      after(ms, wake) {
+        if (ms === RETRY_MS && own.held !== undefined) return (own.held.push(wake), () => {});
+        // The wait for a hand-over.
+        if (ms > 1_000 && ms <= 2_000) return systemClock.after(1, () => ((skippedMs += ms), wake()));
+        return systemClock.after(ms, wake);
+      },
     };
     client = new PeerClient(SECRET);
     watch = new LeaderWatch(clock);
@@ -107,6 +113,18 @@ function requestsToFollower(hasLinks) {
     sent.end(body);
     const [answer] = await once(sent, "response");
     return { status: answer.statusCode, text: (await Array.fromAsync(answer)).join("") };
+  };
+
+  /** Ends the pauses before a reconnect, and waits until the next attempt has failed. */
+  const failRetry = async () => {
+    await until(() => retries.held.length > 0);
+    for (const wake of retries.held.splice(0)) wake();
+    await until(() => retries.held.length > 0);
+  };
+  const resumeRetries = () => {
+    const { held } = retries;
+    retries.held = undefined;
+    for (const wake of held) wake();
   };
 
   it("waits for a leader, and brings it everything, also many and long headers", async () => {
@@ -184,8 +202,10 @@ function requestsToFollower(hasLinks) {
     const answer = post();
     await until(() => seen.length === 1);
     skippedMs += 3_600_000;
+    retries.held = [];
     await first.close();
-    await sleep(120);
+    await failRetry();
+    resumeRetries();
     await lead(2);
     assert.deepEqual(await answer, { status: 200, text: "at last" });
   });
@@ -224,12 +244,14 @@ function requestsToFollower(hasLinks) {
     await lead(1);
     const waiting = [];
     handler = (req, res, epoch) => (epoch === 1 ? waiting.push(res) : say(res, "done"));
-    const begun = performance.now();
+    retries.held = [];
     const answers = Array.from({ length: count }, () => post());
-    await until(() => dials > 2);
+    await failRetry();
+    await failRetry();
     isIdle = false;
+    resumeRetries();
     await until(() => waiting.length === count);
-    assert.ok(dials < 2 + (performance.now() - begun) / 40, `${dials} connections`);
+    assert.equal(dials, 4, "one connection for each attempt");
     dials = 0;
     await lead(2);
     assert.ok((await Promise.all(answers)).every(({ status }) => status === 200));

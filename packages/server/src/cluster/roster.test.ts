@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { until } from "@holdfast/testkit";
+import { freePort, until } from "@holdfast/testkit";
 
 import { type Clock, systemClock } from "../base/clock.ts";
 import { LeaderWatch } from "./leader-watch.ts";
@@ -25,9 +25,7 @@ test("a server that cannot reach the leader says so once, and when it can", asyn
       { host: "127.0.0.1", port, secret: SECRET },
       receiveReports(roster, () => assert.fail()),
     );
-  const first = await listen(0);
-  const { port } = first;
-  await first.close();
+  const port = await freePort();
   const watch = new LeaderWatch(hurried);
   const leader = { name: "one", host: "127.0.0.1", port };
   watch.update({ leader, epoch: 1 });

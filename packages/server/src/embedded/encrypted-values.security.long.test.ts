@@ -16,7 +16,7 @@ import {
   type ValueCodec,
 } from "@holdfast/sdk";
 import { openDataDirectory } from "@holdfast/storage/data-directory";
-import { TemporaryDirectory, until } from "@holdfast/testkit";
+import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { systemClock } from "../base/clock.ts";
@@ -82,7 +82,7 @@ class World {
       onFailed: (reason) => assert.fail(reason),
       onWarning: (message) => assert.fail(message),
     });
-    const endpoint = await serve({ services, port: 0, codec, drainTimeout: "1s" });
+    const endpoint = await serve({ services, port: await freePort(), codec, drainTimeout: "1s" });
     const world = new World(dir, engine, endpoint, async () => {
       await engine.close();
       await directory.close();

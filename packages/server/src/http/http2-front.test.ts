@@ -147,10 +147,19 @@ describe("a listener that speaks HTTP/2", () => {
   }
 
   it("answers also what takes longer than a connection may be idle", async (t) => {
-    const late: HttpHandler = (_req, res) => void setTimeout(() => sendJson(res, 200, "late"), 300);
+    const reached = Promise.withResolvers<() => void>();
+    const late: HttpHandler = (_req, res) => reached.resolve(() => sendJson(res, 200, "late"));
     const other = await HttpServer.listen({ ...listenOptions(late), idleTimeoutMs: 50, http2: true });
     t.after(() => other.close());
     const stream = connect(other.url).request({ ":path": "/" });
+    const respond = await reached.promise;
+    // The server closes a newer connection as idle, so the timeout of the first one has passed too.
+    await new Promise((resolve) =>
+      connect(other.url)
+        .on("error", () => undefined)
+        .once("close", resolve),
+    );
+    respond();
     assert.equal(await text(stream), '"late"');
   });
 

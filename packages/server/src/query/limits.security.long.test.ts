@@ -1,9 +1,11 @@
 /** Limits of queries: time, rows, memory, and how many run at once. */
 
 import assert from "node:assert/strict";
+import { channel } from "node:diagnostics_channel";
 import { after, describe, it } from "node:test";
 
 import { service } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
 
 import { QueryHarness } from "./testing/query-harness.ts";
 
@@ -22,6 +24,8 @@ const limits = {
 
 const harness = await QueryHarness.start({ after }, [greeter], limits);
 await harness.call("/greeter/greet", "Ada");
+/** Queries run at a low priority. On a busy machine, a short time limit would end them before they reach another limit. */
+const untimed = await QueryHarness.start({ after }, [], { ...limits, "query.timeLimit": "1h" });
 
 /** Numbers without an end, and without anything that calls back. */
 const ENDLESS = "WITH RECURSIVE n(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n)";
@@ -36,7 +40,6 @@ describe("what would take too much", () => {
   ];
   for (const sql of TOO_LONG) {
     it(`is ended in time, and the engine serves meanwhile: ${sql.slice(0, 60)}…`, async () => {
-      const began = performance.now();
       const refused = harness.refusal(sql);
       let calls = 0;
       let isOver = false;
@@ -48,8 +51,13 @@ describe("what would take too much", () => {
       const { error, message } = await refused;
       assert.equal(error, "query-limit-exceeded", message);
       assert.match(message, /query\.timeLimit of 1500/);
-      assert.ok(calls > 5, `${calls} calls were served in ${performance.now() - began} ms`);
-      assert.deepEqual(await harness.rows("SELECT 1 AS one"), [{ one: 1 }]);
+      assert.ok(calls > 5, `${calls} calls were served`);
+      // The short time limit applies to this query too.
+      const next = await until(async () => {
+        const body = await (await harness.post({ query: "SELECT 1 AS one" })).json();
+        return body.error !== "query-limit-exceeded" && body;
+      });
+      assert.deepEqual(next.rows, [{ one: 1 }]);
     });
   }
 
@@ -57,21 +65,20 @@ describe("what would take too much", () => {
     [`${ENDLESS} SELECT x FROM n`, /query\.rowsMax of 1000/],
     [`${ENDLESS} SELECT printf('%100000d', x) AS text FROM n`, /query\.resultBytesMax/],
     ["SELECT zeroblob(900000) AS doubled", /query\.resultBytesMax/],
-    [
-      `${ENDLESS} SELECT x, zeroblob(1000000) AS b FROM n ORDER BY x DESC`,
-      /query\.(?:memoryBytesMax|timeLimit)/,
-    ],
-    [
-      `${ENDLESS} SELECT length(group_concat(printf('%1000000d', x), '')) FROM n`,
-      /query\.(?:memoryBytesMax|timeLimit)|too big/,
-    ],
+    [`${ENDLESS} SELECT x, zeroblob(1000000) AS b FROM n ORDER BY x DESC`, /query\.memoryBytesMax/],
   ];
   for (const [sql, limit] of TOO_LARGE) {
     it(`is ended with the limit's name: ${sql.slice(sql.indexOf("SELECT x") + 1).slice(0, 60)}…`, async () => {
-      const { message } = await harness.refusal(sql);
+      const { message } = await untimed.refusal(sql);
       assert.match(message, limit);
     });
   }
+
+  it("is ended when it concatenates an endless string", async () => {
+    // SQLite can stop growing the string and keep reading rows, so this query needs the time limit.
+    const sql = `${ENDLESS} SELECT length(group_concat(printf('%1000000d', x), '')) FROM n`;
+    assert.match((await harness.refusal(sql)).message, /query\.(?:memoryBytesMax|timeLimit)|too big/);
+  });
 });
 
 describe("queries of many", () => {
@@ -88,13 +95,17 @@ describe("queries of many", () => {
 it("the server ends a query when its client disconnects", async (t) => {
   const own = await QueryHarness.start(t, [], { "query.timeLimit": "1h", "query.runningMax": 1 });
   const asked = new AbortController();
+  // The server passes the query to its process in the same tick in which it starts that process.
+  const processes = channel("child_process");
+  const disconnect = (): void => void setImmediate(() => asked.abort());
+  processes.subscribe(disconnect);
+  t.after(() => processes.unsubscribe(disconnect));
   const gone = fetch(`${own.server.adminUrl}/query`, {
     method: "POST",
     headers: { "content-type": "application/json" },
     body: JSON.stringify({ query: `${ENDLESS} SELECT count(*) FROM n` }),
     signal: asked.signal,
   });
-  setTimeout(() => asked.abort(), 500);
   await assert.rejects(gone);
   // Only one runs at a time, and the first would have run for an hour.
   assert.deepEqual(await own.rows("SELECT 1 AS a"), [{ a: 1 }]);

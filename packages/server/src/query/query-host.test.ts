@@ -19,13 +19,12 @@ const task = { path: "", sql: "", parameters: [], format: "json" } as const;
 it("a process that is just being ended gets no query any more", async (t) => {
   const host = new QueryHost({ limits, runningMax: 1, waitingMax: 0, program, idleMs: IDLE_MS });
   t.after(() => host.close());
+  t.mock.timers.enable({ apis: ["setTimeout"] });
   const { signal } = new AbortController();
   for (let round = 0; round < 3; round++) {
     await host.run(task, signal, isFresh);
-    // Timers of one length run out in the order they were set: it has been told to end, and cannot have ended yet.
-    await new Promise((resolve) => {
-      setTimeout(resolve, IDLE_MS);
-    });
+    // The process is killed now, and the host has not seen its exit yet.
+    t.mock.timers.tick(IDLE_MS);
     assert.deepEqual(await host.run(task, signal, isFresh), { chunks: [], rows: 0 });
   }
 });

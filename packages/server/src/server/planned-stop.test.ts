@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import { serve, service, TerminalError, type Context, type Servable } from "@holdfast/sdk";
 import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
@@ -15,6 +14,8 @@ import { inProcess, quickRetries, SessionWorld, settle } from "../invoker/testin
 import { loadConfig } from "./config.ts";
 import { startServer } from "./server.ts";
 
+/** Interval at which a draining engine checks its attempts. */
+const DRAIN_POLL_MS = 10;
 const quiet = { log: () => {} };
 
 /** Handlers whose function "slow" waits at a gate. `ran`: the functions that have begun. */
@@ -97,15 +98,17 @@ for (const name of ["steps", "undos"] as const) {
         outlasts
           ? "go on without their server, and the next one gets the result"
           : "end before their server does",
-        async () => {
+        async (t) => {
           using directory = new TemporaryDirectory();
           const { gate, ran, handlers, services } = shop();
           const endpoint = await serve({ services, port: 0, ...quiet });
           const first = await server(directory.path, endpoint.url, outlasts ? "20ms" : "1m");
           const { invocationId } = await first.client.send(handlers[name]);
           await until(() => ran.length === 1);
+          const { mock: timers } = t.mock.method(systemClock, "after");
           const closed = first.close();
-          await (outlasts ? closed : sleep(100));
+          const drainPolls = () => timers.calls.filter((call) => call.arguments[0] === DRAIN_POLL_MS).length;
+          await (outlasts ? closed : until(() => drainPolls() > 2));
           if (!outlasts) gate.open();
           await closed;
           const second = await server(directory.path, endpoint.url, "1m");
@@ -133,11 +136,11 @@ describe("an engine that closes", () => {
         await running;
       },
     });
-    // While it drains, the engine looks at its attempts every 10 ms. Here it does so before the end of each turn.
+    // Here the draining engine checks its attempts before the end of each tick.
     let look = () => {};
     const clock = {
       ...systemClock,
-      after: (ms, wake) => (ms === 10 ? ((look = wake), () => {}) : systemClock.after(ms, wake)),
+      after: (ms, wake) => (ms === DRAIN_POLL_MS ? ((look = wake), () => {}) : systemClock.after(ms, wake)),
       soon: (run) => (look(), systemClock.soon(run)),
     };
     const options = { clock, drainMs: 60_000, settings: quickRetries(3) };

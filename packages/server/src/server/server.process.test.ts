@@ -7,7 +7,7 @@ import { test } from "node:test";
 
 import { endpointOf, type Servable } from "@holdfast/protocol";
 import { service } from "@holdfast/sdk";
-import { temporaryDirectory } from "@holdfast/testkit";
+import { temporaryDirectory, until } from "@holdfast/testkit";
 
 import { Holdfast } from "../embedded/holdfast.ts";
 import { loadConfig, type LoadedConfig } from "./config.ts";
@@ -73,7 +73,7 @@ test("what an embedded engine left in flight waits for it while a server has the
 
   const server = await startServer({ config: configOf(dir) });
   const row = () => server.engine.tables.invocations.get(invocationId);
-  while (row()?.lastFailure === undefined) await new Promise((resolve) => setTimeout(resolve, 5));
+  await until(() => row()?.lastFailure);
   assert.equal(row()?.lastFailure?.code, "deployment-unavailable");
   assert.notEqual(row()?.status, "paused");
   await server.close();

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { setTimeout } from "node:timers/promises";
 
 import { until } from "@holdfast/testkit";
 
@@ -55,7 +54,8 @@ describe("the known keys", () => {
     assert.ok(!known.lacks("objects", "b"));
   });
 
-  it("forget keys of rows that are gone when they have been given many", async () => {
+  it("forget keys of rows that are gone when they have been given many", (t) => {
+    t.mock.timers.enable({ apis: ["setTimeout"] });
     let keys: string[] = [];
     const known = new KnownKeys({ readKeys: reader(() => keys), keysBeforeRefill: 1_000 });
     for (let index = 0; index < 999; index++) known.add("objects", `old-${index}`);
@@ -63,11 +63,12 @@ describe("the known keys", () => {
     keys = ["kept"];
     // In the middle of a commit: these are not among the keys that can be read yet.
     for (let index = 0; index < 60; index++) known.add("objects", `new-${index}`);
-    await setTimeout(30);
+    t.mock.timers.runAll();
     assert.deepEqual([known.lacks("objects", "new-0"), known.lacks("objects", "old-7")], [false, false]);
     keys = ["kept", ...Array.from({ length: 60 }, (_, index) => `new-${index}`)];
     known.betweenCommits();
-    await until(() => known.lacks("objects", "old-7"));
+    t.mock.timers.runAll();
+    assert.ok(known.lacks("objects", "old-7"));
     assert.deepEqual([known.lacks("objects", "kept"), known.lacks("objects", "new-0")], [false, false]);
     known.close();
   });

@@ -3,7 +3,6 @@ import { rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { beforeEach, describe, it } from "node:test";
-import { setTimeout } from "node:timers/promises";
 
 import { PackedWrites } from "@holdfast/engine/packed-writes";
 import { TemporaryDirectory } from "@holdfast/testkit";
@@ -33,7 +32,8 @@ describe("the SQLite store", () => {
     file = join(dir, "checkpoint.db");
   });
 
-  it("has every row from the moment it is opened, whether or not it has gone through their keys yet", async () => {
+  it("has every row from the moment it is opened, whether or not it has gone through their keys yet", async (t) => {
+    t.mock.timers.enable({ apis: ["setTimeout"] });
     {
       await using store = await SqliteStore.open({ dir });
       await store.commit(bulk("old", 5_000, 10), 1);
@@ -43,10 +43,10 @@ describe("the SQLite store", () => {
       bulk(prefix, count, 1).filter(({ key }) => store.get("objects", key) === undefined).length;
     assert.deepEqual([missing("old", 5_000), missing("new", 500)], [0, 500]);
     await store.commit(bulk("new", 500, 10), 2);
-    for (let round = 0; round < 3; round++) {
+    for (let round = 0; round < 8; round++) {
       assert.deepEqual([missing("old", 5_000), missing("new", 500), missing("none", 500)], [0, 0, 500]);
       // The store reads a thousand keys every 10 ms.
-      await setTimeout(30);
+      t.mock.timers.tick(10);
     }
   });
 

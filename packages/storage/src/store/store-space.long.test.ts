@@ -7,10 +7,11 @@ import { DatabaseSync } from "node:sqlite";
 import { beforeEach, describe, it } from "node:test";
 import { setTimeout } from "node:timers/promises";
 
+import { PackedWrites } from "@holdfast/engine/packed-writes";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { SqliteStore } from "./sqlite-store.ts";
-import { BUSY_TIMEOUT_MS } from "./store-schema.ts";
+import { StoreWriter } from "./store-writer.ts";
 import { bulk, put, removal } from "./store.contract.ts";
 
 describe("the SQLite store", () => {
@@ -36,11 +37,17 @@ describe("the SQLite store", () => {
       const removed = removal(`a${part}`, 3_000);
       await store.commit(removed, part + 6);
     }
-    for (let position = 10; statSync(file).size > before / 5; position++) {
-      assert.ok(position < 1_000, `${statSync(file).size} of ${before} bytes`);
-      await store.commit([put("objects", "new", String(position))], position);
-      await setTimeout(50);
-    }
+    let position = 9;
+    await until(
+      async () => {
+        assert.ok(++position < 1_000, `${statSync(file).size} of ${before} bytes`);
+        await store.commit([put("objects", "new", String(position))], position);
+        return statSync(file).size <= before / 5;
+      },
+      "a smaller file",
+      // The store only shrinks the file in a pause between commits.
+      { pauseMs: 50 },
+    );
     assert.equal(store.scan("objects", "kept/", "kept0", 1_000).length, 500);
   });
 
@@ -100,21 +107,32 @@ describe("the SQLite store", () => {
     );
   });
 
-  it("waits for no reader that holds an older view, and empties the write-ahead log when it has gone", async () => {
+  it("empties the write-ahead log without waiting for locks, which a reader may hold", async (t) => {
+    await (await SqliteStore.open({ dir })).close();
+    const writer = new StoreWriter(file, undefined);
+    t.after(() => writer.close());
+    for (const block of PackedWrites.of(bulk("a", 8_000, 4_000)).blocks()) writer.write(block);
+    writer.commit(1);
+    const timeouts: unknown[] = [];
+    const { prepare } = DatabaseSync.prototype;
+    t.mock.method(DatabaseSync.prototype, "prepare", function (this: DatabaseSync, sql: string) {
+      if (sql === "PRAGMA wal_checkpoint(TRUNCATE)")
+        timeouts.push(prepare.call(this, "PRAGMA busy_timeout").get()?.["timeout"]);
+      return prepare.call(this, sql);
+    });
+    writer.settle();
+    assert.deepEqual(timeouts, [0]);
+  });
+
+  it("commits while a reader holds an older view, and empties the write-ahead log when it has gone", async () => {
     await using store = await SqliteStore.open({ dir });
     await store.commit(bulk("a", 1, 10), 1);
     const reader = new DatabaseSync(file, { readOnly: true });
     reader.exec("BEGIN");
     const count = (): unknown => reader.prepare("SELECT count(*) AS n FROM objects").get()?.["n"];
     assert.equal(count(), 1);
-    const took: number[] = [];
-    for (let position = 2; position <= 4; position++) {
-      const began = performance.now();
+    for (let position = 2; position <= 4; position++)
       await store.commit(bulk(String(position), 170, 100_000), position);
-      took.push(performance.now() - began);
-    }
-    // Each but the first would have waited for the reader, which waits for them.
-    assert.ok(Math.min(...took.slice(1)) < BUSY_TIMEOUT_MS, took.join());
     assert.equal(count(), 1);
     reader.close();
     await store.commit(bulk("b", 1, 10), 5);
