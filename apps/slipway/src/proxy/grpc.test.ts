@@ -254,6 +254,18 @@ describe("an application that speaks HTTP/2", () => {
     assert.equal(stream.rstCode, constants.NGHTTP2_REFUSED_STREAM);
   });
 
+  it("a call that coincides with a graceful GOAWAY of its instance uses a new connection", async () => {
+    await serve("shop-1", echo);
+    await unary();
+    for (let round = 0; round < 5; round++) {
+      // The edge reads the call and the GOAWAY in the same iteration of its event loop.
+      const ended = unary();
+      sessions.at(-1).goaway(constants.NGHTTP2_NO_ERROR, 2 ** 31 - 1);
+      assert.deepEqual((await ended).body, message("ahoy"));
+      await unary();
+    }
+  });
+
   it("calls go past an instance that is gone, and past the limit of a connection", async () => {
     const address = { host: "127.0.0.1", port: await harness.deadPort(), protocol: "h2c" };
     harness.iad.become({ deployment: "shop-1", status: "healthy", address });

@@ -22,9 +22,26 @@ const { NGHTTP2_FLAG_END_STREAM, NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM } = co
 const STREAM_MS = 1_000;
 const OVER: Outcome = { kind: "over" };
 const TOO_LATE = "Slipway: The deadline has passed.";
+const UNSENT: Outcome = {
+  kind: "failed",
+  reason: "it closed the connection",
+  isSent: false,
+  isBrokenOff: true,
+};
 
 /** Like `proxyRequest`. `arrived` is when the request came, by `performance.now()`. */
 export async function proxyHttp2(
+  exchange: Exchange,
+  target: Target,
+  pool: Http2Pool,
+  arrived: number,
+): Promise<Outcome> {
+  const outcome = await attempt(exchange, target, pool, arrived);
+  // Healthy instances retire connections with GOAWAY, so the first occurrence does not count as a failure of the instance.
+  return outcome === UNSENT ? await attempt(exchange, target, pool, arrived) : outcome;
+}
+
+async function attempt(
   exchange: Exchange,
   { address }: Target,
   pool: Http2Pool,
@@ -71,6 +88,8 @@ class Http2Exchange {
   readonly #deadline: number;
   #state: "asking" | "answering" | "closing" | "over" = "asking";
   #isGrpcAnswer = false;
+  /** Whether the request's headers were written. Until then, the visitor's body is not read. */
+  #isSent = false;
   /** Why the request was broken off. */
   #reason: string | undefined;
   #streamTimer: ReturnType<typeof setTimeout> | undefined;
@@ -99,7 +118,12 @@ class Http2Exchange {
     outgoing.once("response", (head, flags, raw: readonly string[]) => this.#onHead(head, flags, raw));
     outgoing.once("trailers", (_, __, raw: readonly string[]) => this.#onEnd(raw));
     outgoing.once("end", () => this.#onEnd()).once("close", () => this.#onEnd());
-    if (!isBodyless) this.#sendBody();
+    // Node writes the headers before this runs, unless a GOAWAY arrives first. The unread body can then go to another connection.
+    setImmediate(() => {
+      if (outgoing.closed || this.#state === "over") return;
+      this.#isSent = true;
+      if (!isBodyless) this.#sendBody();
+    });
   }
 
   readonly #onVisitorGone = (): void => {
@@ -210,10 +234,11 @@ class Http2Exchange {
 
   #onNoAnswer(): void {
     const { request, response } = this.#exchange;
-    const isRefused = this.#outgoing.rstCode === NGHTTP2_REFUSED_STREAM && hasBody(request);
+    const isRefused = this.#outgoing.rstCode === NGHTTP2_REFUSED_STREAM;
     if (this.#isLate()) answerWithHeaders(response, grpc.statusHeaders(grpc.DEADLINE_EXCEEDED, TOO_LATE));
+    else if (isRefused && !this.#isSent) return this.#giveUp(UNSENT);
     // The instance has processed nothing. The visitor still has the body, and HTTP/2 lets it send that again.
-    else if (isRefused && response instanceof Http2ServerResponse)
+    else if (isRefused && hasBody(request) && response instanceof Http2ServerResponse)
       response.stream.close(NGHTTP2_REFUSED_STREAM);
     else return this.#fail(this.#why(), this.#reason !== "silence");
     this.#leaveInstance();
@@ -239,17 +264,21 @@ class Http2Exchange {
 
   /** The visitor has got nothing. */
   #fail(reason: string, isBrokenOff: boolean): void {
-    const { response } = this.#exchange;
-    this.#leaveInstance();
-    response.off("close", this.#onVisitorGone);
-    this.#result.resolve(response.destroyed ? OVER : { kind: "failed", reason, isSent: true, isBrokenOff });
+    this.#giveUp({ kind: "failed", reason, isSent: true, isBrokenOff });
   }
 
-  #leaveInstance(): void {
+  #giveUp(outcome: Outcome): void {
+    const { response } = this.#exchange;
+    this.#leaveInstance(outcome === UNSENT);
+    response.off("close", this.#onVisitorGone);
+    this.#result.resolve(response.destroyed ? OVER : outcome);
+  }
+
+  #leaveInstance(keepsBody = false): void {
     if (this.#state === "over") return;
     this.#state = "over";
     clearTimeout(this.#streamTimer);
-    this.#exchange.request.unpipe(this.#outgoing).resume();
+    if (!keepsBody) this.#exchange.request.unpipe(this.#outgoing).resume();
     // Node learns that a request is closed just after its last frame. Servers take many needless resets for an attack.
     setImmediate(() => (this.#outgoing.closed ? this.#outgoing.destroy() : this.#cancel.abort()));
   }
