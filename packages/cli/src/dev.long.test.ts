@@ -20,6 +20,8 @@ import { commandsWith } from "./testing/command-harness.ts";
 
 const { text: printed, lines, refused } = commandsWith();
 const PORTS = ["--ingress-port", "0", "--admin-port", "0"];
+/** The port is closed during a reload. If another test took it, the services would get a new URL and a new deployment. */
+const SERVICE_PORT = ["--service-port", String(await freePort())];
 
 const SERVICES = `import { handler, service, workflow } from "@holdfast/sdk";
 import { greeting } from "./greeting.ts";
@@ -62,7 +64,7 @@ function project(): Disposable & { readonly path: string; write(name: string, te
   return { path, write, [Symbol.dispose]: () => directory[Symbol.dispose]() };
 }
 
-function start(directory: string, ...words: readonly string[]): HoldfastProcess {
+function start(directory: string, words: readonly string[] = SERVICE_PORT): HoldfastProcess {
   return new HoldfastProcess(["dev", "services.ts", ...PORTS, "--json", ...words], { directory });
 }
 
@@ -190,8 +192,7 @@ test("data and address stay from run to run, until --fresh", async () => {
   using files = project();
   let serviceUrl: string;
   {
-    // No other process gets this port between the two runs.
-    await using dev = start(files.path, "--service-port", String(await freePort()));
+    await using dev = start(files.path);
     const { ingressUrl } = await dev.event("server");
     const ready = await dev.event("ready");
     serviceUrl = ready["serviceUrl"];
@@ -202,7 +203,7 @@ test("data and address stay from run to run, until --fresh", async () => {
     await until(() => !isRunning(ready["pid"]));
   }
   {
-    await using dev = start(files.path);
+    await using dev = start(files.path, []);
     const { ingressUrl } = await dev.event("server");
     const ready = await dev.event("ready");
     assert.equal(ready["serviceUrl"], serviceUrl);
@@ -213,7 +214,7 @@ test("data and address stay from run to run, until --fresh", async () => {
     assert.equal(second.code, 11, "it is in use");
     await stopped(dev, ready, ingressUrl);
   }
-  await using dev = start(files.path, "--fresh");
+  await using dev = start(files.path, ["--fresh"]);
   const { ingressUrl } = await dev.event("server");
   const ready = await dev.event("ready");
   const attached = await fetch(`${ingressUrl}/restate/workflow/deploy/kept/attach`);
