@@ -24,6 +24,8 @@ const limits = {
 
 const harness = await QueryHarness.start({ after }, [greeter], limits);
 await harness.call("/greeter/greet", "Ada");
+// The time limit also applies to the checkpoint before a query, and the first checkpoint has to start the store's thread.
+await harness.server.engine.checkpoint();
 /** Queries run at a low priority. On a busy machine, a short time limit would end them before they reach another limit. */
 const untimed = await QueryHarness.start({ after }, [], { ...limits, "query.timeLimit": "1h" });
 
@@ -52,7 +54,8 @@ describe("what would take too much", () => {
       assert.equal(error, "query-limit-exceeded", message);
       assert.match(message, /query\.timeLimit of 1500/);
       assert.ok(calls > 5, `${calls} calls were served`);
-      // The short time limit applies to this query too.
+      // The short time limit applies to the next query and its checkpoint too.
+      await harness.server.engine.checkpoint();
       const next = await until(async () => {
         const body = await (await harness.post({ query: "SELECT 1 AS one" })).json();
         return body.error !== "query-limit-exceeded" && body;
