@@ -53,12 +53,13 @@ export class DesiredState {
     this.#generation += 1;
     // Before what is wanted: a deployment that starts between the two is then in both, and not in neither.
     const forClusters = regions.some(({ takes }) => takes === "images")
-      ? { releasing: await this.#releasing(), live: await this.#live() }
+      ? { releasing: await this.#releasing() }
       : {};
+    const live = await this.#live();
     const wanted = await this.#wanted();
     for (const region of regions) {
       const instances = wanted.filter(({ where }) => where.includes(region.name)).map(({ spec }) => spec);
-      region.apply({ generation: this.#generation, instances, ...forClusters });
+      region.apply({ generation: this.#generation, instances, live, ...forClusters });
     }
     const routes = await this.#routes(wanted.map(({ spec }) => spec));
     for (const host of this.#told) if (!routes.has(host)) routes.set(host, { deployment: undefined });

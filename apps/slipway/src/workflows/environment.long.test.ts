@@ -125,6 +125,19 @@ describe("an environment", () => {
     );
   });
 
+  for (const keepsFiles of [true, false]) {
+    it(`stops a warm version with the live one only if that keeps files (${keepsFiles})`, async () => {
+      await using world = await World.open();
+      world.machine.builder.settings = { keepWarmMs: 60_000 };
+      const [region] = world.machine.regions;
+      const first = await world.deploy();
+      const second = await world.deploy();
+      if (keepsFiles) region.keeping.add(second);
+      await world.environments.stop((await world.production()).id, "ada");
+      assert.deepEqual(region.running, keepsFiles ? [] : [first]);
+    });
+  }
+
   it("says that visitors wait while a version that keeps files is replaced", async () => {
     await using world = await World.open();
     const { region, first, second } = await beginReplacing(world);

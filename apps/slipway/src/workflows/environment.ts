@@ -1,6 +1,12 @@
 import { CancelledError, object, TerminalError, type Duration, type ObjectContext } from "@holdfast/sdk";
 
-import { activate, interrupted, type Activation, type ActivationRequest } from "../database/activate.ts";
+import {
+  activate,
+  interrupted,
+  stopUnvisited,
+  type Activation,
+  type ActivationRequest,
+} from "../database/activate.ts";
 import { nameOfEnvironment, recordDeed } from "../database/audit.ts";
 import { findRequest, overruleEarlier, requestsToStart } from "../database/requests.ts";
 import { allowWake, transition } from "../database/transition.ts";
@@ -72,7 +78,7 @@ export function defineEnvironment(machine: Machine) {
       const live = await ctx.run("close", () => closeEnvironment(machine, ctx.key, by));
       if (live === null) return;
       await lastRequests(ctx, machine, live, DRAIN_BEFORE_STOP);
-      await ctx.run("stop", () => stopReady(machine, live));
+      await ctx.run("stop", () => stopLive(machine, ctx.key, live));
     },
 
     /** Ends a preview, and deletes everything of it. What is deployed into it meanwhile stays. */
@@ -289,6 +295,23 @@ async function closeEnvironment(
   });
   await desired.apply();
   return live?.status === "ready" ? live.id : null;
+}
+
+/** If the live version keeps files, the earlier ones stop too. A version that starts beside them would not get the files. */
+async function stopLive(machine: Machine, environment: string, live: string): Promise<void> {
+  const { database, regions, clock } = machine;
+  if (await hasToEndFirst(regions, { live, environment }, await storedPlan(machine, live))) {
+    const earlier = await database.read
+      .selectFrom("deployment")
+      .select("id")
+      .where("environmentId", "=", environment)
+      .where("status", "=", "ready")
+      .where("liveAt", "is not", null)
+      .execute();
+    for (const { id } of earlier)
+      await database.change((change) => stopUnvisited(change, environment, id, clock.now()));
+  }
+  await stopReady(machine, live);
 }
 
 async function stopReady({ database, desired, clock }: Machine, deployment: string): Promise<void> {

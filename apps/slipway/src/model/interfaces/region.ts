@@ -64,7 +64,7 @@ export interface DesiredInstances {
   readonly releasing?: readonly string[];
   /**
    * By environment id: the live deployment, if it runs or has stopped only for its successor. A region that scales instances starts
-   * the environment's next version at the size of this one.
+   * the environment's next version at the size of this one. A region on this machine passes on its files.
    */
   readonly live?: Readonly<Record<string, string>>;
 }

@@ -248,9 +248,10 @@ describe("files that an application creates where it runs", () => {
       ["write", "v2", "v1"],
     ]) {
       it(`reach ${next} from a version that started beside the first one (${order.join(", ")})`, async (t) => {
-        const { start, stop, app, has } = open(t);
+        const { start, stop, app, has, folders } = open(t);
         await start("v1");
         await start("v2");
+        folders.noteLive("v2");
         for (const step of order)
           await (step === "write" ? write(app("v2"), { "orders.db": "customers" }) : stop(step));
         await start(next);
@@ -258,6 +259,39 @@ describe("files that an application creates where it runs", () => {
       });
     }
   }
+
+  it("return to their version when it starts again beside a warm one", async (t) => {
+    const { start, stop, app, has, folders } = open(t);
+    await start("v1");
+    await start("v2");
+    folders.noteLive("v2");
+    write(app("v2"), { "orders.db": "customers" });
+    await stop("v2");
+    await start("v2");
+    assert.equal(has("v2", "orders.db"), "customers");
+  });
+
+  it("are not those of a version that failed beside a live one without files", async (t) => {
+    const { start, stop, app, folders } = open(t);
+    await start("v1");
+    folders.noteLive("v1");
+    await start("v2");
+    write(app("v2"), { "orders.db": "half" });
+    assert.equal(await folders.keepsFiles("v1"), false, "v1 need not end for the files of v2");
+    await stop("v2");
+    assert.equal(await folders.keepsFiles("v1"), false);
+    await stop("v1");
+    await start("v3");
+    assert.equal(existsSync(join(app("v3"), "orders.db")), false);
+  });
+
+  it("are found in a warm version", async (t) => {
+    const { start, app, folders } = open(t);
+    await start("v1");
+    write(app("v1"), { "orders.db": "customers" });
+    await start("v2");
+    assert.equal(await folders.keepsFiles("v2"), true);
+  });
 
   it("go back in a rollback if they are newer than what the earlier version wrote after it was replaced", async (t) => {
     const { start, stop, app, has } = open(t);

@@ -46,6 +46,8 @@ export class AppFolders {
   readonly #work = new Map<string, Promise<unknown>>();
   /** Regions that have not said yet which instances of an earlier Slipway go on. */
   readonly #unsorted: Set<string>;
+  /** The deployments that have been live since this process started, until their folders are deleted. */
+  readonly #wereLive = new Set<string>();
   readonly #sorted = Promise.withResolvers<void>();
   /** Resolves when all regions have said it. Before, an instance that is no longer wanted may use files that a new one needs. */
   readonly whenSorted: Promise<void> = this.#sorted.promise;
@@ -66,6 +68,10 @@ export class AppFolders {
     if (this.#unsorted.size > 0) return;
     this.#sorted.resolve();
     void this.#emptyTrash(); // It handles its errors.
+  }
+
+  noteLive(deployment: string): void {
+    this.#wereLive.add(deployment);
   }
 
   /** Unpacks the artifact of a deployment, so that its first instance starts at once. */
@@ -92,11 +98,12 @@ export class AppFolders {
       await mkdir(environment.data, PRIVATE);
       const others = (await this.#versionsOf(files)).filter((other) => other.deployment !== deployment);
       const users = await Promise.all(others.map((other) => other.instances()));
-      // An instance of another version keeps the files until it ends. One of the same version has brought them.
-      if (users.flat().length === 0 && !(await this.#hasCompany(version, instance))) {
-        for (const other of others) await this.#putAway(other);
-        await environment.moveInto(version);
-      }
+      // An instance of the same version has brought the files.
+      if (await this.#hasCompany(version, instance)) return folder;
+      const isAlone = users.flat().length === 0;
+      if (isAlone) for (const other of others) await this.#putAway(other, true);
+      // Beside another version, it gets only its own files. Without them, it would overwrite them when it stops.
+      if (isAlone || environment.owner === deployment) await environment.moveInto(version);
       return folder;
     });
   }
@@ -157,8 +164,12 @@ export class AppFolders {
   async keepsFiles(deployment: string, environment?: string): Promise<boolean> {
     const files = this.filesOf(deployment) ?? environment;
     if (files === undefined) return false;
-    if (await new EnvironmentFiles(this.#files, files).hasAny()) return true;
-    return (await this.filesInFolder(deployment, files)).length > 0;
+    const kept = new EnvironmentFiles(this.#files, files);
+    if (await kept.hasAny()) return true;
+    // The owner can be an earlier version that still runs.
+    for (const each of new Set([deployment, kept.owner ?? deployment]))
+      if ((await this.filesInFolder(each, files)).length > 0) return true;
+    return false;
   }
 
   /**
@@ -241,15 +252,17 @@ export class AppFolders {
     }
   }
 
-  async #putAway(version: VersionFolder): Promise<void> {
+  /** `isIdle`: no program of the environment has been started. */
+  async #putAway(version: VersionFolder, isIdle = false): Promise<void> {
     const files = version.read()?.files;
-    if (files !== undefined) {
-      // An owner that has no files must not displace those of the version that replaced it.
-      const isInUse = async (deployment: string): Promise<boolean> =>
-        (await this.#versionOf(deployment).instances()).length > 0 &&
-        (await this.filesInFolder(deployment)).length > 0;
-      await new EnvironmentFiles(this.#files, files).moveOutOf(version, isInUse);
-    }
+    // An owner without files yields to a version that has had traffic, but not to one that failed beside it.
+    const yields = isIdle || this.#wereLive.has(version.deployment);
+    const keepsOwnership = async (owner: string): Promise<boolean> =>
+      (await this.#versionOf(owner).instances()).length > 0 &&
+      (!yields || (await this.filesInFolder(owner)).length > 0);
+    if (files !== undefined)
+      await new EnvironmentFiles(this.#files, files).moveOutOf(version, keepsOwnership);
+    this.#wereLive.delete(version.deployment);
     await mkdir(this.#trash, PRIVATE);
     const path = join(this.#trash, randomUUID());
     await rename(version.path, path).catch(() => undefined); // It was never made.

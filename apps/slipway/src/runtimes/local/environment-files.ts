@@ -64,11 +64,14 @@ export class EnvironmentFiles {
     for (const { name } of moving) await moveOver(join(this.#app, name), join(version.app, name));
   }
 
-  /** Moves what a version has created out of its folder, which no instance uses. `isInUse`: a deployment runs and has files of its own. */
-  async moveOutOf(version: VersionFolder, isInUse: (deployment: string) => Promise<boolean>): Promise<void> {
+  /** Moves what a version has created out of its folder, which no instance uses. If the owner `keepsOwnership`, they are set aside. */
+  async moveOutOf(
+    version: VersionFolder,
+    keepsOwnership: (owner: string) => Promise<boolean>,
+  ): Promise<void> {
     const created = await createdBy(version);
     if (created.length === 0) return;
-    const place = await this.#placeFor(version, created, isInUse);
+    const place = await this.#placeFor(version, created, keepsOwnership);
     let isSomethingLeft = false;
     for (const path of created) {
       try {
@@ -86,11 +89,11 @@ export class EnvironmentFiles {
   async #placeFor(
     version: VersionFolder,
     created: readonly string[],
-    isInUse: (deployment: string) => Promise<boolean>,
+    keepsOwnership: (owner: string) => Promise<boolean>,
   ): Promise<string> {
     const owner = this.owner;
     if (owner === version.deployment) return this.#app;
-    if (owner !== undefined && (await isInUse(owner))) return this.#aside(version.deployment);
+    if (owner !== undefined && (await keepsOwnership(owner))) return this.#aside(version.deployment);
     if (await hasFile(this.#app)) {
       // Two versions ran at the same time. The one that wrote last is the one that visitors used last.
       const own = created.map((path) => join(version.app, path));

@@ -156,18 +156,18 @@ function codeOf({ name, code, message }: NodeJS.ErrnoException): string {
   return code ?? message;
 }
 
-/** The status, or the code of the error. With `isGrpcIgnored`, a response in gRPC counts as 415. */
+/** The status, or the code of the error. With `mapsGrpcTo415`, a gRPC response counts as 415. */
 function get(
   address: Address,
   path: string,
   hostHeader: string,
-  isGrpcIgnored = false,
+  mapsGrpcTo415 = false,
 ): Promise<number | string> {
   const { host, port, protocol } = address;
   if (protocol === "h2c")
     return getWithHttp2(questionTo(address, hostHeader), path).then(
       // Some gRPC servers respond to every request with 200, and report the error in a header.
-      ({ status, headers }) => (isGrpcIgnored && "grpc-status" in headers ? STATUS_UNSUPPORTED_TYPE : status),
+      ({ status, headers }) => (mapsGrpcTo415 && "grpc-status" in headers ? STATUS_UNSUPPORTED_TYPE : status),
       codeOf,
     );
   return new Promise((resolve) => {

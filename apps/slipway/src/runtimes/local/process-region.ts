@@ -66,10 +66,11 @@ export class ProcessRegion implements Region {
     this.#sorted.promise.catch(() => undefined); // Callers that wait for it get the error.
   }
 
-  apply({ generation, instances }: DesiredInstances): void {
+  apply({ generation, instances, live = {} }: DesiredInstances): void {
     if (generation <= this.#generation || this.#isClosed) return;
     const isFirst = this.#generation === -1;
     this.#generation = generation;
+    for (const deployment of Object.values(live)) this.#options.folders.noteLive(deployment);
     const wanted = new Map(instances.flatMap((spec) => this.#instancesOf(spec)));
     for (const [key, instance] of this.#running) {
       const spec = wanted.get(key)?.spec;
