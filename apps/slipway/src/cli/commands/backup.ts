@@ -39,8 +39,9 @@ export function addBackup(program: Command, run: Runner): void {
 async function backUp(context: CommandContext, given: string): Promise<ExitCode> {
   const file = newFile(context, given);
   const manifest = await explained("backup_failed", "No backup was made", async () => {
-    const { writeBackupFile } = await import("@holdfast/server");
     await using backup = await openBackup(context);
+    // The server package is large, so it is loaded only when there is a backup to write.
+    const { writeBackupFile } = await import("@holdfast/server");
     const partial = `${file}.partial`;
     using _ = removedAtSignal(partial);
     const checked = Promise.withResolvers<Manifest>();
