@@ -30,10 +30,15 @@ test("a rollback is suggested first if blocked keys keep a hotfix unproven", asy
 
 for (const count of [1, 6]) {
   test(`neither a move nor a retry is suggested for incompatible calls after a rollback (${count})`, async (t) => {
-    const { send, release, rollBack, incident } = await start(t);
+    const { harness, send, release, rollBack, incident } = await start(t);
     await release("broken", stalls, "scan");
     await send(count);
     await rollBack();
+    assert.doesNotMatch(
+      (await harness.after(0)).open[0].outlook,
+      /has not moved/,
+      "it may still be moving them",
+    );
     const { kinds, actions, outlook } = await incident();
     assert.deepEqual(new Set(kinds), new Set(["open"]));
     assert.equal(actions.at(-1).command, "holdfast services rollback plain --to release-1 --dry-run");

@@ -221,8 +221,8 @@ export type PastRollback = {
   readonly to: string;
   /** The deployments of the releases that this rollback left. */
   readonly deployments: ReadonlySet<string>;
-  /** False after an activation, which moves no invocation. */
-  readonly hasMovedCalls: boolean;
+  /** When it began to move invocations, epoch ms. Undefined after an activation, which moves none. */
+  readonly movedAt: number | undefined;
   /** A dry run of the same rollback. It lists the incompatible calls, and those that can be restarted. */
   readonly review: (label: string) => IncidentAction;
 };
@@ -242,7 +242,7 @@ export function pastRollbackOf(engine: Engine, { service, handler }: Handler): P
   return {
     to: current.info.name,
     deployments: new Set(left.map(({ info }) => info.deployment)),
-    hasMovedCalls: changes.at(-1)?.cause === "rollback",
+    movedAt: changes.at(-1)?.cause === "rollback" ? changes.at(-1)?.at : undefined,
     review: (label) => dryRunAction(label, service, current),
   };
 }

@@ -9,6 +9,7 @@ import {
   type IncidentSeverity,
 } from "@holdfast/protocol";
 
+import { isRollingBack } from "../admin/versions/roll-backs.ts";
 import {
   bulkAction,
   describeAction,
@@ -295,9 +296,15 @@ type Stranded = {
 };
 
 /** The calls that a rollback could not move. A move to its target would fail again, and a retry would run the broken code. */
-function strandedOf({ engine }: Survey, handler: Handler, calls: readonly Stopped[]): Stranded | undefined {
+function strandedOf(
+  { engine, now }: Survey,
+  handler: Handler,
+  calls: readonly Stopped[],
+): Stranded | undefined {
   const past = pastRollbackOf(engine, handler);
-  if (past?.hasMovedCalls !== true) return undefined;
+  // The calls may have been read before the rollback moved them.
+  if (past?.movedAt === undefined || now - past.movedAt < LASTING_MS || isRollingBack(engine.tables))
+    return undefined;
   const others = calls.filter(({ deployment }) => !past.deployments.has(deployment));
   if (others.length === calls.length) return undefined;
   const count = counted(calls.length - others.length, "call");

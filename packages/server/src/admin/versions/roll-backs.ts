@@ -126,6 +126,11 @@ export async function judgeBack(
   return tally.result();
 }
 
+/** True while a rollback of any service is still moving invocations. */
+export function isRollingBack(tables: Tables): boolean {
+  return documentsUnder(tables, ORDERS, 1).length > 0;
+}
+
 /** False once new calls go elsewhere, or other code was registered at the target's address. */
 function isInForce(tables: Tables, { to, newestReleases }: Order, service: string): boolean {
   const release = releaseOn(releaseHistory(tables, service), to)?.number ?? 0;
