@@ -297,10 +297,10 @@ async function closeEnvironment(
   return live?.status === "ready" ? live.id : null;
 }
 
-/** If the live version keeps files, the earlier ones stop too. A version that starts beside them would not get the files. */
+/** If the environment has files, the earlier versions stop too. A version that starts beside them would not get the files. */
 async function stopLive(machine: Machine, environment: string, live: string): Promise<void> {
   const { database, regions, clock } = machine;
-  if (await hasToEndFirst(regions, { live, environment }, await storedPlan(machine, live))) {
+  if (await hasToEndFirst(regions, { live, environment }, undefined)) {
     const earlier = await database.read
       .selectFrom("deployment")
       .select("id")

@@ -261,10 +261,11 @@ describe("files that an application creates where it runs", () => {
   }
 
   it("return to their version when it starts again beside a warm one", async (t) => {
-    const { start, stop, app, has, folders } = open(t);
+    const { start, stop, app, has, directory } = open(t);
     await start("v1");
     await start("v2");
-    folders.noteLive("v2");
+    // An earlier Slipway process made the switch.
+    new AppFolders({ directory, regions: ["fra"] }).noteLive("v2");
     write(app("v2"), { "orders.db": "customers" });
     await stop("v2");
     await start("v2");
@@ -273,8 +274,10 @@ describe("files that an application creates where it runs", () => {
 
   it("are not those of a version that failed beside a live one without files", async (t) => {
     const { start, stop, app, folders } = open(t);
+    await start("v0");
     await start("v1");
     folders.noteLive("v1");
+    await stop("v0");
     await start("v2");
     write(app("v2"), { "orders.db": "half" });
     assert.equal(await folders.keepsFiles("v1"), false, "v1 need not end for the files of v2");
@@ -294,9 +297,10 @@ describe("files that an application creates where it runs", () => {
   });
 
   it("go back in a rollback if they are newer than what the earlier version wrote after it was replaced", async (t) => {
-    const { start, stop, app, has } = open(t);
+    const { start, stop, app, has, folders } = open(t);
     await start("v1");
     await start("v2");
+    folders.noteLive("v2");
     write(app("v1"), { "orders.db": "late" });
     utimesSync(join(app("v1"), "orders.db"), 1, 1);
     await stop("v1");

@@ -46,8 +46,6 @@ export class AppFolders {
   readonly #work = new Map<string, Promise<unknown>>();
   /** Regions that have not said yet which instances of an earlier Slipway go on. */
   readonly #unsorted: Set<string>;
-  /** The deployments that have been live since this process started, until their folders are deleted. */
-  readonly #wereLive = new Set<string>();
   readonly #sorted = Promise.withResolvers<void>();
   /** Resolves when all regions have said it. Before, an instance that is no longer wanted may use files that a new one needs. */
   readonly whenSorted: Promise<void> = this.#sorted.promise;
@@ -71,7 +69,7 @@ export class AppFolders {
   }
 
   noteLive(deployment: string): void {
-    this.#wereLive.add(deployment);
+    this.#versionOf(deployment).markLive();
   }
 
   /** Unpacks the artifact of a deployment, so that its first instance starts at once. */
@@ -166,8 +164,11 @@ export class AppFolders {
     if (files === undefined) return false;
     const kept = new EnvironmentFiles(this.#files, files);
     if (await kept.hasAny()) return true;
-    // The owner can be an earlier version that still runs.
-    for (const each of new Set([deployment, kept.owner ?? deployment]))
+    // An earlier version that is kept warm can have the files.
+    const earlier = (await this.#versionsOf(files)).filter(
+      (each) => each.hasBeenLive || each.deployment === kept.owner,
+    );
+    for (const each of new Set([deployment, ...earlier.map((version) => version.deployment)]))
       if ((await this.filesInFolder(each, files)).length > 0) return true;
     return false;
   }
@@ -252,17 +253,15 @@ export class AppFolders {
     }
   }
 
-  /** `isIdle`: no program of the environment has been started. */
+  /** `isIdle`: no version of the environment is running. */
   async #putAway(version: VersionFolder, isIdle = false): Promise<void> {
     const files = version.read()?.files;
-    // An owner without files yields to a version that has had traffic, but not to one that failed beside it.
-    const yields = isIdle || this.#wereLive.has(version.deployment);
+    // A version that failed beside the live one never becomes the owner. Any other one does, unless the owner is using files.
     const keepsOwnership = async (owner: string): Promise<boolean> =>
-      (await this.#versionOf(owner).instances()).length > 0 &&
-      (!yields || (await this.filesInFolder(owner)).length > 0);
+      (!isIdle && !version.hasBeenLive) ||
+      ((await this.#versionOf(owner).instances()).length > 0 && (await this.filesInFolder(owner)).length > 0);
     if (files !== undefined)
       await new EnvironmentFiles(this.#files, files).moveOutOf(version, keepsOwnership);
-    this.#wereLive.delete(version.deployment);
     await mkdir(this.#trash, PRIVATE);
     const path = join(this.#trash, randomUUID());
     await rename(version.path, path).catch(() => undefined); // It was never made.

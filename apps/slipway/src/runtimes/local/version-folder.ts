@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { open, rename } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -7,6 +7,7 @@ import { type Contents, entriesOf } from "./created-files.ts";
 const PRIVATE_MODE = 0o600;
 const CONTENTS = "contents.json";
 const APP = "app";
+const LIVE_MARK = "has-been-live";
 
 /** What is known about the unpacked artifact of a deployment. */
 export interface Unpacked {
@@ -39,6 +40,19 @@ export class VersionFolder {
 
   write({ files, contents }: Unpacked): Promise<void> {
     return replaceFile(join(this.path, CONTENTS), JSON.stringify({ files, contents: [...contents] }));
+  }
+
+  get hasBeenLive(): boolean {
+    return existsSync(join(this.path, LIVE_MARK));
+  }
+
+  /** Synchronous, so that the mark exists before the version can be stopped. */
+  markLive(): void {
+    try {
+      if (!this.hasBeenLive) writeFileSync(join(this.path, LIVE_MARK), "", { mode: PRIVATE_MODE });
+    } catch {
+      // The folder does not exist yet, or the disk is full. The next desired state repeats the call.
+    }
   }
 
   /** The instances that use it. An instance that has crashed with Slipway does until it is known to have ended. */
