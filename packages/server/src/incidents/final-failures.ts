@@ -4,6 +4,7 @@ import { failureGroupOf, failureSeen, type Tables } from "@holdfast/engine";
 import {
   HOUR,
   counted,
+  isUndoName,
   sentenceTime,
   type HistorySeries,
   type IncidentAction,
@@ -155,6 +156,7 @@ async function readFailures(survey: Survey, of: Handler, surge: Surge) {
       // A calling invocation would wait instead of failing. It may have a fallback, or hold a key or a slot that other calls need.
       forbidsPause: isLostInPause(row) || row.source.kind === "invocation",
       isKilled: wasKilledByPolicy(tables, row),
+      hadFailingUndo: row.events.some(({ relatedCommandName }) => isUndoName(relatedCommandName)),
     });
   }
   return cancelled > read.length && read.length < FAILED_MIN ? undefined : read;
@@ -183,7 +185,7 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
   const first = Math.min(survey.now, ...usual.map(({ at }) => at));
   const began = read.length > 0 && read.length < ROWS ? first : surge.at;
   const deployments = usual.map(({ deployment }) => deployment);
-  const isAfterUndo = mayBeDelayed(survey, of, surge.failed);
+  const isAfterUndo = mayBeDelayed(survey, of, read);
   // The time at which delayed failures end is no evidence against a release, and the rate during their delay was too low.
   const { words, rollBack, blamed } = await beginningOf(survey, of, isAfterUndo ? [] : deployments, began);
   // An interval of the history can mix the calls of two releases, so the counts of the releases are more exact.
@@ -229,16 +231,19 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
       ...(after?.remedies ?? remedies),
       openAction("List the failures", failures, "invocations", "failures", nameOf(of)),
     ],
-    state: { isFinal: true, ...(isAfterUndo && { isAfterUndo }) },
+    state: { isFinal: true },
   };
   return { finding, where: newest?.where ?? "" };
 }
 
-/** True if so many undo steps were stuck that their calls can be most of these failures. */
-function mayBeDelayed({ known }: Survey, of: Handler, failed: number): boolean {
-  const earlier = known.get(failingIdentity(of))?.finding;
-  if (earlier?.state?.isAfterUndo === true && failed <= 2 * earlier.calls) return true;
-  return (known.get(stuckUndoIdentity(of))?.callsMax ?? 0) >= failed / 2;
+/** True if failing undo steps have delayed a third of these failures. The store lists a call only a few seconds after it ends. */
+function mayBeDelayed(
+  { known }: Survey,
+  of: Handler,
+  read: ReadonlyArray<{ readonly hadFailingUndo: boolean }>,
+): boolean {
+  if (read.length === 0) return known.has(stuckUndoIdentity(of));
+  return read.filter((one) => one.hadFailingUndo).length >= read.length / 3;
 }
 
 /** `title` and `advice` continue the finding's title and outlook. */

@@ -30,8 +30,6 @@ export type DetectorState = {
   readonly missed?: readonly MissedRange[];
   /** The finding is about completed invocations only. */
   readonly isFinal?: true;
-  /** Its failures began to count while undo steps of the handler were stuck. */
-  readonly isAfterUndo?: true;
 };
 
 /** A reason to alert again if it appears in an incident that was already announced. */
@@ -60,11 +58,10 @@ export type Finding = Omit<
   readonly state?: DetectorState;
 };
 
-/** An incident that is not closed yet, with its most recent finding. `callsMax`: its calls when it was at its worst. */
+/** An incident that is not closed yet, with its most recent finding. */
 export type Known = {
   readonly since: number;
   readonly finding: Finding;
-  readonly callsMax: number;
   readonly acknowledgedAt?: number;
 };
 

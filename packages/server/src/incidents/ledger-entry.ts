@@ -64,7 +64,6 @@ const state = object<DetectorState>({
     ),
   ),
   isFinal: flag,
-  isAfterUndo: flag,
 });
 
 const finding = object<StoredFinding>({

@@ -96,7 +96,6 @@ export class Ledger {
           {
             since,
             finding: this.#found.get(identity) ?? { ...worst, callIds },
-            callsMax: worst.calls,
             ...acknowledged,
           },
         ];

@@ -40,7 +40,7 @@ test("the incident of a paused handler names the target of a rollback", async (t
   await harness.setRule("handler:plain/*", { concurrency: 0 });
   await rollBack();
   const { outlook, actions } = await incident();
-  assert.match(outlook, /New calls now go to release-1, on which no call has failed yet/);
+  assert.match(outlook, /New calls now go to release-1$/);
   assert.equal(actions.length, 1);
   assert.equal(harness.past.engine.meters.count("ready"), 6);
 });
@@ -121,4 +121,21 @@ test("a move is suggested for a few calls that are left on a broken release", as
   await release("hotfix");
   await send(5);
   assert.deepEqual((await incident()).kinds, ["open", "move", "retry"]);
+});
+
+test("undo steps that are still stuck do not excuse a release whose calls fail permanently", async (t) => {
+  const { harness, send, release, incident } = await start(t);
+  const go = handler({ retry }, async (ctx) => {
+    await ctx.run("route", succeed, { undo: () => Promise.reject(stalls) });
+    throw new TerminalError("sold out");
+  });
+  await harness.release("stuck", [service("plain", { go })]);
+  await send(3);
+  await harness.after(5);
+  await release("broken", rejects);
+  await send(6);
+  await incident();
+  const { impact, actions } = (await harness.after(2)).open.find(({ kind }) => kind === "failing");
+  assert.doesNotMatch(impact, /overstated/);
+  assert.equal(actions[0].kind, "roll-back");
 });

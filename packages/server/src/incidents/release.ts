@@ -105,7 +105,7 @@ function countsFrom(
   };
 }
 
-/** The name of the release that receives new calls, if it has done so only since `since`, and the handler has not failed on it. */
+/** The name of the release that receives new calls, if it has done so only since `since`, and no call has failed in that time. */
 export function laterReleaseOf(engine: Engine, of: Handler, since: number): string | undefined {
   const history = releasesOf(engine, of.service);
   const isLater = (history?.changes.at(-1)?.at ?? 0) > since;

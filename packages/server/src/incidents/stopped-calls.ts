@@ -174,8 +174,7 @@ async function manyFail(
   const moves = stranded === undefined ? movesToCurrent(survey, handler, calls, unread) : undefined;
   const later = isPaused(engine.tables, handler) ? laterReleaseOf(engine, handler, since) : undefined;
   const outlook =
-    outlookOf(survey, handler, calls) +
-    (later === undefined ? "" : `. New calls now go to ${later}, on which no call has failed yet`);
+    outlookOf(survey, handler, calls) + (later === undefined ? "" : `. New calls now go to ${later}`);
   return {
     identity: failingIdentity(handler),
     kind: "failing",
@@ -212,7 +211,12 @@ function movesToCurrent(
   unread: number,
 ): Moves | undefined {
   const { engine } = survey;
-  if (!areOnEarlierCode(survey, handler, calls) || !isSafeToMove(engine, handler.service, handler.handler))
+  const hasHandler = engine.tables.service(handler.service)?.handlers.has(handler.handler) === true;
+  if (
+    !hasHandler ||
+    !areOnEarlierCode(survey, handler, calls) ||
+    !isSafeToMove(engine, handler.service, handler.handler)
+  )
     return undefined;
   return movesOf(calls, (some) => selectionOf(handler, some, unread), moveCautionOf(engine, handler));
 }

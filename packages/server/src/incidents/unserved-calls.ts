@@ -139,13 +139,13 @@ function afterRollback(
   if (rollback === undefined || row === undefined || row.createdAt > rollback.at || row.commandCount > 1)
     return undefined;
   const { from, to } = rollback;
-  if ((row.deployment ?? to.deployment) !== to.deployment || row.createdAt < from.stored.registeredAt)
+  if ((row.deployment ?? to.deployment) !== to.deployment || row.createdAt < Date.parse(to.registeredAt))
     return undefined;
   return {
     title: `Calls to ${nameOf(group)} cannot run on ${to.name}, after the rollback from ${from.info.name}`,
     outlook: outlookOf(
       firstStart,
-      `${FAILING_OUTLOOK}. They were sent while ${from.info.name} was current, so register a fixed release that accepts them`,
+      `${FAILING_OUTLOOK}. They were sent before the rollback, so register a fixed release that accepts them`,
     ),
   };
 }
