@@ -41,3 +41,13 @@ test("list yields the invocations that match a filter, and rejects an invalid fi
   assert.deepEqual(await listed({ service: "other" }), []);
   await assert.rejects(listed({ status: ["asleep"] }), { code: "request-invalid" });
 });
+
+test("list omits an invocation that stops matching during the iteration", async (t) => {
+  const { engine, ids } = await open(t);
+  const statuses = [];
+  for await (const { status } of engine.list({ status: ["backing-off", "suspended", "running"] })) {
+    if (statuses.push(status) === 1)
+      for (const id of ids.slice(1)) await engine.engine.propose({ kind: "kill", id });
+  }
+  assert.equal(statuses.length, 1, statuses.join());
+});

@@ -2,7 +2,7 @@
 
 import type { InvocationFilter, InvocationSummary } from "@holdfast/protocol";
 
-import { eachMatch, readFilter } from "../admin/invocations/invocation-search.ts";
+import { eachMatch, matchingRow, readFilter } from "../admin/invocations/invocation-search.ts";
 import { summaryOf } from "../admin/invocations/invocation-view.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 
@@ -19,10 +19,11 @@ export async function* listInvocations(
   engine: EngineAccess,
   filter: InvocationFilter,
 ): AsyncGenerator<InvocationSummary, void, undefined> {
-  for await (const matches of eachMatch(engine, readFilter(filter, ""))) {
+  const wanted = readFilter(filter, "");
+  for await (const matches of eachMatch(engine, wanted)) {
     for (const { id } of matches) {
-      await engine.pause();
-      const summary = describeInvocation(engine, id);
+      // The caller may have changed it since the search.
+      const summary = (await matchingRow(engine, wanted, id)) && describeInvocation(engine, id);
       if (summary !== undefined) yield summary;
     }
   }
