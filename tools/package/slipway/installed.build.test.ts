@@ -1,6 +1,6 @@
 /** Slipway as its users get it: installed from its tarball in an empty folder, on the oldest Node that its launcher supports. */
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { get } from "node:http";
 import { delimiter, join } from "node:path";
 import { text } from "node:stream/consumers";
@@ -36,6 +36,7 @@ describe("Slipway from its tarball", { timeout: TIMEOUT_MS, skip: process.platfo
     readdirSync(folder, { recursive: true, encoding: "utf8" }).map(
       (path) => `${path} ${statSync(join(folder, path)).mtimeMs}`,
     );
+  const global = work.file("global");
   let asInstalled: string[];
 
   before(async () => {
@@ -46,6 +47,10 @@ describe("Slipway from its tarball", { timeout: TIMEOUT_MS, skip: process.platfo
     assert.match(await runProgram("node", ["--version"], options), /^v20\./);
     await runProgram("npm", [...NPM_INSTALL, tarball], { directory: folder, environment: shell });
     asInstalled = installedFiles();
+    await runProgram("npm", [...NPM_INSTALL, "--global", "--prefix", global, tarball], {
+      directory: home,
+      environment: shell,
+    });
   });
 
   it("deploys the sample with `npx slipway`, and serves it, the dashboard, a static site and commands", async (t) => {
@@ -76,7 +81,6 @@ describe("Slipway from its tarball", { timeout: TIMEOUT_MS, skip: process.platfo
   });
 
   it("can load every module that it imports on demand", async () => {
-    const directory = join(folder, "node_modules/slipway/src");
     const script = String.raw`
       import { readdirSync, readFileSync } from "node:fs";
       import { dirname, join } from "node:path";
@@ -85,11 +89,16 @@ describe("Slipway from its tarball", { timeout: TIMEOUT_MS, skip: process.platfo
           await import(name.startsWith(".") ? "./" + join(dirname(file), name) : name);
           console.log(name);
         }`;
-    const loaded = await runProgram(process.execPath, ["--input-type=module", "--eval", script], {
-      directory,
-    });
-    assert.match(loaded, /kubernetes-region\.js/);
-    assert.match(loaded, /acme-client/);
+    for (const prefix of [folder, join(global, "lib")]) {
+      const directory = join(prefix, "node_modules/slipway/src");
+      const loaded = await runProgram(
+        process.execPath,
+        ["--input-type=module", "--eval", `${script}; await import("mysql2");`],
+        { directory },
+      );
+      assert.match(loaded, /kubernetes-region\.js/);
+      assert.match(loaded, /acme-client/);
+    }
   });
 
   it("names the command that works in the user's shell", async () => {
@@ -99,10 +108,7 @@ describe("Slipway from its tarball", { timeout: TIMEOUT_MS, skip: process.platfo
     };
     assert.match(await hintOf(bin, folder), /npx slipway/);
     assert.match(await hintOf(bin, home), /node_modules\/\.bin\/slipway/);
-    const global = work.file("global");
-    mkdirSync(global);
-    symlinkSync(bin, join(global, "slipway"));
-    const hint = await hintOf("slipway", home, [global, PATH].join(delimiter));
+    const hint = await hintOf("slipway", home, [join(global, "bin"), PATH].join(delimiter));
     assert.match(hint, /\sslipway\s/);
     assert.doesNotMatch(hint, /npx|npm|node_modules/);
   });

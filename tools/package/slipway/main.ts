@@ -28,6 +28,8 @@ type Manifest = {
   readonly license: string;
   readonly dependencies: Readonly<Record<string, string>>;
   readonly optionalDependencies?: Readonly<Record<string, string>>;
+  readonly peerDependencies?: unknown;
+  readonly peerDependenciesMeta?: unknown;
 };
 
 const BIN = "bin/slipway.mjs";
@@ -57,6 +59,9 @@ function addHoldfast(modules: string): void {
   const folder = join(modules, "holdfast");
   mkdirSync(folder, { recursive: true });
   runQuietly("tar", ["-xzf", pack(ROOT), "--strip-components=1"], folder);
+  // In a global installation, npm takes the peers of a bundled package for bundled too, and would not install Slipway's mysql2.
+  const { peerDependencies: _peers, peerDependenciesMeta: _meta, ...manifest } = manifestOf(folder);
+  writeFileSync(join(folder, "package.json"), `${JSON.stringify(manifest, undefined, 2)}\n`);
   for (const name of Object.keys(manifestOf(ROOT).dependencies))
     cpSync(join(ROOT, "node_modules", name), join(modules, name), { recursive: true });
 }
