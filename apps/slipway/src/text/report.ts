@@ -142,7 +142,7 @@ export function welcome({ words, dashboard, pid, project, hasKeys }: WelcomeFact
   const rows = [
     [commandText(words, "deploy path/to/app"), "an application of yours"],
     [commandText(words, `rollback ${project}`), "back to the version before, once there are two"],
-    [`kill -9 ${pid}`, `a crash, at any moment: ${words.program.replace(/ --$/, "")} goes on where it was`],
+    [`kill -9 ${pid}`, "a crash: Slipway resumes its work when you start it again"],
   ] as const;
   const width = Math.max(...rows.map(([command]) => command.length));
   return [
