@@ -49,7 +49,8 @@ const unitMs = new Map<string, number>([
  * everything else: a bare number, a negative duration, units without a fixed length (months, years), a unit that may mean
  * months ("1M"), more than 2^53 ms.
  */
-export function parseDuration(text: string): number | undefined {
+export function parseDuration(text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
   const ms = parseStoredDuration(text);
   return ms === undefined || MAYBE_MONTHS.test(text) ? undefined : ms;
 }
