@@ -12,8 +12,8 @@ export type S3Options = Pick<S3Settings, "firstRetryMs" | "attemptsMax" | "respo
   /** Empty: from the environment, or AWS. */
   readonly endpoint?: string;
   readonly region?: string;
-  /** Has the credentials, by the names that the tools of AWS read. */
-  readonly environment: Readonly<Record<string, string | undefined>>;
+  /** Has the credentials, by the names that the tools of AWS read. Default: `process.env`. */
+  readonly environment?: Readonly<Record<string, string | undefined>>;
   /** Has them instead, in the form of `~/.aws/credentials`. It is read for every request, so another program can renew them. */
   readonly credentialsFile?: string;
   /** Gives up what is under way. */
@@ -23,8 +23,11 @@ export type S3Options = Pick<S3Settings, "firstRetryMs" | "attemptsMax" | "respo
 /** `address`: "s3://bucket/prefix". `prefix`: empty, or with a slash at its end. Throws `config-invalid` if something is missing. */
 export function openBucket(
   address: string,
-  { environment, credentialsFile, ...given }: S3Options,
+  { environment = process.env, credentialsFile, ...given }: S3Options = {},
 ): { readonly bucket: S3Bucket; readonly prefix: string } {
+  // The message omits the address, which may contain credentials.
+  if (!/^s3:\/\//i.test(address))
+    throw invalid("The address of a bucket must begin with s3://", "Write it like s3://bucket/prefix.");
   const [bucket = "", ...prefix] = address
     .slice("s3://".length)
     .split("/")

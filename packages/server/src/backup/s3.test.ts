@@ -6,6 +6,7 @@ import { test } from "node:test";
 
 import { listen } from "../http/testing/loopback.ts";
 import { backupPlace } from "./backup-place.ts";
+import { openBucket } from "./s3-address.ts";
 import { S3Bucket } from "./s3.ts";
 
 const LARGE = randomBytes(17 * 1024 * 1024);
@@ -69,6 +70,21 @@ test("an upload of several parts outlasts what passes, at each of its steps", as
   });
   await put(LARGE);
   assert.ok(store.object.equals(LARGE));
+});
+
+test("contents of another length than announced are not stored", async (t) => {
+  const { store, bucket } = await lockedBucket(t);
+  for (const [contents, bytes] of [
+    [[], 5],
+    [[LARGE], 100],
+    [[LARGE], LARGE.length + 1],
+  ])
+    await assert.rejects(bucket.put("key", ReadableStream.from(contents), bytes), RangeError);
+  assert.equal(store.object, undefined);
+});
+
+test("an address without the scheme is rejected", () => {
+  assert.throws(() => openBucket("my-backups/shop"), { code: "config-invalid", message: /s3:\/\// });
 });
 
 test("what will be refused again is not repeated, and its parts are removed", async (t) => {

@@ -92,8 +92,9 @@ export class S3Bucket {
     this.#bucket = bucket;
   }
 
-  /** Writes an object of `bytes` bytes. Until this resolves, the object does not exist. */
-  async put(key: string, contents: AsyncIterable<Uint8Array>, bytes: number): Promise<void> {
+  /** Writes an object of `bytes` bytes. Until this resolves, the object does not exist. Throws `RangeError` if `source` has another length. */
+  async put(key: string, source: AsyncIterable<Uint8Array>, bytes: number): Promise<void> {
+    const contents = withLength(source, bytes);
     const partBytes = Math.max(PART_BYTES_MIN, Math.ceil(bytes / PARTS_MAX));
     if (bytes <= partBytes) {
       let body = new Uint8Array(0);
@@ -329,4 +330,17 @@ function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const reason = error.cause instanceof Error ? error.cause : error;
   return reason.message === "" ? String((reason as NodeJS.ErrnoException).code) : reason.message;
+}
+
+async function* withLength(
+  pieces: AsyncIterable<Uint8Array>,
+  bytes: number,
+): AsyncGenerator<Uint8Array, void> {
+  let length = 0;
+  for await (const piece of pieces) {
+    length += piece.length;
+    yield piece;
+  }
+  if (length !== bytes)
+    throw new RangeError(`The contents have ${length} bytes instead of ${bytes}. Nothing was stored.`);
 }

@@ -40,6 +40,7 @@ test("a backup of a running engine has the calls before it, and none after it", 
     await engine.call(counter.add, "a");
     await engine.checkpoint();
     await writeBackupFile(file, backup);
+    await assert.rejects(writeBackupFile(file, backup), /can be read only once/);
   }
   await restoreBackup(createReadStream(file), restored);
   assert.equal(await addIn(restored), 2);

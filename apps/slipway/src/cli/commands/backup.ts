@@ -40,7 +40,7 @@ async function backUp(context: CommandContext, given: string): Promise<ExitCode>
   const file = newFile(context, given);
   const manifest = await explained("backup_failed", "No backup was made", async () => {
     await using backup = await openBackup(context);
-    // The server package is large, so it is loaded only when there is a backup to write.
+    // Loading this package blocks the event loop. Before the request, the server could close the idle connection during that time.
     const { writeBackupFile } = await import("@holdfast/server");
     const partial = `${file}.partial`;
     using _ = removedAtSignal(partial);
