@@ -288,6 +288,20 @@ describe("files that an application creates where it runs", () => {
     assert.equal(existsSync(join(app("v3"), "orders.db")), false);
   });
 
+  it("are not displaced by a version that was never live and exits last", async (t) => {
+    const { start, stop, app, has, folders } = open(t);
+    await start("v1");
+    folders.noteLive("v1");
+    write(app("v1"), { "orders.db": "customers" });
+    utimesSync(join(app("v1"), "orders.db"), 1, 1);
+    await start("v2");
+    write(app("v2"), { "orders.db": "junk" });
+    await stop("v1");
+    await stop("v2");
+    await start("v1");
+    assert.equal(has("v1", "orders.db"), "customers");
+  });
+
   it("are found in a warm version", async (t) => {
     const { start, app, folders } = open(t);
     await start("v1");

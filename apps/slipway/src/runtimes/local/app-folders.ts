@@ -256,10 +256,13 @@ export class AppFolders {
   /** `isIdle`: no version of the environment is running. */
   async #putAway(version: VersionFolder, isIdle = false): Promise<void> {
     const files = version.read()?.files;
-    // A version that failed beside the live one never becomes the owner. Any other one does, unless the owner is using files.
+    const hasFiles = async (deployment: string, environment?: string): Promise<boolean> =>
+      (await this.filesInFolder(deployment, environment)).length > 0;
+    // A version that was never live passes on its files only if nothing runs and there are no others.
     const keepsOwnership = async (owner: string): Promise<boolean> =>
-      (!isIdle && !version.hasBeenLive) ||
-      ((await this.#versionOf(owner).instances()).length > 0 && (await this.filesInFolder(owner)).length > 0);
+      version.hasBeenLive
+        ? (await this.#versionOf(owner).instances()).length > 0 && hasFiles(owner)
+        : !isIdle || hasFiles(owner, files);
     if (files !== undefined)
       await new EnvironmentFiles(this.#files, files).moveOutOf(version, keepsOwnership);
     await mkdir(this.#trash, PRIVATE);
