@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { service } from "@holdfast/sdk";
+import { temporaryDirectory, until } from "@holdfast/testkit";
 
+import { Holdfast } from "./holdfast.ts";
 import { createTestEngine } from "./test-engine.ts";
 
 const jobs = service("jobs", {
@@ -50,4 +52,13 @@ test("list omits an invocation that stops matching during the iteration", async 
       for (const id of ids.slice(1)) await engine.engine.propose({ kind: "kill", id });
   }
   assert.equal(statuses.length, 1, statuses.join());
+});
+
+test("list finds a running handler by what it waits for", async (t) => {
+  const approvals = service("approvals", { ask: (ctx) => ctx.awakeable().promise });
+  await using engine = await Holdfast.open({ dir: temporaryDirectory(t), services: [approvals] });
+  const { invocationId } = await engine.send(approvals.ask);
+  const find = async () =>
+    (await Array.fromAsync(engine.list({ status: ["running"], reason: ["decision"] })))[0];
+  assert.equal((await until(find, "the handler waits")).id, invocationId);
 });

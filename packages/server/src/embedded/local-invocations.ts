@@ -2,7 +2,7 @@
 
 import type { InvocationFilter, InvocationSummary } from "@holdfast/protocol";
 
-import { eachMatch, matchingRow, readFilter } from "../admin/invocations/invocation-search.ts";
+import { eachMatch, matchingRow, readFilter, withReasons } from "../admin/invocations/invocation-search.ts";
 import { summaryOf } from "../admin/invocations/invocation-view.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 
@@ -19,7 +19,7 @@ export async function* listInvocations(
   engine: EngineAccess,
   filter: InvocationFilter,
 ): AsyncGenerator<InvocationSummary, void, undefined> {
-  const wanted = readFilter(filter, "");
+  const wanted = await withReasons(engine, readFilter(filter, ""));
   for await (const matches of eachMatch(engine, wanted)) {
     for (const { id } of matches) {
       // The caller may have changed it since the search.
