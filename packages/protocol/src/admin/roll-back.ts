@@ -159,7 +159,7 @@ export function rollBackCautions(rollBack: RollBack): readonly string[] {
     ...warnings,
     ...(delayed > 0
       ? [
-          `${counted(delayed, "delayed call was", "delayed calls were")} sent since ${target} was replaced, and will start on it. It must accept the input.`,
+          `${counted(delayed, "delayed call was", "delayed calls were")} sent since ${target} was replaced, and will start on it. ${target} must accept the input.`,
         ]
       : []),
     ...pauses.map((rule) => `${pauseLine(rule)}. Moved invocations wait until the pause ends.`),

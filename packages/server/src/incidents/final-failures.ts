@@ -3,6 +3,7 @@
 import { failureGroupOf, failureSeen, type Tables } from "@holdfast/engine";
 import {
   HOUR,
+  MINUTE,
   counted,
   isUndoName,
   sentenceTime,
@@ -156,7 +157,9 @@ async function readFailures(survey: Survey, of: Handler, surge: Surge) {
       // A calling invocation would wait instead of failing. It may have a fallback, or hold a key or a slot that other calls need.
       forbidsPause: isLostInPause(row) || row.source.kind === "invocation",
       isKilled: wasKilledByPolicy(tables, row),
-      hadFailingUndo: row.events.some(({ relatedCommandName }) => isUndoName(relatedCommandName)),
+      isDelayedByUndo:
+        row.completedAt - row.startedAt >= MINUTE &&
+        row.events.some(({ relatedCommandName }) => isUndoName(relatedCommandName)),
     });
   }
   return cancelled > read.length && read.length < FAILED_MIN ? undefined : read;
@@ -240,10 +243,10 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
 function mayBeDelayed(
   { known }: Survey,
   of: Handler,
-  read: ReadonlyArray<{ readonly hadFailingUndo: boolean }>,
+  read: ReadonlyArray<{ readonly isDelayedByUndo: boolean }>,
 ): boolean {
   if (read.length === 0) return known.has(stuckUndoIdentity(of));
-  return read.filter((one) => one.hadFailingUndo).length >= read.length / 3;
+  return read.filter((one) => one.isDelayedByUndo).length >= read.length / 3;
 }
 
 /** `title` and `advice` continue the finding's title and outlook. */

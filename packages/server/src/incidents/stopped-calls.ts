@@ -306,14 +306,16 @@ function strandedOf(
   calls: readonly Stopped[],
 ): Stranded | undefined {
   const past = pastRollbackOf(engine, handler);
-  // The calls may have been read before the rollback moved them.
-  if (past?.movedAt === undefined || now - past.movedAt < LASTING_MS || isRollingBack(engine.tables))
-    return undefined;
+  if (past?.movedAt === undefined) return undefined;
   const others = calls.filter(({ deployment }) => !past.deployments.has(deployment));
   if (others.length === calls.length) return undefined;
   const count = counted(calls.length - others.length, "call");
+  // The calls may have been read before the rollback moved them.
+  const isMoving = now - past.movedAt < LASTING_MS || isRollingBack(engine.tables);
   return {
-    advice: `. The rollback to ${past.to} has not moved ${count}. An incompatible call needs a fixed release that you move it to, or must be cancelled`,
+    advice: isMoving
+      ? ""
+      : `. The rollback to ${past.to} has not moved ${count}. An incompatible call needs a fixed release that you move it to, or must be cancelled`,
     review: past.review("Show why the rollback left calls behind"),
     others,
   };
