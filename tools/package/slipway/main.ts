@@ -59,7 +59,7 @@ function addHoldfast(modules: string): void {
   const folder = join(modules, "holdfast");
   mkdirSync(folder, { recursive: true });
   runQuietly("tar", ["-xzf", pack(ROOT), "--strip-components=1"], folder);
-  // In a global installation, npm takes the peers of a bundled package for bundled too, and would not install Slipway's mysql2.
+  // In a global installation, npm treats the peers of a bundled package as bundled, and would not install Slipway's mysql2.
   const { peerDependencies: _peers, peerDependenciesMeta: _meta, ...manifest } = manifestOf(folder);
   writeFileSync(join(folder, "package.json"), `${JSON.stringify(manifest, undefined, 2)}\n`);
   for (const name of Object.keys(manifestOf(ROOT).dependencies))

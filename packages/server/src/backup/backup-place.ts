@@ -89,6 +89,11 @@ export async function writeBackupFile(path: string, { contents, bytes }: PackedB
       await file.datasync();
       unsynced = 0;
     }
+    // `bytes` may be an estimate, so only empty contents are certainly wrong.
+    if ((await file.stat()).size === 0)
+      throw new TypeError(
+        "The backup is empty. Its contents can be read only once, so request a new backup.",
+      );
     await file.datasync();
     await file.close();
     await rename(partial, path);

@@ -92,7 +92,7 @@ export class S3Bucket {
     this.#bucket = bucket;
   }
 
-  /** Writes an object of `bytes` bytes. Until this resolves, the object does not exist. Throws `RangeError` if `source` has another length. */
+  /** Writes an object of `bytes` bytes. Until this resolves, the object does not exist. Throws `RangeError` if `source` has a different length. */
   async put(key: string, source: AsyncIterable<Uint8Array>, bytes: number): Promise<void> {
     const contents = withLength(source, bytes);
     const partBytes = Math.max(PART_BYTES_MIN, Math.ceil(bytes / PARTS_MAX));
