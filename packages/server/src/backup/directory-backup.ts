@@ -8,13 +8,14 @@ import {
 } from "@holdfast/storage/backup";
 
 import packageJson from "../../package.json" with { type: "json" };
+import { readableOnce } from "./readable-once.ts";
 
 /**
  * Returns a backup of a data directory. The directory stays locked until you dispose of the backup.
  * Throws `DirectoryLockedError` if an engine has it open, and `DirectoryDamagedError` if its log or checkpoint is damaged.
  */
-export function backUpDirectory(dir: string): Promise<PackedBackup> {
-  return backUpStopped(dir, packageJson.version);
+export async function backUpDirectory(dir: string): Promise<PackedBackup> {
+  return readableOnce(await backUpStopped(dir, packageJson.version));
 }
 
 /**

@@ -41,6 +41,8 @@ test("a backup of a running engine has the calls before it, and none after it", 
     await engine.checkpoint();
     await writeBackupFile(file, backup);
     await assert.rejects(writeBackupFile(file, backup), /can be read only once/);
+    assert.throws(() => backup.contents[Symbol.asyncIterator](), /can be read only once/);
+    await assert.rejects(writeBackupFile(file, { ...backup, contents: ReadableStream.from([]) }), /is empty/);
   }
   await restoreBackup(createReadStream(file), restored);
   assert.equal(await addIn(restored), 2);

@@ -18,6 +18,7 @@ import { measureProblems, problemsOf } from "../admin/problems.ts";
 import { sinceNames } from "../admin/versions/since-names.ts";
 import { VersionWatch } from "../admin/versions/version-watch.ts";
 import { backUp } from "../backup/engine-backup.ts";
+import { readableOnce } from "../backup/readable-once.ts";
 import { systemClock } from "../base/clock.ts";
 import { EXIT_SOFTWARE_ERROR, keepProcessAlive } from "../base/process-life.ts";
 import { Engine, type EngineLimits } from "../engine/engine.ts";
@@ -215,7 +216,7 @@ export class Holdfast extends LocalClient {
     rateMax = Number.POSITIVE_INFINITY,
   }: { readonly rateMax?: number } = {}): Promise<PackedBackup> {
     if (!(rateMax > 0)) throw new TypeError("rateMax takes a positive number of bytes per second.");
-    return backUp(this.engine, { keyPath: identityKeyPath(this.#parts.dir), rateMax });
+    return readableOnce(await backUp(this.engine, { keyPath: identityKeyPath(this.#parts.dir), rateMax }));
   }
 
   /**

@@ -55,7 +55,7 @@ export class BackupVersionError extends Error {
 export type PackedBackup = {
   /** Length of the stream. */
   readonly bytes: number;
-  readonly contents: AsyncGenerator<Uint8Array, void, undefined>;
+  readonly contents: AsyncIterable<Uint8Array>;
   /** Releases what it is made from. Needed also if `contents` were read to their end. */
   [Symbol.asyncDispose](): Promise<void>;
 };

@@ -42,6 +42,7 @@ export interface BackupSource {
 }
 
 export interface Backup extends PackedBackup {
+  readonly contents: AsyncGenerator<Uint8Array, void, undefined>;
   /** Environments that have a live version in it. */
   readonly served: readonly string[];
 }

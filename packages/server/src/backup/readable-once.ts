@@ -1,0 +1,16 @@
+import type { PackedBackup } from "@holdfast/storage/backup";
+
+/** Two readers would share the pieces of one generator, and store empty or damaged backups without an error. */
+export function readableOnce(backup: PackedBackup): PackedBackup {
+  let isRead = false;
+  const read = (): AsyncIterator<Uint8Array> => {
+    if (isRead) throw new TypeError("The contents of a backup can be read only once. Request a new backup.");
+    isRead = true;
+    return backup.contents[Symbol.asyncIterator]();
+  };
+  return {
+    bytes: backup.bytes,
+    contents: { [Symbol.asyncIterator]: read },
+    [Symbol.asyncDispose]: () => backup[Symbol.asyncDispose](),
+  };
+}
