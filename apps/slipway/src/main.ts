@@ -2,7 +2,7 @@
 
 import { enableCompileCache } from "node:module";
 
-// The launcher (tools/launcher.mjs) stands for this process, so `kill -9` of it is a crash of Slipway: the applications go on, and the
+// The launcher (tools/launcher.mjs) represents this process, so `kill -9` of it is a crash of Slipway: the applications keep running, and the
 // data directory is free for the next start.
 if (process.send !== undefined) {
   const crash = (): void => void process.kill(process.pid, "SIGKILL");

@@ -117,7 +117,7 @@ export class Deployments {
     return { result: () => this.#end(id, invocationId) };
   }
 
-  /** Begins a deployment, or goes on with it after an interruption, and fetches its source. */
+  /** Starts a deployment, or resumes it after an interruption, and fetches its source. */
   async resume(id: string): Promise<StartedWorkflow> {
     const begun = await this.begin(id);
     await this.bringSource(id);

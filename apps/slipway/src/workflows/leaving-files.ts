@@ -13,7 +13,7 @@ export async function refuseLeavingFiles(machine: Machine, deployment: string): 
 
 /**
  * A container sees DATA_DIR, but not the folder in which the previous version ran. It would start without that version's data and look
- * healthy. A pod sees neither. Undefined if the deployment is no image, needs no files, or sees them all.
+ * healthy. A pod sees neither. Undefined if the deployment has no image, needs no files, or sees them all.
  */
 export async function filesLeftBehind(
   { database, regions }: Machine,

@@ -4,6 +4,7 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  rmSync,
   statSync,
   symlinkSync,
   utimesSync,
@@ -300,6 +301,33 @@ describe("files that an application creates where it runs", () => {
     await stop("v2");
     await start("v1");
     assert.equal(has("v1", "orders.db"), "customers");
+  });
+
+  it("stay with the live version if a new one exits at the same time", async (t) => {
+    const { start, stop, app, has, folders } = open(t);
+    await start("v1");
+    await start("v3");
+    folders.noteLive("v3");
+    await stop("v1");
+    write(app("v3"), { "orders.db": "customers" });
+    utimesSync(join(app("v3"), "orders.db"), 1, 1);
+    await start("v2");
+    write(app("v2"), { "orders.db": "junk" });
+    for (const version of ["v2", "v3"]) await folders.leave(version, "fra.0");
+    await start("v3");
+    assert.equal(has("v3", "orders.db"), "customers");
+  });
+
+  it("are passed on from a folder that an earlier release of Slipway unpacked", async (t) => {
+    const { start, stop, app, has } = open(t);
+    await start("v1");
+    await start("v2");
+    rmSync(join(app("v2"), "../not-yet-live"));
+    write(app("v2"), { "orders.db": "customers" });
+    await stop("v2");
+    await stop("v1");
+    await start("v3");
+    assert.equal(has("v3", "orders.db"), "customers");
   });
 
   it("are found in a warm version", async (t) => {

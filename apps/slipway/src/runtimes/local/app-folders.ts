@@ -162,15 +162,18 @@ export class AppFolders {
   async keepsFiles(deployment: string, environment?: string): Promise<boolean> {
     const files = this.filesOf(deployment) ?? environment;
     if (files === undefined) return false;
-    const kept = new EnvironmentFiles(this.#files, files);
-    if (await kept.hasAny()) return true;
-    // An earlier version that is kept warm can have the files.
-    const earlier = (await this.#versionsOf(files)).filter(
-      (each) => each.hasBeenLive || each.deployment === kept.owner,
-    );
-    for (const each of new Set([deployment, ...earlier.map((version) => version.deployment)]))
-      if ((await this.filesInFolder(each, files)).length > 0) return true;
-    return false;
+    if (await new EnvironmentFiles(this.#files, files).hasAny()) return true;
+    return (await this.filesInFolder(deployment, files)).length > 0 || this.#hasCreatedFiles(files);
+  }
+
+  /** Whether files are waiting, or are in the folder of the owner or of a version that has been live. */
+  async #hasCreatedFiles(files: string): Promise<boolean> {
+    const { owner } = new EnvironmentFiles(this.#files, files);
+    for (const { deployment, hasBeenLive } of await this.#versionsOf(files)) {
+      const counts = hasBeenLive || deployment === owner;
+      if (counts && (await this.filesInFolder(deployment)).length > 0) return true;
+    }
+    return (await new EnvironmentFiles(this.#files, files).waiting()).length > 0;
   }
 
   /**
@@ -229,6 +232,7 @@ export class AppFolders {
     if (version.read() !== undefined) return;
     await rm(version.app, DELETE); // What an interrupted attempt left. Nothing has run in it.
     await mkdir(version.path, PRIVATE);
+    await version.markNew();
     await (image === undefined ? this.#store.unpack(artifact, version.app) : mkdir(version.app, PRIVATE));
     await version.write({ files, contents: await listContents(version.app) });
   }
@@ -256,15 +260,15 @@ export class AppFolders {
   /** `isIdle`: no version of the environment is running. */
   async #putAway(version: VersionFolder, isIdle = false): Promise<void> {
     const files = version.read()?.files;
-    const hasFiles = async (deployment: string, environment?: string): Promise<boolean> =>
-      (await this.filesInFolder(deployment, environment)).length > 0;
-    // A version that was never live passes on its files only if nothing runs and there are no others.
-    const keepsOwnership = async (owner: string): Promise<boolean> =>
-      version.hasBeenLive
-        ? (await this.#versionOf(owner).instances()).length > 0 && hasFiles(owner)
-        : !isIdle || hasFiles(owner, files);
-    if (files !== undefined)
+    if (files !== undefined) {
+      // A version that was never live passes on its files only if nothing runs and there are no others.
+      const keepsOwnership = async (owner: string): Promise<boolean> =>
+        version.hasBeenLive
+          ? (await this.#versionOf(owner).instances()).length > 0 &&
+            (await this.filesInFolder(owner)).length > 0
+          : !isIdle || this.#hasCreatedFiles(files);
       await new EnvironmentFiles(this.#files, files).moveOutOf(version, keepsOwnership);
+    }
     await mkdir(this.#trash, PRIVATE);
     const path = join(this.#trash, randomUUID());
     await rename(version.path, path).catch(() => undefined); // It was never made.

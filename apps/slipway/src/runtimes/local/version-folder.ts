@@ -1,5 +1,5 @@
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { open, rename } from "node:fs/promises";
+import { existsSync, readFileSync, rmSync } from "node:fs";
+import { open, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { type Contents, entriesOf } from "./created-files.ts";
@@ -7,7 +7,8 @@ import { type Contents, entriesOf } from "./created-files.ts";
 const PRIVATE_MODE = 0o600;
 const CONTENTS = "contents.json";
 const APP = "app";
-const LIVE_MARK = "has-been-live";
+/** Present from the unpacking until the version is live. Folders of earlier releases lack it, and count as having been live. */
+const NEW_MARK = "not-yet-live";
 
 /** What is known about the unpacked artifact of a deployment. */
 export interface Unpacked {
@@ -43,15 +44,19 @@ export class VersionFolder {
   }
 
   get hasBeenLive(): boolean {
-    return existsSync(join(this.path, LIVE_MARK));
+    return !existsSync(join(this.path, NEW_MARK));
   }
 
-  /** Synchronous, so that the mark exists before the version can be stopped. */
+  markNew(): Promise<void> {
+    return writeFile(join(this.path, NEW_MARK), "", { mode: PRIVATE_MODE });
+  }
+
+  /** Synchronous, so that the mark is gone before the version can be stopped. */
   markLive(): void {
     try {
-      if (!this.hasBeenLive) writeFileSync(join(this.path, LIVE_MARK), "", { mode: PRIVATE_MODE });
+      rmSync(join(this.path, NEW_MARK), { force: true });
     } catch {
-      // The folder does not exist yet, or the disk is full. The next desired state repeats the call.
+      // The next desired state repeats the call.
     }
   }
 
