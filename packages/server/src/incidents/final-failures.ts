@@ -189,7 +189,7 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
   const began = read.length > 0 && read.length < ROWS ? first : surge.at;
   const deployments = usual.map(({ deployment }) => deployment);
   const isAfterUndo = mayBeDelayed(survey, of, read);
-  // The time at which delayed failures end is no evidence against a release, and the rate during their delay was too low.
+  // The time at which delayed failures end does not implicate a release, and the rate during their delay was too low.
   const { words, rollBack, blamed } = await beginningOf(survey, of, isAfterUndo ? [] : deployments, began);
   // An interval of the history can mix the calls of two releases, so the counts of the releases are more exact.
   const failed = Math.max(surge.failed, blamed?.failed ?? 0);

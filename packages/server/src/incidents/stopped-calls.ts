@@ -316,7 +316,9 @@ function strandedOf(
     advice: isMoving
       ? ""
       : `. The rollback to ${past.to} has not moved ${count}. An incompatible call needs a fixed release that you move it to, or must be cancelled`,
-    review: past.review("Show why the rollback left calls behind"),
+    review: past.review(
+      isMoving ? "Show what the rollback has not moved yet" : "Show why the rollback left calls behind",
+    ),
     others,
   };
 }
@@ -345,7 +347,7 @@ async function undoFails(
   const since = Math.min(finding.since, survey.known.get(stuckUndoIdentity(handler))?.since ?? Infinity);
   const isLasting = survey.now - finding.since >= LASTING_MS;
   const deployments = calls.map(({ failedOn }) => failedOn);
-  // One failing undo is no evidence against a release.
+  // One failing undo does not implicate a release.
   const { words, rollBack } = await beginningOf(
     survey,
     handler,
