@@ -177,8 +177,10 @@ export function createAdmin(
     };
     const refuse = (error: unknown): void => {
       onRefused(error);
-      if (form === "ours") sendError(res, error, "admin", onDefect);
-      else sendRefusal(res, error, onDefect);
+      // A request can outlive a shutdown, and then finds the store closed.
+      const report = settings.closing?.aborted === true ? () => {} : onDefect;
+      if (form === "ours") sendError(res, error, "admin", report);
+      else sendRefusal(res, error, report);
     };
     try {
       if (asksForConsole(req)) {
