@@ -1,6 +1,6 @@
 import type { PackedBackup } from "@holdfast/storage/backup";
 
-/** Two readers would share the pieces of one generator, and store empty or damaged backups without an error. */
+/** Makes a second read of `contents` throw. Two readers would share the pieces, and store damaged backups without an error. */
 export function readableOnce(backup: PackedBackup): PackedBackup {
   let isRead = false;
   const read = (): AsyncIterator<Uint8Array> => {

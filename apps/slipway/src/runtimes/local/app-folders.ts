@@ -261,7 +261,7 @@ export class AppFolders {
   async #putAway(version: VersionFolder, isIdle = false): Promise<void> {
     const files = version.read()?.files;
     if (files !== undefined) {
-      // A version that was never live passes on its files only if nothing runs and there are no others.
+      // A version that was never live passes on its files only if nothing runs and no other version has files to pass on.
       const keepsOwnership = async (owner: string): Promise<boolean> =>
         version.hasBeenLive
           ? (await this.#versionOf(owner).instances()).length > 0 &&

@@ -7,7 +7,7 @@ import { type Contents, entriesOf } from "./created-files.ts";
 const PRIVATE_MODE = 0o600;
 const CONTENTS = "contents.json";
 const APP = "app";
-/** Present from the unpacking until the version is live. Folders of earlier releases lack it, and count as having been live. */
+/** Present from the unpacking until the version is live. Folders from earlier releases of Slipway lack it, and count as having been live. */
 const NEW_MARK = "not-yet-live";
 
 /** What is known about the unpacked artifact of a deployment. */
