@@ -60,7 +60,9 @@ function hashOf(program: string): string {
   const hash = createHash("sha256").update(JSON.stringify([process.versions, SYSTEM, process.arch]));
   hash.update(program);
   hash.update(readFileSync(join(ROOT, "package-lock.json")));
-  const sources = readdirSync(import.meta.dirname).filter((name) => !name.endsWith(".test.ts"));
+  const sources = readdirSync(import.meta.dirname, { withFileTypes: true })
+    .filter((entry) => entry.isFile() && !entry.name.endsWith(".test.ts"))
+    .map(({ name }) => name);
   for (const name of sources.toSorted()) hash.update(readFileSync(join(import.meta.dirname, name)));
   return hash.digest("hex").slice(0, 16);
 }
