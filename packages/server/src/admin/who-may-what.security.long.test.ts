@@ -1,4 +1,4 @@
-/** What each role may do and see, on every route of both admin APIs, against a whole server. */
+/** Tests what each role may do and see on every route of both admin APIs, against a real server. */
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -15,7 +15,7 @@ import { readAdminTokens } from "./operators.ts";
 import { restateRoutes } from "./restate/routes.ts";
 import { decidedRole } from "./route-roles.ts";
 
-/** Is in every payload of the server, and in nothing else. */
+/** Appears in every payload on the server, and nowhere else. */
 const CANARY = "canary-in-every-payload-7Q";
 
 const cart = object("cart", {
@@ -45,7 +45,7 @@ const TOKENS: Readonly<Record<Role, string>> = { viewer: "see", operator: "act",
 
 let harness: QueryHarness;
 const cleanups: Array<() => unknown> = [];
-/** What to put into the paths, in every combination that there is. */
+/** Invocation IDs to substitute into the paths, in every possible combination. */
 let invocations: readonly string[];
 let deployment: string;
 
@@ -73,10 +73,11 @@ async function rowsFor(role: Role, query: string): Promise<ReadonlyArray<Readonl
   return (JSON.parse(text) as { rows: Array<Readonly<Record<string, unknown>>> }).rows;
 }
 
-/** As text, and in the forms in which bytes are shown. */
+/** Returns true if `text` contains the canary, either as plain text or in any encoding used to display bytes. */
 function holdsCanary(text: string): boolean {
   const bytes = Buffer.from(CANARY);
-  // Base64 depends on where the text begins. Without its ends, each of the three is in it.
+  // Base64 output depends on the byte offset, so try all three alignments. Trim the ends, which depend on the adjacent
+  // bytes.
   const base64 = [0, 1, 2].map((at) =>
     Buffer.concat([Buffer.alloc(at), bytes])
       .toString("base64")
@@ -106,7 +107,7 @@ after(async () => {
   for (const cleanup of cleanups) await cleanup();
 });
 
-/** The route with things that exist in place of its parameters. */
+/** Returns the route with its parameters replaced by existing resources. */
 function filled(operation: string): string[] {
   const keyed = operation.includes("/promises/") ? ["approval", "a1"] : ["cart", "ada"];
   const path = operation
@@ -125,14 +126,14 @@ const OWN = adminRoutes.operations;
 const RESTATES = restateRoutes.operations.map((operation) => operation.replace(" /", " /v3/"));
 
 describe("every route", () => {
-  it("has a role that somebody decided on", () => {
+  it("has an explicitly assigned role", () => {
     for (const operation of [...OWN, ...restateRoutes.operations])
       assert.ok(decidedRole(operation), `${operation} needs a line in route-roles.ts`);
   });
 
   const needed = [...OWN, ...RESTATES].map((operation) => [operation, decidedRole(operation)] as const);
 
-  it("refuses those whose role is too low, and says which one it takes", async () => {
+  it("rejects callers whose role is too low, and names the required role", async () => {
     const lower: Readonly<Record<Role, readonly Role[]>> = {
       viewer: [],
       operator: ["viewer"],
@@ -152,7 +153,7 @@ describe("every route", () => {
     assert.ok(refused > 40, `${refused}`);
   });
 
-  it("of actions asks for the role in the action's row, for one and for many", async (t) => {
+  it("that runs an action requires the action's role, for single and bulk requests", async (t) => {
     t.mock.property(actionInfo("purge"), "role", "admin");
     const many = { action: "purge", filter: { service: "nobody" }, dryRun: true };
     assert.equal((await ask("operator", `POST /invocations/${invocations[0]}/purge`, {})).status, 403);
@@ -160,10 +161,10 @@ describe("every route", () => {
     assert.equal((await ask("admin", "POST /invocations/bulk", many)).status, 202);
   });
 
-  it("shows viewers no payload, and operators those that there are", async () => {
+  it("hides payloads from viewers and shows them to operators", async () => {
     const shownTo: Record<string, string[]> = { viewer: [], operator: [] };
     for (const [operation, role] of needed) {
-      // The answer about changes does not end, and has numbers only.
+      // The `/changes` response is an endless stream that contains only numbers.
       if (role !== "viewer" || !operation.startsWith("GET") || operation === "GET /changes") continue;
       for (const path of filled(operation)) {
         for (const reader of ["viewer", "operator"] as const) {
@@ -190,7 +191,7 @@ describe("every route", () => {
 });
 
 describe("SQL", () => {
-  it("has no payloads for viewers, and the same rows", async () => {
+  it("returns the same rows to viewers, but without payloads", async () => {
     const holding: string[] = [];
     for (const { name } of views) {
       const query = `SELECT * FROM ${name}`;
@@ -203,7 +204,7 @@ describe("SQL", () => {
     assert.deepEqual(holding, ["sys_journal", "state", "sys_promise"]);
   });
 
-  it("lets viewers not search by them either", async () => {
+  it("does not let viewers filter by payloads", async () => {
     const query = `SELECT key FROM state WHERE value_utf8 LIKE '%${CANARY}%' OR instr(value, '${CANARY}') > 0`;
     assert.deepEqual(await rowsFor("viewer", query), []);
     assert.deepEqual(await rowsFor("operator", query), [{ key: "items" }]);
@@ -211,7 +212,7 @@ describe("SQL", () => {
 });
 
 describe("a deployment", () => {
-  it("is removed by force by admins only", async () => {
+  it("can be force-removed only by admins", async () => {
     const remove = (role: Role, query: string): Promise<Response> =>
       ask(role, `DELETE /deployments/dp_1nobody${query}`);
     assert.equal((await remove("operator", "")).status, 404);
@@ -223,8 +224,8 @@ describe("a deployment", () => {
   });
 });
 
-describe("who one is", () => {
-  it("is told by name and role", async () => {
+describe("the caller's identity", () => {
+  it("is reported as a name and a role", async () => {
     assert.deepEqual(await (await ask("operator", "GET /whoami")).json(), {
       name: "operator-1",
       role: "operator",
@@ -245,7 +246,7 @@ describe("who one is", () => {
     "ada:viewer=secret",
     "ada:viewer",
   ]) {
-    it(`cannot be said as ${line.replace(hash, "HASH")}`, () => {
+    it(`cannot be configured as ${line.replace(hash, "HASH")}`, () => {
       assert.throws(
         () => readAdminTokens([line]),
         (error: Error) => {

@@ -1,30 +1,34 @@
 /**
- * The alerts of one receiver, grouped by incident. It performs no I/O.
+ * The alert queue of one receiver, grouped into one thread per incident. It performs no I/O.
  *
- * Invariant: an incident that the receiver may know has a thread until the receiver has responded to its resolution. Those are the
- * incidents that are marked as delivered, the incident of the first alert, and the incident of the alert in flight.
+ * Invariant: every incident that the receiver may know about has a thread until the receiver has responded to its
+ * resolution. This covers the incidents that are marked as delivered, the incident of the first alert, and the incident of
+ * the alert in flight.
  */
 
 import type { Alert } from "./alert.ts";
 import type { Receiver } from "./receivers.ts";
 import type { Thread } from "./stored-alerts.ts";
 
-/** Above this number of alerts, the oldest incidents that began and ended without the receiver's knowledge are dropped. */
+/**
+ * Above this number of alerts, the queue drops the oldest incidents that were opened and resolved before the receiver was
+ * notified.
+ */
 export const QUEUED_MAX = 200;
 
-/** `thread` is undefined if it has ended. */
+/** Persists a thread. `thread` is undefined if the thread was removed. */
 export type SaveThread = (incident: string, thread: Thread | undefined) => void;
 export type QueueOwner = Pick<Receiver, "name" | "format" | "severity">;
 
 export class AlertQueue {
   readonly #owner: QueueOwner;
   readonly #save: SaveThread;
-  /** By incident. */
+  /** Keyed by incident ID. */
   readonly #threads = new Map<string, Thread>();
   #lastOrder = 0;
-  /** Incidents that were dropped since the queue was last empty. */
+  /** The number of incidents dropped since the queue was last empty. */
   dropped = 0;
-  /** Set by the sender. Its thread is never dropped. */
+  /** The alert being sent, set by the sender. Its thread is never dropped. */
   inFlight: Alert | undefined;
 
   constructor(owner: QueueOwner, threads: readonly Thread[], save: SaveThread) {
@@ -56,7 +60,7 @@ export class AlertQueue {
       .map(({ alert }) => alert);
   }
 
-  /** Queues an alert if it is news to this receiver. The severity filter only applies to the first alert of an incident. */
+  /** Queues an alert if it is new to this receiver. The severity filter only applies to the first alert of an incident. */
   offer(alert: Alert): void {
     const { event, incident } = alert;
     const latest = this.#threads.get(incident)?.latest;
@@ -77,7 +81,7 @@ export class AlertQueue {
     return this.#threads.has(incident);
   }
 
-  /** Records that the receiver may know an incident that did not pass through this queue. */
+  /** Records that the receiver may know about an incident that did not pass through this queue. */
   track(alert: Alert): void {
     if (!this.has(alert.incident)) this.#put(alert.incident, this.#newThread(asBeginning(alert), true));
   }
@@ -98,8 +102,8 @@ export class AlertQueue {
   }
 
   /**
-   * Removes an alert that the receiver has accepted or permanently rejected. An accepted alert or a resolution also removes the earlier
-   * alerts of its incident, which are now out of date. Returns those.
+   * Removes an alert that the receiver has accepted or permanently rejected. An accepted alert or a resolution also removes
+   * the earlier alerts of its incident, which are now out of date. Returns those earlier alerts.
    */
   complete(alert: Alert, isAccepted: boolean): Alert[] {
     const thread = this.#threads.get(alert.incident);

@@ -1,4 +1,7 @@
-/** Reads and writes the documents of alerts. Changes that the engine cannot accept, as on a full disk or under overload, are written later. */
+/**
+ * Reads and writes the documents that store alerts. If the engine cannot accept a change, for example on a full disk or
+ * under overload, the change is written later.
+ */
 
 import type { DocumentChange } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
@@ -22,14 +25,14 @@ export type AlertEngine = Pick<EngineAccess, "tables" | "submit" | "whenDurable"
 export class AlertStore {
   readonly #engine: AlertEngine;
   readonly #unwritten = new Map<string, string | undefined>();
-  /** By key. These documents are never overwritten. */
+  /** The errors of unreadable documents, by document key. These documents are never overwritten. */
   readonly unreadable: Map<string, HoldfastError> = new Map();
 
   constructor(engine: AlertEngine) {
     this.#engine = engine;
   }
 
-  /** By the fingerprint of their receiver. */
+  /** Returns the stored threads, keyed by receiver fingerprint. */
   readThreads(): Map<string, Thread[]> {
     const threads = new Map<string, Thread[]>();
     for (const { key, text } of documentsUnder(this.#engine.tables, THREAD_PREFIX, THREADS_READ_MAX)) {
@@ -72,8 +75,9 @@ export class AlertStore {
   }
 
   /**
-   * Resolves with true when an alert may be sent: the log has it, and this server still leads. If the disk is full or the engine
-   * is overloaded, the alert may be sent before it is stored, because operators must learn of that incident.
+   * Resolves to true when an alert may be sent: it is in the log, and this server is still the leader. If the disk is full
+   * or the engine is overloaded, the alert may be sent before it is stored, because operators must be notified of that
+   * incident.
    */
   whenStored(signal: AbortSignal): Promise<boolean> {
     if (signal.aborted) return Promise.resolve(false);

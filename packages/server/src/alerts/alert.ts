@@ -11,12 +11,12 @@ export const ALERT_EVENTS = [
   "test",
 ] as const;
 
-/** Stored in queues: see `stored-alerts.ts`. Generic receivers get these fields, with `text` in place of `lines`. */
+/** Alerts are stored in queues (see `stored-alerts.ts`). Generic receivers get these fields, with `text` in place of `lines`. */
 export type Alert = {
   /** The same in every attempt to deliver this alert. */
   readonly id: string;
   readonly event: (typeof ALERT_EVENTS)[number];
-  /** Id of the incident. */
+  /** The incident ID. */
   readonly incident: string;
   readonly kind: string;
   readonly severity: IncidentSeverity;
@@ -30,6 +30,6 @@ export type Alert = {
   readonly healedAt?: string | undefined;
   /** Link to the console. */
   readonly url: string;
-  /** The headline, then the details. Unescaped: every line can contain callers' text. */
+  /** The headline, followed by the details. The lines are not escaped, and any of them can contain caller-supplied text. */
   readonly lines: readonly string[];
 };

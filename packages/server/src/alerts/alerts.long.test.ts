@@ -1,4 +1,4 @@
-/** Several receivers, and the life cycle of alerts across restarts and configuration changes. */
+/** Tests multiple receivers, and the lifecycle of alerts across restarts and configuration changes. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test, type TestContext } from "node:test";
@@ -44,7 +44,7 @@ test("a receiver that is down does not delay the others, and is not sent its own
   assert.deepEqual(down.ids(), ["a-began"]);
 });
 
-test("a receiver for pages gets a ticket only when it becomes a page", async (t) => {
+test("a receiver with severity=page gets a ticket only after it escalates to a page", async (t) => {
   const mock = await MockReceiver.start(t);
   const harness = await new AlertsHarness(t).start(`oncall=${mock.url} severity=page`);
   harness.update(alertOf("a", "began", TICKET), alertOf("b", "began", TICKET));
@@ -86,7 +86,7 @@ test("an incident that is reopened while its resolution is queued is sent again,
   assert.deepEqual([mock.ids(), harness.threads()], [["a-began", "a-healed", "a-began-3", "a-healed-4"], []]);
 });
 
-test("a full queue keeps open incidents, and the resolutions of all that the receiver may know", async (t) => {
+test("a full queue keeps open incidents, and the resolutions of incidents that the receiver may know about", async (t) => {
   const { pager, entry, harness } = await withPagerDuty(t);
   harness.update(alertOf("delivered"));
   await drained(harness);
@@ -118,7 +118,7 @@ test("an alert is resolved after its receiver was renamed and its severity filte
   assert.deepEqual([pager.requests.length, pager.openAlerts.size], [2, 0]);
 });
 
-test("health names the alerts of a replaced PagerDuty key, which are resolved when the key returns", async (t) => {
+test("health reports the alerts of a replaced PagerDuty key, and they are resolved when the key is restored", async (t) => {
   const { pager, entry, harness } = await withPagerDuty(t);
   const replaced = entry("oncall", "f".repeat(32));
   harness.update(alertOf("inc_a"));
@@ -194,7 +194,7 @@ test("an alert that was sent on a full disk is stored later, and is closed if it
   assert.match(mock.accepted[1].body.text, /^Closed: /);
 });
 
-test("a PagerDuty test is resolved even if its resolve fails, or the server crashes after the trigger", async (t) => {
+test("a PagerDuty test alert is resolved even if the first resolve fails or the server crashes after the trigger", async (t) => {
   const { pager, entry, harness } = await withPagerDuty(t);
   pager.reply = ({ body }) => (body.event_action === "resolve" ? { status: 500 } : undefined);
   const { accepted, results } = await harness.alerts.test(["oncall"]);
@@ -232,7 +232,7 @@ test("the queue of release 0.1.0 is delivered once, even after a start without r
   );
 });
 
-test("an incident that release 0.1.0 has sent is resolved, but not announced again", async (t) => {
+test("an incident that release 0.1.0 announced is resolved, but not announced again", async (t) => {
   const mock = await MockReceiver.start(t);
   const harness = await new AlertsHarness(t).start(`webhook=${mock.url}`);
   harness.open.set("old", alertOf("old"));

@@ -1,9 +1,9 @@
 /**
- * Sends alerts about incidents to every configured receiver. Each receiver has its own stored queue and sender, so one that is down
- * does not delay the others.
+ * Sends alerts about incidents to every configured receiver. Each receiver has its own stored queue and sender, so a
+ * receiver that is down does not delay the others.
  *
- * Every update also compares the queues with the incidents that are open. A receiver that was added therefore learns of them, and an
- * alert whose incident has disappeared is closed.
+ * Every update also reconciles the queues with the open incidents. A newly added receiver is therefore notified of them, and
+ * an alert whose incident has disappeared is closed.
  */
 
 import { randomUUID } from "node:crypto";
@@ -26,9 +26,9 @@ export type AlertsOptions = SenderOptions & {
 };
 
 export type AlertUpdate = {
-  /** What has happened since the previous update. */
+  /** The events since the previous update. */
   readonly events: readonly Alert[];
-  /** For every incident that has begun and is not resolved, the alerts that bring a new receiver up to date: "began" first. */
+  /** For each unresolved incident, the alerts that bring a new receiver up to date, starting with "began". */
   readonly open: ReadonlyArray<readonly [Alert, ...Alert[]]>;
   /** Stored in the same record as the alerts, so that a crash keeps both or neither. */
   readonly changes: readonly DocumentChange[];
@@ -71,7 +71,7 @@ export class Alerts {
     this.#flushAndSend(changes);
   }
 
-  /** The names of the receivers that `test` would use. Throws `not-found` if there is none. */
+  /** Returns the names of the receivers that `test` would use. Throws `not-found` if there are none. */
   select(name: string | undefined): string[] {
     const names = this.#senders.map(({ receiver }) => receiver.name);
     if (names.length === 0) {
@@ -143,7 +143,10 @@ export class Alerts {
     this.#store.putLegacy(this.#legacy);
   }
 
-  /** Release 0.1.0 has sent the incidents that began before the first update. They are resolved, but not announced again. */
+  /**
+   * Release 0.1.0 already announced the incidents that began before the first update. Tracks them so that they are resolved,
+   * but not announced again.
+   */
   #trackLegacyIncidents(events: readonly Alert[], open: readonly Alert[]): void {
     if (this.#legacy.isMigrated || events.length + open.length === 0) return;
     const isNew = ({ incident }: Alert): boolean =>
@@ -154,7 +157,10 @@ export class Alerts {
   }
 }
 
-/** The server has lost these incidents, so the alert does not claim that the problem is fixed. */
+/**
+ * Closes the alerts of incidents that the server no longer tracks. The closing alert does not claim that the problem is
+ * fixed.
+ */
 function closeUnknown(queue: AlertQueue, isKnown: (incident: string) => boolean): void {
   for (const { latest } of queue.threads()) {
     const { incident } = latest;

@@ -1,6 +1,7 @@
 /**
- * Makes callers' text inert in chat. Chat products disagree on escape syntax, and some resolve escapes before they look for mentions.
- * So nothing is escaped here: an active character is replaced by a similar one, or is separated from what follows by a word joiner.
+ * Neutralizes caller-supplied text for chat messages. Chat products disagree on escape syntax, and some resolve escapes
+ * before they look for mentions. This module therefore escapes nothing. It replaces each special character with a lookalike,
+ * or inserts a word joiner after it.
  */
 
 import { inOneLine } from "@holdfast/protocol";
@@ -43,7 +44,7 @@ export function chatText(text: string): string {
     .replace(BLOCK_START, JOINER);
 }
 
-/** For products that also turn a bare domain name into a link. */
+/** Breaks up bare domain names, for products that turn them into links. */
 export function withoutDomainLinks(text: string): string {
   return text.replaceAll(/(?<=[\p{L}\p{N}])\.(?=\p{L}{2})/gu, `.${JOINER}`);
 }

@@ -1,4 +1,4 @@
-/** Chooses the release that a rollback goes to, and verifies that its code is still served. */
+/** Chooses the target release of a rollback, and verifies that its code is still served. */
 
 import {
   hasSameServices,
@@ -19,7 +19,7 @@ import { discoverAgain } from "../deployments/deployment-reach.ts";
 
 export type Choice = {
   readonly target: JudgedRelease;
-  /** One sentence. */
+  /** The reason for the choice, in one sentence. */
   readonly why: string;
   /** The releases between the current one and the target, newest first. */
   readonly skipped: readonly JudgedRelease[];
@@ -28,11 +28,14 @@ export type Choice = {
 const COMMIT = /^[0-9a-f]{7,}$/i;
 const ALTERNATIVES_MAX = 3;
 
-/** `wanted`: a release or deployment that the operator named. Throws if there is no target, or if its deployment no longer has it. */
+/**
+ * Chooses the rollback target. `wanted` is the release or deployment that the operator named, if any. Throws if there is no
+ * target, or if the target's deployment no longer serves it.
+ */
 export function chooseTarget(tables: Tables, history: ServiceReleases, wanted: string | undefined): Choice {
   const { current, isRolledBack } = history;
   if (wanted === undefined) {
-    // Two operators may have the same idea, so a repeated rollback does not go further back.
+    // Two operators may request the same rollback, so a repeated rollback does not go further back.
     if (!isRolledBack) return lastHealthyBefore(history, current);
     const why = `It was already rolled back to ${current.info.name}. To go to another release, name it with --to.`;
     return { target: current, why, skipped: [] };
@@ -45,8 +48,8 @@ export function chooseTarget(tables: Tables, history: ServiceReleases, wanted: s
 }
 
 /**
- * The last healthy release before `broken`. If there is none, or its deployment is gone, a later unproven release takes its place. An
- * older release never does: the operator must decide to go that far back.
+ * Returns the last healthy release before `broken`. If there is none, or its deployment is gone, falls back to a later
+ * unproven release. Never falls back to an older release, because only the operator may decide to go that far back.
  */
 export function lastHealthyBefore(history: ServiceReleases, broken: JudgedRelease): Choice {
   const { service, releases, current } = history;
@@ -110,7 +113,10 @@ function between(
     .toReversed();
 }
 
-/** By ID, name, Git commit (either may be abbreviated) or deployment. Of several with one name: the newest that is on standby. */
+/**
+ * Finds a release by ID, name, Git commit or deployment. A commit matches even if either side is abbreviated. If several
+ * releases have the same name, prefers the newest one on standby.
+ */
 export function findRelease(tables: Tables, history: ServiceReleases, wanted: string): JudgedRelease {
   const { service, releases } = history;
   if (wanted.startsWith("dp_")) {
@@ -144,7 +150,10 @@ function isSameCommit(a: string, b: string): boolean {
   );
 }
 
-/** A deployment that is still registered, but whose release has left the bounded history. */
+/**
+ * Builds a placeholder release for a deployment that is still registered, but whose release has been dropped from the
+ * bounded history.
+ */
 function olderThanHistory({ id, url, createdAt }: Readonly<DeploymentRow>): JudgedRelease {
   const info: ReleaseInfo = {
     id,
@@ -177,7 +186,7 @@ function requireRegistered(history: ServiceReleases, target: JudgedRelease): voi
   if (status === "overwritten") throw notServed(history, target, `other code was registered at ${url}`);
 }
 
-/** Asks the target's address what it serves now. Throws if it does not respond, or if other code responds. */
+/** Runs discovery on the target's address. Throws if the address does not respond, or if it now serves different code. */
 export async function verifyServed(
   engine: EngineAccess,
   history: ServiceReleases,

@@ -1,4 +1,4 @@
-/** Collects the warnings in the plan of a rollback. */
+/** Collects the warnings for a rollback plan. */
 
 import { counted, declaredScheduleName, type EndpointManifest } from "@holdfast/protocol";
 
@@ -10,7 +10,7 @@ import { schedulesOfService } from "../schedules/left-running.ts";
 import { leftBy, type Leg } from "./roll-back-legs.ts";
 import { risksOf } from "./roll-back-risks.ts";
 
-/** `found`: what the target's address serves now. */
+/** Returns the warnings for a rollback. `found` is the manifest that the target's address currently serves. */
 export function warningsOf(
   engine: Pick<EngineAccess, "tables" | "store" | "health">,
   legs: readonly [Leg, ...Leg[]],
@@ -57,7 +57,7 @@ export function warningsOf(
   ];
 }
 
-/** The calls that have not started and the declared schedules that the target cannot run. */
+/** Returns warnings about the unstarted calls and declared schedules that the target cannot run. */
 function stoppedWork(engine: ReleaseSource, service: string, found: EndpointManifest): readonly string[] {
   const next = found.services.find(({ name }) => name === service);
   const served = (handler: string) => next?.handlers.find(({ name }) => name === handler);
@@ -100,7 +100,10 @@ function healthWarnings(
   });
 }
 
-/** A target can be healthy because of other handlers than the one that fails now. */
+/**
+ * Warns about failing handlers that are unproven on the target. The target may be rated healthy only because of its other
+ * handlers.
+ */
 function unprovenHandlers({ history: { service, releases, current }, target }: Leg): readonly string[] {
   if (target.info.health !== "healthy") return [];
   return current.handlers.flatMap(({ verdict, outcomes: { handler } }) => {

@@ -1,4 +1,7 @@
-/** `POST /services/{service}/roll-back`: routes new calls to an earlier release, and moves the compatible open invocations to it. */
+/**
+ * `POST /services/{service}/roll-back`: routes new calls to an earlier release, and moves compatible in-flight invocations
+ * to it.
+ */
 
 import type { DeploymentRow, RecordBody } from "@holdfast/engine";
 import { HANDLER_RULE, HoldfastError, type EndpointManifest, type RollBack } from "@holdfast/protocol";
@@ -51,7 +54,10 @@ export async function rollBackService(exchange: AdminExchange): Promise<AdminAns
   return { body };
 }
 
-/** Chooses and verifies the target. Unless it is a dry run, new calls go there and the order is durable when this resolves. */
+/**
+ * Chooses and verifies the target. Except in a dry run, new calls are routed to the target and the rollback order is durable
+ * by the time the promise resolves.
+ */
 async function begin(exchange: AdminExchange) {
   const { engine, operator } = exchange;
   const { tables } = engine;
@@ -67,7 +73,7 @@ async function begin(exchange: AdminExchange) {
     async (to) => {
       const found = await verifyServed(engine, asked, chosen);
       return async () => {
-        // Discovery took time, and no other change of deployments can start now.
+        // Check again, because the history may have changed during discovery. No other deployment change can start now.
         const history = requireReleases(engine, asked.service);
         requireUnchanged(engine, history, chosen.info.id, asked.current.info.id);
         const { target, why, skipped } = chooseTarget(tables, history, given.to);
@@ -114,7 +120,10 @@ async function begin(exchange: AdminExchange) {
   );
 }
 
-/** `expected`: the release or deployment that the caller saw as current. It may also be the target by now, after a concurrent rollback. */
+/**
+ * Throws if the current release is not `expected`, the release or deployment that the caller saw as current. A concurrent
+ * rollback to the same target is not a conflict.
+ */
 function requireUnchanged(
   { tables }: EngineAccess,
   history: ServiceReleases,
@@ -123,7 +132,7 @@ function requireUnchanged(
 ): void {
   const { id, name, deployment } = history.current.info;
   if (expected === undefined || [id, name, deployment].includes(wholeDeploymentId(tables, expected))) return;
-  // Clients that predate the release history send the deployment that the service has left already.
+  // Clients that predate the release history send the service's previous deployment.
   const isRepeated = history.isRolledBack || expected === history.previous?.info.deployment;
   if (id !== target || !isRepeated) throw contended(history);
 }
@@ -138,7 +147,7 @@ function contended({ service, current: { info } }: ServiceReleases): HoldfastErr
   );
 }
 
-/** Undefined if new calls of all services go to the target already. */
+/** Builds the record that routes new calls to the target. Returns undefined if all of the services are already routed there. */
 function registrationOf(
   { id, url, manifest, metadata, headers }: Readonly<DeploymentRow>,
   legs: readonly [Leg, ...Leg[]],
@@ -169,7 +178,7 @@ function wantedOf(to: string, legs: readonly Leg[], unchecked: boolean): Wanted 
   return { to, services: legs.map(({ history }) => history.service), sources, unchecked };
 }
 
-/** Omits the calls whose handler the target lacks. A warning describes those. */
+/** Counts the calls that have not started. Omits calls whose handler the target lacks, because a warning covers them. */
 async function notBegun(
   engine: EngineAccess,
   legs: readonly Leg[],

@@ -43,7 +43,7 @@ test("an invocation whose step values were not compared moves, and is reported a
   assert.deepEqual([count, unchecked], [3, 2]);
 });
 
-test("an unchecked rollback takes every unknown verdict, unless the target did not respond", () => {
+test("an unchecked rollback moves invocations with any unknown verdict, unless the target did not respond", () => {
   const w = new World({ monitored: false });
   for (const id of ["old", "new"]) w.register([service("shop", ["buy"])], { id });
   const row = w.tables.invocations.get(w.invoke("shop/buy")) ?? assert.fail();

@@ -1,7 +1,8 @@
 /**
- * Carries out rollbacks. One record routes new calls to the target, extends the release history, and stores the audit entry and the
- * order to move the open invocations. After a crash, either nothing has happened, or the next process finds the order and resumes it.
- * The order is removed when no invocation that may be compatible is left, or when new calls go to another release.
+ * Executes rollbacks. A single record routes new calls to the target, extends the release history, and stores the audit
+ * entry and the order to move the in-flight invocations. After a crash, either nothing has happened, or the next process
+ * finds the order and resumes it. The order is removed when no potentially compatible invocation remains, or when new calls
+ * are routed to another release.
  */
 
 import { setTimeout as wait } from "node:timers/promises";
@@ -45,7 +46,10 @@ export type RollBackDeps = Pick<BulkDeps, "engine" | "audit" | "onDefect" | "onA
 
 const ORDERS = "roll-back/";
 const ORDERS_MAX = 1_000;
-/** Time between two rounds for invocations that were executing a step, or whose check got no answer, ms. It doubles. */
+/**
+ * The delay before retrying invocations that were executing a step or whose check got no response, in ms. Doubles after each
+ * round.
+ */
 const AGAIN_MS_MIN = 500;
 const AGAIN_MS_MAX = 10_000;
 
@@ -60,7 +64,7 @@ export class Tally {
   readonly #staying = new CheckTally();
   readonly #tags = new TagTally();
   readonly #going = { count: 0, waiting: 0, running: 0, held: 0, unchecked: 0 };
-  /** Those whose check got no answer. */
+  /** The IDs of the invocations whose replay check got no response. */
   readonly unanswered: string[] = [];
 
   constructor(engine: EngineAccess, to: string, isUnchecked: boolean, active: readonly string[] = []) {
@@ -93,7 +97,7 @@ export class Tally {
   };
 
   #objection(row: Readonly<Invocation>, verdict: Objection & Verdict): Objection | undefined {
-    // The edits of a check are for code that is still being written.
+    // Drop the suggested code edit. It is only useful for code that is still in development.
     const { edit: _edit, ...objection } = verdict;
     if (!isUncheckable(verdict)) return objection;
     const refusal = refuseDeployment(this.#engine.tables, this.#to, row);
@@ -109,7 +113,7 @@ export class Tally {
   }
 }
 
-/** What a rollback to this code would move. Nothing is changed. */
+/** Reports which invocations a rollback to `code` would move. Changes nothing. */
 export async function judgeBack(
   engine: EngineAccess,
   code: Code,
@@ -131,13 +135,13 @@ export function isRollingBack(tables: Tables): boolean {
   return documentsUnder(tables, ORDERS, 1).length > 0;
 }
 
-/** False once new calls go elsewhere, or other code was registered at the target's address. */
+/** Returns false once new calls are routed elsewhere, or different code has been registered at the target's address. */
 function isInForce(tables: Tables, { to, newestReleases }: Order, service: string): boolean {
   const release = releaseOn(releaseHistory(tables, service), to)?.number ?? 0;
   return tables.service(service)?.deployment === to && release <= (newestReleases[service] ?? Infinity);
 }
 
-/** The deployment, with the name of its release if it has one. */
+/** Formats a deployment for display, with its release name if it has one. */
 function described(tables: Tables, service: string, deployment: string): string {
   const release = releaseOn(releaseHistory(tables, service), deployment);
   const name = release?.label ?? release?.reported;
@@ -203,7 +207,10 @@ export class RollBacks implements RollBackRunner {
     }
   }
 
-  /** `ids`: those that are left; undefined if that is not known. Never rejects. */
+  /**
+   * Runs further rounds until the order is complete. `ids` lists the remaining invocations, or is undefined if they are
+   * unknown. Never rejects.
+   */
   async #finish(order: Order, ids: readonly string[] | undefined): Promise<void> {
     let left = ids;
     for (let ms = AGAIN_MS_MIN; !this.#isClosing(); ms = Math.min(2 * ms, AGAIN_MS_MAX)) {
@@ -219,7 +226,7 @@ export class RollBacks implements RollBackRunner {
       } catch (error) {
         if (this.#isClosing()) return;
         if (!(error instanceof HoldfastError)) return this.#deps.onDefect(error);
-        // The engine takes no records now.
+        // The engine is not accepting records at the moment.
         left = undefined;
       }
     }

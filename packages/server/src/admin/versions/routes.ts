@@ -17,7 +17,7 @@ export async function getUnserved(exchange: AdminExchange): Promise<AdminAnswer>
     }));
   if (seesPayloads(operator)) return { body: report };
   const groups = report.groups.map((group) => {
-    // It may hold values of an invocation.
+    // The detail may contain payload values from an invocation.
     const { detail: _detail, ...shown } = group;
     return shown;
   });

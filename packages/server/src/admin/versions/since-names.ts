@@ -1,4 +1,7 @@
-/** Lists the names that the newest code passes to `ctx.since`, and finds out by trials which open invocations need them. */
+/**
+ * Lists the names that the latest code passes to `ctx.since`, and runs replay checks to find the in-flight invocations that
+ * need them.
+ */
 
 import type { DeploymentRow } from "@holdfast/engine";
 import type { SinceName } from "@holdfast/protocol";
@@ -11,7 +14,10 @@ const EXAMPLES_MAX = 10;
 
 type Use = { readonly handlers: Set<string>; neededBy: number; readonly examples: string[] };
 
-/** An invocation that gave no verdict, or stopped. It may need each name of its handler that it did not get to. */
+/**
+ * An invocation whose replay was inconclusive or failed. It may need any of its handler's names that the replay did not
+ * reach.
+ */
 type Unsure = { readonly handler: string; readonly asked: readonly string[] };
 
 export async function sinceNames(
@@ -62,7 +68,10 @@ export async function sinceNames(
   })).toSorted((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** One that stops at this code and runs on another does not depend on what this code asks. */
+/**
+ * Returns true unless the invocation is pinned to another deployment. An invocation that is incompatible with this code and
+ * runs on another deployment does not depend on this code's `ctx.since` calls.
+ */
 function isOn({ id }: Readonly<DeploymentRow>, deployment: string | undefined): boolean {
   return deployment === undefined || deployment === id;
 }

@@ -1,4 +1,7 @@
-/** Finds the open invocations that wait for a version that nobody serves, and says so as a problem and a metric. */
+/**
+ * Finds in-flight invocations that are waiting for a version that no deployment serves, and reports them as a health problem
+ * and a metric.
+ */
 
 import { IN_PROCESS_SCHEME, newestFailure, type Invocation, type Tables } from "@holdfast/engine";
 import {
@@ -20,20 +23,26 @@ import type { Problem } from "../problems.ts";
 
 export type UnservedCounts = Readonly<Record<UnservedCause, number>>;
 
-/** A verdict of an invocation's own deployment. It holds until the invocation records a command, or is moved. */
+/**
+ * An "incompatible" verdict from the invocation's own deployment. It remains valid until the invocation records a command or
+ * is moved.
+ */
 export type Unfit = {
   readonly objection: Objection;
   readonly deployment: string;
   readonly commandCount: number;
 };
 
-/** The columns by which the store counts invocations. `deployment` is "" before the first attempt. */
+/** The columns by which the store groups its invocation counts. `deployment` is "" before the first attempt. */
 export type Place = { readonly service: string; readonly handler: string; readonly deployment: string };
 
 export const REPLACEMENT_CAUTION =
   "If you replace the code at this address again, invocations that started on the current code can stop in the same way. Run holdfast check first";
 
-/** True if the last attempt failed because the code did not fit, or was not there, and no operator has paused the invocation since. */
+/**
+ * Returns true if the last attempt failed because the code was incompatible or missing, and no operator has paused the
+ * invocation since.
+ */
 export function hasStoppedAtCode(row: Readonly<Invocation>): boolean {
   if (isPausedByHand(row)) return false;
   const { code, message = "" } = newestFailure(row) ?? {};
@@ -55,13 +64,13 @@ function hasHandler(tables: Tables, deployment: string | undefined, { service, h
   return served?.handlers.some(({ name }) => name === handler) === true;
 }
 
-/** The deployment that receives new calls, if it is another one than that of the place, and has the handler. */
+/** Returns the deployment that receives new calls, if it differs from `place.deployment` and has the handler. */
 export function moveTargetOf(tables: Tables, place: Place): string | undefined {
   const latest = tables.service(place.service)?.deployment;
   return latest !== place.deployment && hasHandler(tables, latest, place) ? latest : undefined;
 }
 
-/** Why no attempt can begin at this place; undefined if its handler is registered. */
+/** Returns the reason why no attempt can start at `place`, or undefined if the handler is registered. */
 function missingAt(tables: Tables, place: Place): Objection | undefined {
   const { service, handler, deployment } = place;
   if (deployment !== "" && tables.deployments.get(deployment) === undefined)
@@ -100,7 +109,10 @@ function toLatest(deployment: string): string {
   return `holdfast invocations move --deployment ${deployment}`;
 }
 
-/** The places of open invocations that lack their handler. It reads no stored row, and may name places that have been left. */
+/**
+ * Returns the places of in-flight invocations whose handler is missing. Reads no stored rows, so the result may include
+ * places that no longer have any invocations.
+ */
 export async function placesWithoutCode(engine: EngineAccess): Promise<readonly Place[]> {
   const { tables, store } = engine;
   const places = new Map<string, Place>();
@@ -111,7 +123,7 @@ export async function placesWithoutCode(engine: EngineAccess): Promise<readonly 
     const pause = engine.pause();
     if (pause !== undefined) await pause;
   }
-  // Second, because a checkpoint takes rows from the memory to the store.
+  // Read the store last, because a checkpoint moves rows from memory to the store.
   for (const group of store.countInvocations())
     if (group.status !== "completed" && group.count > 0) see(group);
   return [...places.values()].filter((place) => missingAt(tables, place) !== undefined);
@@ -120,9 +132,9 @@ export async function placesWithoutCode(engine: EngineAccess): Promise<readonly 
 export type Suspects = {
   readonly places: readonly Place[];
   readonly unfit: ReadonlyMap<string, Unfit>;
-  /** Deployments that do not answer. */
+  /** The deployments that do not respond. */
   readonly away: ReadonlySet<string>;
-  /** False leaves out the invocations of those, whose number is known without reading them. */
+  /** If false, omits the invocations on the `away` deployments. Their number is known without reading them. */
   readonly listsAway: boolean;
 };
 
@@ -173,7 +185,7 @@ function objectionTo(
   };
 }
 
-/** `away`: number of invocations on deployments that do not answer. */
+/** Counts unserved invocations by cause. `away` is the number of invocations on unreachable deployments. */
 export function countsOf(report: CheckReport | undefined, away: number): UnservedCounts {
   const counts = { removed: 0, unreachable: away, "handler-gone": 0, mismatch: 0 };
   for (const { cause, count } of report?.groups ?? [])

@@ -1,9 +1,9 @@
 /**
- * Looks after open invocations when code changes. It moves them to new code that asks for them, resumes what had stopped when fitting
- * code has taken the place of other code, and counts what nobody serves.
+ * Manages in-flight invocations when code changes. The watch moves them to new code that opts in, resumes stopped
+ * invocations when their code is replaced with compatible code, and counts the invocations that no deployment serves.
  *
- * All that it knows follows from the tables and from verdicts, so it stores nothing: after a crash, or on another server, it begins
- * again. It works in the engine's spare time.
+ * All of its state is derived from the tables and from verdicts, so it stores nothing. After a crash, or on another server,
+ * it starts over. It runs in the engine's idle time.
  */
 
 import { IN_PROCESS_SCHEME, refuseDeployment, type Invocation } from "@holdfast/engine";
@@ -30,38 +30,45 @@ import {
   type UnservedCounts,
 } from "./unserved.ts";
 
-/** Time between two looks whether a round is due, ms. */
+/** The interval at which the watch checks whether a round is due, in ms. */
 const LOOK_MS = 500;
-/** After a round, the watch rests this many times as long as the round took, within these bounds, ms. */
+/** The pause after a round is this multiple of the round's duration, clamped to the bounds below (in ms). */
 const REST_FACTOR = 20;
 const REST_MS_MIN = 2_000;
 const REST_MS_MAX = 60_000;
-/** Bounds of the time between two questions to old deployments whether they are there, and to code whether it still refuses a journal, ms. */
+/** The bounds of the interval at which the watch probes old deployments and rechecks incompatible journals, in ms. */
 const ASK_MS_MIN = 15_000;
 const ASK_MS_MAX = 3_600_000;
 
 /**
- * Old versions are mostly switched off soon after a deploy. Later the questions become rare, because each one keeps a serverless
- * deployment awake. `quietMs`: time since deployments have changed, or one has not answered.
+ * Returns the delay until the next probe. Old versions are usually shut down soon after a deploy. Later probes become less
+ * frequent, because each one keeps a serverless deployment awake. `quietMs` is the time since the deployments last changed
+ * or one failed to respond.
  */
 function askAgainMs(quietMs: number): number {
   return Math.min(ASK_MS_MAX, Math.max(ASK_MS_MIN, quietMs / 10));
 }
 
-/** The first command is the input. A wait for a signal or an awakeable records no command, so only a suspension shows it. */
+/**
+ * The first command is the input. Waiting for a signal or an awakeable records no command, so a suspension also counts as
+ * progress.
+ */
 function hasProgressed({ commandCount, breaks }: Readonly<Invocation>): boolean {
   return commandCount > 1 || breaks.some(({ why }) => why === "suspended");
 }
 
 export type VersionWatchOptions = {
-  /** The command or call that lists what nobody serves. */
+  /** The command or API call that lists the unserved invocations. */
   readonly listedBy: string;
   readonly onDefect: (error: unknown) => void;
-  /** Called when invocations begin to wait for a version that nobody serves. */
+  /** Called when invocations start waiting for a version that no deployment serves. */
   readonly onProblem?: (problem: Problem) => void;
 };
 
-/** `journalLength`: of the journal that was judged. `isProvisional`: the invocation's current code did not respond. */
+/**
+ * `journalLength` is the length of the journal that was checked. `isProvisional` is true if the invocation's current
+ * deployment did not respond.
+ */
 type Staying = { readonly journalLength: number; readonly isProvisional: boolean };
 
 export class VersionWatch {
@@ -69,58 +76,58 @@ export class VersionWatch {
   readonly #options: VersionWatchOptions;
   readonly #timer: NodeJS.Timeout;
   #isClosed = false;
-  /** The round under way, or the last one. */
+  /** The round in progress, or the last one. */
   #round: Promise<void> = Promise.resolve();
   #roundsAhead = 0;
   #dueAt = 0;
   #askAt = 0;
   #quietSince = 0;
-  /** The deployments, as text, at the last round. */
+  /** The registered deployments as of the last round, serialized for comparison. */
   #registered: string | undefined = undefined;
-  /** Deployments whose code may have been replaced, and has not judged their invocations yet. */
+  /** Deployments whose code may have been replaced, and whose invocations have not been checked against it yet. */
   readonly #replaced = new Set<string>();
   #places: readonly Place[] = [];
   readonly #unfit = new Map<string, Unfit>();
-  /** Invocations that the newest code does not take. */
+  /** Invocations that cannot move to the latest code. */
   #staying = new Map<string, Staying>();
   /** Old deployments that have responded since the last moves. The provisional verdicts of their invocations are out of date. */
   #responding: ReadonlySet<string> = new Set();
-  /** Deployments that no attempt has asked for, and that do not answer. */
+  /** Deployments that did not respond to a probe. No attempt may have tried to reach them yet. */
   #silent: ReadonlySet<string> = new Set();
   #found: CheckReport | undefined = undefined;
 
   constructor(engine: Engine, options: VersionWatchOptions) {
     this.#engine = engine;
     this.#options = options;
-    // It may be other code at every start.
+    // In-process code may be different after every start.
     if (engine.hasOwnCode)
       for (const { id, url } of allDeployments(engine.tables))
         if (url.startsWith(IN_PROCESS_SCHEME)) this.#replaced.add(id);
     this.#timer = setInterval(() => this.#look(), LOOK_MS).unref();
   }
 
-  /** Call when other code may answer at the address of a deployment. */
+  /** Call this when the code at a deployment's address may have changed. */
   codeReplaced(deployment: string): void {
     this.#replaced.add(deployment);
     this.#dueAt = 0;
   }
 
-  /** What nobody serves, after everything that is due has been done. */
+  /** Runs all pending checks and moves, then returns the invocations that no deployment serves. */
   async unserved(): Promise<CheckReport> {
     this.#askAt = 0;
-    // A round that has not begun serves all who ask.
+    // Concurrent callers share a round that has not started yet.
     await (this.#roundsAhead > 1 ? this.#round : this.#nextRound());
     return await this.#find(true);
   }
 
-  /** As of the last round. The report lacks the invocations of the deployments that are away. */
+  /** Returns the results of the last round. The report omits the invocations on unreachable deployments. */
   known(): { readonly away: ReadonlySet<string>; readonly report: CheckReport | undefined } {
     return { away: this.away(), report: this.#found };
   }
 
   problems(): readonly Problem[] {
     const counts = this.#counts();
-    // Deployments that attempts have failed to reach are problems of their own.
+    // Deployments that attempts have failed to reach are reported as separate problems.
     const told = this.#liveOn(this.#engine.health().deploymentsUnreachable);
     return totalOf(counts) > told ? [unservedProblem(counts, this.#options.listedBy)] : [];
   }
@@ -138,7 +145,7 @@ export class VersionWatch {
     return countsOf(this.#found, this.#liveOn([...this.away()]));
   }
 
-  /** Deployments that do not answer, also those that no attempt has asked. */
+  /** Returns the unreachable deployments, including those that no attempt has tried to reach. */
   away(): ReadonlySet<string> {
     const away = [...this.#silent, ...this.#engine.health().deploymentsUnreachable];
     return new Set(away.filter((id) => this.#engine.tables.deployments.get(id) !== undefined));
@@ -178,7 +185,7 @@ export class VersionWatch {
       try {
         if (!this.#isClosed) await this.#doRound();
       } catch (error) {
-        // A deployment was removed meanwhile, or the engine takes no records now.
+        // A `HoldfastError` is expected: a deployment was removed concurrently, or the engine is not accepting records.
         if (!this.#isClosed && !(error instanceof HoldfastError)) this.#options.onDefect(error);
       }
       const now = performance.now();
@@ -198,13 +205,13 @@ export class VersionWatch {
     for (const deployment of Array.from(this.#replaced)) await this.#judgeOwn(deployment);
     await this.#moveUnstarted();
     await this.#takeOver();
-    // After the moves, because an address that is off may take long to say so.
+    // Probe after the moves, because a request to an unreachable address can take a long time to fail.
     if (hasChanged || performance.now() >= this.#askAt) {
       this.#askAt = performance.now() + ASK_MS_MIN;
       await Promise.all([this.#askOldDeployments(), this.#judgeUnfitAgain()]);
       const now = performance.now();
       if (hasChanged || this.#silent.size > 0) this.#quietSince = now;
-      // Somebody may have asked meanwhile.
+      // A concurrent call to `unserved()` may have requested another probe.
       if (this.#askAt > 0) this.#askAt = now + askAgainMs(now - this.#quietSince);
     }
     const hadProblem = this.#found !== undefined && this.problems().length > 0;
@@ -213,11 +220,15 @@ export class VersionWatch {
       for (const problem of this.problems()) this.#options.onProblem?.(problem);
   }
 
-  /** The next attempt of a sleeping invocation may be days away, and until then nobody would notice that its deployment is off. */
+  /**
+   * Probes old deployments. The next attempt of a sleeping invocation may be days away, and an unreachable deployment would
+   * go unnoticed until then.
+   */
   async #askOldDeployments(): Promise<void> {
     const { tables } = this.#engine;
     const newest = new Set(Array.from(tables.services.values(), ({ deployment }) => deployment));
-    // Attempts ask for the newest ones, unless those are in a process that does not run them.
+    // Attempts already exercise the latest deployments. The exception is an in-process deployment, which this process may
+    // not be running.
     const needed = allDeployments(tables).filter(
       ({ id, url, live }) => live > 0 && (!newest.has(id) || url.startsWith(IN_PROCESS_SCHEME)),
     );
@@ -226,11 +237,14 @@ export class VersionWatch {
     this.#responding = new Set(needed.filter((_, index) => !answers[index]).map(({ id }) => id));
   }
 
-  /** Lets replaced code judge the invocations that are bound to it, and resumes those that had stopped and fit now. */
+  /**
+   * Checks a deployment's pinned invocations against its replaced code, and resumes the stopped ones that are now
+   * compatible.
+   */
   async #judgeOwn(deployment: string): Promise<void> {
     this.#replaced.delete(deployment);
     if ((this.#engine.tables.deployments.get(deployment)?.live ?? 0) === 0) return;
-    // What is running shows by itself whether it fits.
+    // Running invocations need no check, because their attempts reveal any incompatibility.
     const filter = { deployment, status: ["suspended", "ready", "backing-off", "paused"] } as const;
     await moveInvocations(this.#engine, deployment, {
       filter,
@@ -239,7 +253,10 @@ export class VersionWatch {
     });
   }
 
-  /** A process can start with other code at the same address, and tell nobody. */
+  /**
+   * Rechecks incompatible invocations, because a process can restart with different code at the same address without
+   * registering again.
+   */
   async #judgeUnfitAgain(): Promise<void> {
     const { deployments, invocations } = this.#engine.tables;
     for (const [deployment, entries] of Map.groupBy(this.#unfit, ([, unfit]) => unfit.deployment)) {
@@ -256,7 +273,10 @@ export class VersionWatch {
     }
   }
 
-  /** The earlier code is gone, so nothing can show whether an error after the journal is new. These checks do not look ahead. */
+  /**
+   * Returns check options that record verdicts in `#unfit`. These checks do not look ahead: the earlier code is gone, so
+   * there is no baseline to show whether an error past the end of the journal is new.
+   */
   #keepingVerdicts(deployment: string): CheckOptions {
     return {
       isReplayOnly: true,
@@ -293,7 +313,10 @@ export class VersionWatch {
     }
   }
 
-  /** Moves invocations of older deployments to the newest one, for the handlers that have `versioning: "newest"` there. */
+  /**
+   * Moves invocations from older deployments to the latest one, for the handlers that it declares with `versioning:
+   * "newest"`.
+   */
   async #takeOver(): Promise<void> {
     const { tables } = this.#engine;
     const [before, responding] = [this.#staying, this.#responding];
@@ -315,7 +338,8 @@ export class VersionWatch {
           isStopped: () => this.#isClosed || tables.service(service)?.deployment !== to,
           onVerdict: ({ id, journalLength, verdict }) => {
             if (verdict.kind === "goes-on" || verdict.cause === "unreachable") return;
-            // A suspension shows what the invocation waits for, and does not change the journal.
+            // Check a running invocation without a baseline again later. Suspending reveals what it is waiting for, but does
+            // not change its journal.
             if (verdict.cause !== "no-baseline" || tables.invocations.get(id)?.status !== "running")
               staying.set(id, { journalLength, isProvisional: verdict.isProvisional === true });
           },
@@ -325,7 +349,10 @@ export class VersionWatch {
     this.#staying = staying;
   }
 
-  /** Other deployments than `newest` on which the service may have open invocations, also removed ones. */
+  /**
+   * Returns the deployments other than `newest` on which the service may have in-flight invocations, including removed
+   * deployments.
+   */
   #olderOnes(service: string, newest: string): ReadonlySet<string> {
     const older = new Set([
       ...deploymentsOf(this.#engine.tables, service).flatMap(({ id, live }) => (live > 0 ? [id] : [])),
