@@ -1,7 +1,7 @@
 /**
- * The fold: every change of a partition's state is `apply(record)`. It is synchronous, and uses no clock, no random numbers, and
- * no I/O except reading rows of the newest checkpoint. The same records give the same tables on every machine, so a replay after
- * a crash restores the state before it.
+ * The state machine. Every change to a partition's state goes through `apply(record)`. It is synchronous and uses no clock,
+ * no random numbers, and no I/O other than reading rows of the latest checkpoint. The same records produce the same tables
+ * on every machine, so replaying the log after a crash restores the previous state.
  */
 import type { Effect, Outcome } from "./effect.ts";
 import type { LogRecord, RecordBody } from "./record.ts";
@@ -42,10 +42,10 @@ export class Partition {
     this.#fold = { tables, watcher, at: tables.meta.now, effects: [] };
   }
 
-  /** Applies one record. Perform the effects when the record is durable, and drop them in a replay. */
+  /** Applies one record. The caller performs the effects once the record is durable, and discards them during replay. */
   apply(record: LogRecord): Applied {
     const fold = this.#fold;
-    // The partition's clock never goes back, even if the machine's does.
+    // The partition's clock never moves backward, even if the system clock does.
     fold.at = Math.max(record.at, this.tables.meta.now);
     fold.effects = [];
     if (fold.at > this.tables.meta.now) this.tables.editMeta().now = fold.at;

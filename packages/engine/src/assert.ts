@@ -1,6 +1,6 @@
 /**
- * Assertions that stay on in production. A failed one is a bug in the engine, never bad input. The partition then stops, because
- * continuing from an unforeseen state could damage data.
+ * Assertions that stay enabled in production. A failed assertion indicates a bug in the engine, never bad input. The
+ * partition then stops, because continuing from an unexpected state could corrupt data.
  */
 export class AssertionFailedError extends Error {
   override readonly name = "AssertionFailedError";
@@ -10,7 +10,7 @@ export function assert(condition: boolean, what: string): asserts condition {
   if (!condition) throw new AssertionFailedError(what);
 }
 
-/** Returns the value, which must exist for the reason `why`. */
+/** Asserts that the value is defined and returns it. `why` states why it must be. */
 export function must<T>(value: T | undefined, why: string): T {
   if (value === undefined) throw new AssertionFailedError(why);
   return value;

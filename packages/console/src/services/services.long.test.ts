@@ -1,4 +1,4 @@
-/** Versions of services are registered, led back and removed, and their handlers called. */
+/** Tests registering, rolling back and removing service versions, and calling their handlers. */
 import assert from "node:assert/strict";
 import { before, describe, test } from "node:test";
 
@@ -37,7 +37,7 @@ describe("services in the console", IN_BROWSER, () => {
     await harness.reaches("mail", "wait", ({ status }) => status !== "ready");
   });
 
-  test("a new version is registered after the page has said what changes", async () => {
+  test("a new version is registered after the console has shown what will change", async () => {
     const page = await harness.open("/services");
     await press(page, "Register a deployment…");
     const form = page.getByRole("form", { name: "Register a deployment" });
@@ -51,7 +51,7 @@ describe("services in the console", IN_BROWSER, () => {
     assert.equal((await harness.holdfast.admin.deployments.list()).length, 2);
   });
 
-  test("new calls are led back to the earlier version, and what is lost by that is said first", async () => {
+  test("a rollback routes new calls to the earlier version, after a warning about lost handlers", async () => {
     const page = await harness.open("/services");
     await press(page, "Roll back to this…");
     const question = page.getByRole("dialog");
@@ -62,7 +62,7 @@ describe("services in the console", IN_BROWSER, () => {
     const { handlers } = await harness.holdfast.admin.services.get("mail");
     assert.ok(!handlers.some(({ name }) => name === "extra"));
     assert.equal((await harness.holdfast.admin.audit()).items[0]?.reason, "mails bounce");
-    // The other way there is nothing to lose.
+    // Undoing the rollback removes no handlers.
     await press(question, "Undo…");
     await question.getByLabel("Why").fill("it was the provider");
     await press(question, "Roll back");
@@ -73,7 +73,7 @@ describe("services in the console", IN_BROWSER, () => {
     );
   });
 
-  test("a deployment in use is removed only after the page has said what would be lost", async () => {
+  test("a deployment in use is removed only after the console has shown what would be lost", async () => {
     const page = await harness.open("/services");
     await page.getByRole("button", { name: "Remove…" }).first().click();
     const question = page.getByRole("region", { name: /^Remove dp_1/ });
@@ -82,7 +82,7 @@ describe("services in the console", IN_BROWSER, () => {
     assert.equal((await harness.holdfast.admin.deployments.list()).length, 2);
   });
 
-  test("an old deployment shows how much of its work is done, and goes when all is", async () => {
+  test("an old deployment shows its draining progress, and can be removed once it is drained", async () => {
     const { admin } = harness.holdfast;
     const solo = service("solo", { nap: async (ctx) => ctx.sleep("1h"), blink: async () => {} });
     const first = await harness.deploy([solo]);
@@ -98,7 +98,7 @@ describe("services in the console", IN_BROWSER, () => {
     await page.getByText(`${first} is removed.`).waitFor();
   });
 
-  test("the page says which open invocations new code fits, which nobody serves, and which names are needed", async () => {
+  test("the console shows which invocations are compatible, which lack a deployment, and which names are still needed", async () => {
     const billing = (step, options = {}) =>
       service("billing", options, {
         charge: handler({ tags: (input) => ({ customer: input.customer }) }, async (ctx, { customer }) => {
@@ -149,7 +149,7 @@ describe("services in the console", IN_BROWSER, () => {
     assert.equal(await page.locator("img").count(), 0);
   });
 
-  test("a call of a key starts later, and its start can be moved", async () => {
+  test("a call to a key can be delayed and then rescheduled", async () => {
     const page = await harness.open("/services/box");
     const form = page.getByRole("form", { name: "Call open" });
     await form.getByLabel("Key", { exact: true }).fill(HOSTILE);
@@ -173,7 +173,7 @@ describe("services in the console", IN_BROWSER, () => {
     await heading(page, /^Done after/);
   });
 
-  test("an input of nine million characters arrives", async () => {
+  test("an input of nine million characters reaches the handler", async () => {
     const page = await harness.open("/services/mail");
     await page.getByText("size", { exact: true }).click();
     const form = page.getByRole("form", { name: "Call size" });
@@ -186,7 +186,7 @@ describe("services in the console", IN_BROWSER, () => {
     assert.equal(await page.getByLabel("Result").innerText(), String(LARGE));
   });
 
-  test("no page is hard to read, to hear, or wider than the window", async () => {
+  test("every page passes the accessibility checks and fits the window", async () => {
     await harness.checkUse(
       ["/services", "/services/mail", "/services/box", "/services/nothing"],
       async (page, path) => {
@@ -198,7 +198,7 @@ describe("services in the console", IN_BROWSER, () => {
     );
   });
 
-  test("after a roll back, what has failed for good is run again from the dialog", async () => {
+  test("after a rollback, permanently failed invocations can be restarted from the dialog", async () => {
     await harness.deploy([service("fees", { take: () => "taken" })]);
     await harness.deploy([
       service("fees", { take: () => Promise.reject(new TerminalError("no such tariff")) }),

@@ -1,4 +1,4 @@
-/** What a registration would change, and what has to be allowed for it. Nothing is changed. */
+/** The result of a dry-run registration: what it would change, and which flags it requires. */
 import { HoldfastClientError, type AdminClient, type RegisterDeploymentRequest } from "@holdfast/client";
 import {
   hasVerdicts,
@@ -10,12 +10,15 @@ import {
 } from "@holdfast/protocol";
 
 export type Trial = {
-  /** With which it would not be refused. */
+  /** The request, including the flags that the server requires to accept it. */
   readonly request: RegisterDeploymentRequest;
   readonly changes: readonly ServiceChange[];
-  /** Why it would be refused without that. */
+  /** The reasons why the server would reject the request without those flags. */
   readonly objections: readonly string[];
-  /** Whether the open invocations are compatible with this code, and what becomes of them. Absent if none is concerned. */
+  /**
+   * Whether the in-flight invocations are compatible with this code, and what will happen to them. Absent if none are
+   * affected.
+   */
   readonly open?: { readonly check: CheckReport; readonly sentences: readonly string[] };
 };
 

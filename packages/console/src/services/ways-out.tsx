@@ -1,6 +1,6 @@
 /**
- * The buttons for a roll back and a pause, for any page. Their dialog belongs to the frame, because what they mend, and the button with
- * it, may leave the page while the dialog still says what was done.
+ * The rollback and pause buttons, for use on any page. The app frame owns their dialog, because the problem and its button
+ * may disappear from the page while the dialog is still showing the result.
  */
 import { Name } from "@holdfast/ui";
 import { createContext, type ComponentChildren, type JSX } from "preact";
@@ -26,7 +26,7 @@ export function WaysOut({ onChange, children }: WaysOutProps): JSX.Element {
     if (asked === undefined) return undefined;
     dialog.current?.showModal();
     dialog.current?.querySelector("input")?.focus();
-    // The dialog has links.
+    // Close the dialog when the user follows one of its links.
     addEventListener("hashchange", onEnd);
     return () => removeEventListener("hashchange", onEnd);
   }, [asked]);

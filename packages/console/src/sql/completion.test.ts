@@ -15,14 +15,14 @@ function words(text: string): readonly string[] {
   return completionsAt(text.replace("|", ""), caret, SCHEMA).words;
 }
 
-test("views are offered behind FROM, and columns of the named views elsewhere", () => {
+test("suggests views after FROM, and columns of the referenced views elsewhere", () => {
   assert.deepEqual(words("SELECT * FROM sys_in|"), ["sys_invocation", "sys_inbox"]);
   assert.deepEqual(words("SELECT se| FROM sys_inbox"), ["service_name", "sequence_number"]);
   assert.deepEqual(words("SELECT name| FROM sys_invocation"), ["target_service_name"]);
   assert.deepEqual(words("SELECT i.| FROM sys_inbox i"), ["service_name", "sequence_number"]);
 });
 
-test("nothing is offered in texts and comments, for single letters, and for what is complete", () => {
+test("suggests nothing in strings or comments, for single letters, or for complete names", () => {
   for (const text of ["WHERE target = 'sta|", "-- sta|", "s|", "SELECT status| FROM sys_invocation"])
     assert.deepEqual(words(text), [], text);
   assert.deepEqual(words("WHERE target = 'a' AND sta|"), ["status"]);

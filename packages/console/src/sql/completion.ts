@@ -1,4 +1,4 @@
-/** What a word in a statement can become: a view, or a column of the views that the statement names. */
+/** Autocompletion for SQL statements. Suggests views, and columns of the views that the statement references. */
 
 export type Schema = ReadonlyArray<{
   readonly name: string;
@@ -6,14 +6,14 @@ export type Schema = ReadonlyArray<{
 }>;
 
 export type Completions = {
-  /** Where the word begins that they take the place of. */
+  /** The start offset of the word that a suggestion replaces. */
   readonly from: number;
   readonly words: readonly string[];
 };
 
 const WORDS_MAX = 8;
 const LENGTH_MIN = 2;
-/** Inside of a text or behind a comment, nothing is a name. */
+/** Matches an unterminated string literal or comment, where no names are suggested. */
 const QUOTED = /'[^']*$|--[^\n]*$/;
 
 export function completionsAt(text: string, caret: number, schema: Schema): Completions {
@@ -32,7 +32,7 @@ export function completionsAt(text: string, caret: number, schema: Schema): Comp
   const known = isBehindFrom ? views : [...columns, ...views];
   const wanted = typed.toLowerCase();
   const words = [...new Set(known)].filter((name) => name.includes(wanted) && name !== wanted);
-  // Those that begin so come first.
+  // Sort prefix matches first.
   words.sort((a, b) => Number(b.startsWith(wanted)) - Number(a.startsWith(wanted)));
   return { from, words: words.slice(0, WORDS_MAX) };
 }

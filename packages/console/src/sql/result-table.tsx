@@ -1,4 +1,4 @@
-/** The answer to a query. Only the rows in sight are in the page, so it stays quick with a hundred thousand. */
+/** The table of query results. Only the visible rows are rendered, so it stays fast with 100,000 rows. */
 import type { QueryResponse } from "@holdfast/client";
 import { queryText, shownLine } from "@holdfast/protocol";
 import { linkTo } from "@holdfast/ui";
@@ -6,10 +6,10 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 const ROW_PX = 30;
-/** Rows above and below those in sight. */
+/** The number of extra rows rendered above and below the visible ones. */
 const SPARE = 20;
 const SEEN_FIRST = 40;
-/** Rows by which the width of a column is chosen, and its bounds in characters. */
+/** The number of rows sampled to size a column, and the width bounds in characters. */
 const MEASURED = 200;
 const WIDTH_MIN = 6;
 const WIDTH_MAX = 60;
@@ -32,7 +32,7 @@ export function ResultTable({ response }: { readonly response: QueryResponse }):
     return Math.min(WIDTH_MAX, Math.max(WIDTH_MIN, name.length, ...lengths)) + 3;
   });
   return (
-    // Can be scrolled by keyboard.
+    // `tabIndex` makes the region scrollable by keyboard.
     <div
       class="result"
       tabIndex={0}
@@ -78,7 +78,7 @@ export function ResultTable({ response }: { readonly response: QueryResponse }):
   );
 }
 
-/** The whole text is in the tooltip, and in what is saved. */
+/** The maximum number of characters in a cell and its tooltip. Downloads contain the full text. */
 const TITLE_MAX = 2_000;
 
 function Cell({ text }: { readonly text: string }): JSX.Element {

@@ -1,4 +1,7 @@
-/** The field for a statement. It offers names while one types: arrows choose, Tab or Enter takes, Escape closes. */
+/**
+ * The SQL input field, with autocompletion. Arrow keys select a suggestion, Tab or Enter accepts it, and Escape closes the
+ * list.
+ */
 import type { JSX } from "preact";
 import { useRef, useState } from "preact/hooks";
 
@@ -97,7 +100,7 @@ function Names({ words, chosen, onTake }: NamesProps): JSX.Element {
           id={`name-${index}`}
           role="option"
           aria-selected={index === chosen}
-          // Before the field loses the focus, which closes the list.
+          // `mousedown` fires before the field loses focus, which closes the list.
           onMouseDown={(event) => {
             event.preventDefault();
             onTake(word);

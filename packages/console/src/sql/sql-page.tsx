@@ -1,4 +1,7 @@
-/** One SELECT over everything that the engine knows: a field, what can be asked for, and the answer as a table. */
+/**
+ * The SQL page, which runs a SELECT over the engine's data. It shows an input field, the available views, and the result
+ * table.
+ */
 import type { AdminClient, QueryResponse } from "@holdfast/client";
 import { counted, csvOf, QUERY_EXAMPLES, rowsAsObjects, shownLines } from "@holdfast/protocol";
 import { errorText, goTo } from "@holdfast/ui";
@@ -28,7 +31,8 @@ export function SqlPage({ query }: { readonly query: Readonly<Record<string, str
   useEffect(() => {
     if (asked !== undefined) setText(asked);
   }, [asked]);
-  // The address has what was asked, so that a link shows others the same. The same once more has the same address.
+  // The query is stored in the URL so that it can be shared. Running the same query again does not change the URL, so it
+  // needs a refetch.
   const run = (sql: string): void => {
     if (sql.trim() === "") return;
     if (sql === asked) result.askAgain();

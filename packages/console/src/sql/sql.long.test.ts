@@ -1,4 +1,4 @@
-/** Asking in SQL, and the health of the server. */
+/** Tests the SQL page and the server health page. */
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { before, describe, test } from "node:test";
@@ -11,7 +11,7 @@ import { HOSTILE, sampleServices } from "../testing/sample-services.ts";
 const ROWS = 5_000;
 const MANY = `WITH RECURSIVE n(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n WHERE x < ${ROWS}) SELECT x, 'row ' || x AS text FROM n`;
 
-describe("the pages for SQL and health", IN_BROWSER, () => {
+describe("the SQL and health pages", IN_BROWSER, () => {
   const harness = new ConsoleHarness(sampleServices);
 
   before(async () => {
@@ -19,7 +19,7 @@ describe("the pages for SQL and health", IN_BROWSER, () => {
     await harness.reaches("shop", "sell", ({ status }) => status === "completed");
   });
 
-  test("a statement is written with the names that are offered, and answered as a table", async () => {
+  test("a statement can be written with autocompletion, and its result is shown as a table", async () => {
     const page = await harness.open("/sql");
     const field = page.getByLabel("Statement");
     await page.getByText("sys_invocation", { exact: true }).first().waitFor();
@@ -38,7 +38,7 @@ describe("the pages for SQL and health", IN_BROWSER, () => {
     await heading(page, /^Done after/);
   });
 
-  test("thousands of rows stay quick, and all of them are saved", async () => {
+  test("a result with thousands of rows renders only some of them, and the download contains all", async () => {
     const page = await harness.open(`/sql?${new URLSearchParams({ q: MANY }).toString()}`);
     await heading(page, "5,000 rows");
     assert.ok((await page.getByRole("row").count()) < 200);
@@ -57,7 +57,7 @@ describe("the pages for SQL and health", IN_BROWSER, () => {
     }
   });
 
-  test("what cannot be answered says why, and the way out", async () => {
+  test("a failed query shows the reason and a suggested fix", async () => {
     const page = await harness.open(
       `/sql?${new URLSearchParams({ q: "SELECT stats FROM sys_invocation" }).toString()}`,
     );
@@ -68,14 +68,14 @@ describe("the pages for SQL and health", IN_BROWSER, () => {
     await heading(page, "0 rows");
   });
 
-  test("health tells of the server's log, disk, versions and changed settings", async () => {
+  test("the health page shows the server's log, disk, versions and changed settings", async () => {
     const page = await harness.open("/health");
     await heading(page, "The server is healthy");
     for (const text of ["Checkpoint and the rest", "Log, durable to", /^admin\.token = /])
       await page.getByText(text).first().waitFor();
   });
 
-  test("are not hard to read, to hear, or wider than the window", async () => {
+  test("pass the accessibility checks and fit the window", async () => {
     const asked = new URLSearchParams({ q: "SELECT * FROM sys_invocation" }).toString();
     await harness.checkUse(["/sql", `/sql?${asked}`, "/health"]);
   });

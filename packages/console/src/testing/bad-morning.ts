@@ -1,7 +1,8 @@
 /**
- * A shop with thirteen services after a week, on a bad morning: a release has broken payments two hours ago, a customer's calls stand
- * behind an approval, two wallets wait for each other, an import hangs and keeps the next one waiting, one order is poisoned, a shelf
- * is miscounted, and reminders are on their way to a process that is gone.
+ * A demo shop with thirteen services, a week of history, and several current incidents. A release broke payments two hours
+ * ago. One customer's calls are blocked by a pending approval. Two wallets are deadlocked. An import hangs and blocks the
+ * next one. One order fails on every attempt, a shelf has a wrong count, and reminders are routed to a process that no
+ * longer exists.
  *
  *   node packages/console/src/testing/bad-morning.ts    prints the console's address, and runs until it is interrupted
  */
@@ -14,7 +15,7 @@ import * as restate from "@restatedev/restate-sdk";
 
 import { writeWeek } from "../../../server/src/admin/testing/shop-week/write-week.ts";
 
-/** Of a team that uses Restate's SDK. With it, a call may wait for its own caller. */
+/** A service written with Restate's SDK, which allows a call to deadlock on its own caller. */
 const wallets = restate.object({
   name: "wallets",
   handlers: {
@@ -25,7 +26,7 @@ const wallets = restate.object({
   },
 });
 
-/** Everything ends with `opened`. */
+/** Starts the scenario. Disposing of `opened` stops everything. */
 export async function badMorning(opened: AsyncDisposableStack, settings: EngineOptions["settings"] = {}) {
   const data = opened.use(new TemporaryDirectory()).path;
   const week = await writeWeek(opened, data);

@@ -1,4 +1,4 @@
-/** A real server with real handlers and a browser, for the tests of the console. Each file of tests has its own. */
+/** The harness for console tests: a real server, real handlers and a browser. Each test file creates its own. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -16,7 +16,7 @@ import { findHardToUse, hurried, openTab } from "../../../ui/src/testing/tabs.ts
 
 const ROOT = join(import.meta.dirname, "../../../..");
 export const TOKEN = "a token, with spaces";
-/** Of people with other roles, by their names. */
+/** The tokens of users with other roles, keyed by name and role. */
 export const TOKENS = { "vera:viewer": "to look", "otto:operator": "to act" } as const;
 const HASHED = Object.entries(TOKENS).map(
   ([who, token]) => `${who}=${createHash("sha256").update(token).digest("hex")}`,
@@ -28,18 +28,18 @@ export const TOKEN_SETTINGS = {
 } as const;
 
 export class ConsoleHarness {
-  /** These are there from the first `before` of the tests on. */
+  /** These fields are set in the suite's first `before` hook. */
   handlers!: ServedEndpoint;
   server!: EngineProcess;
   holdfast!: Client;
   #browser!: Browser;
-  /** Of all tests: loading it again takes a third of the time that a new one takes. */
+  /** The tab that all tests share. Reloading it takes a third as long as opening a new one. */
   #tab: Page | undefined;
-  /** What the browser complained about. It fails the test in which it comes. */
+  /** Errors reported by the browser. An error fails the test during which it occurs. */
   readonly #complaints: string[] = [];
   readonly #opened = new AsyncDisposableStack();
 
-  /** Call it in a `describe`: it starts before the tests, with the services registered, and ends after them. */
+  /** Call this inside a `describe`. The harness starts and registers the services before the tests, and stops after them. */
   constructor(services: readonly Servable[], settings: () => EngineOptions["settings"] = () => ({})) {
     before(() => this.#start(services, settings()));
     afterEach(() => assert.deepEqual(this.#complaints.splice(0), []));
@@ -47,7 +47,7 @@ export class ConsoleHarness {
   }
 
   async #start(services: readonly Servable[], settings: EngineOptions["settings"] = {}): Promise<void> {
-    // The server may run from the sources, and then it reads the page that was built last.
+    // A server that runs from source serves the most recent build of the console, so build it first.
     execFileSync(process.execPath, [join(ROOT, "tools/package/library.mjs"), "console"]);
     const data = this.#opened.use(new TemporaryDirectory()).path;
     this.handlers = await this.serve(services);
@@ -60,7 +60,7 @@ export class ConsoleHarness {
     await this.holdfast.admin.deployments.register({ url: this.handlers.url });
   }
 
-  /** Handlers at an address of their own, which is not registered. */
+  /** Serves handlers at a new address without registering them. */
   async serve(services: readonly Servable[]): Promise<ServedEndpoint> {
     const endpoint = await serve({ services, port: 0, log: () => {} });
     return this.#opened.adopt(endpoint, () => endpoint.close());
@@ -72,7 +72,7 @@ export class ConsoleHarness {
     return (await this.holdfast.admin.deployments.register({ url })).deployment?.id ?? "";
   }
 
-  /** Sends to a handler: `["deploy", "shop@42", "run"]`. Returns the id of the invocation. */
+  /** Sends a call to a handler, such as `["deploy", "shop@42", "run"]`. Returns the invocation id. */
   async send(address: readonly string[], input?: unknown): Promise<string> {
     const response = await fetch(
       `${this.server.ingressUrl}/${address.map(encodeURIComponent).join("/")}/send`,
@@ -87,14 +87,14 @@ export class ConsoleHarness {
     return (JSON.parse(text) as { readonly invocationId: string }).invocationId;
   }
 
-  /** The newest invocation of a handler. */
+  /** Returns the most recent invocation of a handler. */
   async find(service: string, handler: string) {
     const [found] = (await this.holdfast.admin.invocations.list({ service, handler })).items;
     if (found === undefined) throw new Error(`${service}/${handler} was not called`);
     return found;
   }
 
-  /** Waits until the newest invocation of a handler is like this. */
+  /** Waits until the most recent invocation of a handler satisfies `isThere`. */
   async reaches(
     service: string,
     handler: string,
@@ -103,13 +103,16 @@ export class ConsoleHarness {
     await until(async () => isThere(await this.find(service, handler)), `${service}/${handler}: ${isThere}`);
   }
 
-  /** The console at the place behind "#", signed in, as a browser shows it that has never been there. */
+  /** Opens the console at the given URL fragment, signed in and with empty local storage. */
   async open(hash: string, token: string = TOKEN): Promise<Page> {
     this.#tab ??= await hurried(await this.newTab());
     return this.#signIn(this.#tab, hash, token);
   }
 
-  /** Like `open`, in a tab that the test may change, and has to close. Requests for `blocked` addresses fail, as behind some proxies. */
+  /**
+   * Like `open`, but uses a separate tab that the test may modify and must close. Requests to `blocked` URLs fail, as they
+   * do behind some proxies.
+   */
   async openApart(hash: string, blocked: readonly string[] = []): Promise<Page> {
     return this.#signIn(await this.newTab(blocked), hash, TOKEN);
   }
@@ -119,7 +122,7 @@ export class ConsoleHarness {
   }
 
   async #signIn(page: Page, hash: string, token: string): Promise<Page> {
-    // A page of the same origin without scripts, so that the console that was open does nothing more.
+    // Load a same-origin page without scripts, to stop the console that was open before.
     await page.goto(`${this.server.adminUrl}/livez`);
     await page.evaluate((value) => {
       localStorage.clear();
@@ -130,12 +133,12 @@ export class ConsoleHarness {
     return page;
   }
 
-  /** Fails with what `findHardToUse` finds. */
+  /** Fails if `findHardToUse` reports any problems. */
   async checkUse(
     paths: readonly string[],
     prepare?: (page: Page, path: string) => Promise<void>,
   ): Promise<void> {
-    // The stream of changes never ends, and what is waited for is that nothing is under way.
+    // Block the change stream. It never ends, and the check waits for the network to be idle.
     const open = (): Promise<Page> => this.openApart("/", ["**/changes*"]);
     assert.deepEqual(await findHardToUse(open, this.server.adminUrl, paths, prepare), []);
   }

@@ -1,4 +1,4 @@
-/** Runs what the last line of pages shows, as someone would who copies it into a shell. */
+/** Runs the commands shown at the bottom of console pages, as if a user had copied them into a shell. */
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -10,7 +10,7 @@ const PROGRAM = join(import.meta.dirname, "../../../cli/bin/holdfast.mjs");
 const SHELL = `holdfast() { "${process.execPath}" "${PROGRAM}" "$@"; }; curl() { command curl --fail-with-body --silent --show-error "$@"; }; `;
 const environment = { ...process.env, HOLDFAST_TOKEN: TOKEN };
 
-/** Returns those that fail, with what they say. */
+/** Returns the error messages of the commands that fail. */
 export async function failedCommands(
   harness: ConsoleHarness,
   paths: readonly string[],

@@ -1,8 +1,8 @@
-/** Handlers that wait, fail and end in every way that the console shows. */
+/** Handlers that wait, fail and complete in every way that the console can show. */
 import { object, service, TerminalError, workflow, type Servable } from "@holdfast/sdk";
 import { z } from "zod";
 
-/** As someone may name a shop: markup, another writing direction, a control character that turns the text round, no space. */
+/** A hostile shop name: it has markup, right-to-left text, a direction override character, and a long run without spaces. */
 export const HOSTILE = `<img src=x onerror="document.title='taken'">שלום\u202Egnp.exe${"w".repeat(300)}`;
 export const LARGE = 9_000_000;
 

@@ -1,14 +1,14 @@
-/** Someone who uses the console with the mouse, or with the keyboard alone, and whose clicks are counted. */
+/** A simulated console user who works with the mouse or with the keyboard alone. Counts the user's clicks. */
 import assert from "node:assert/strict";
 
 import type { Locator, Page } from "playwright-core";
 
-/** More than any page has stops. */
+/** Greater than the number of tab stops on any page. */
 const TABS_MAX = 400;
 
 export class Visitor {
   readonly page: Page;
-  /** Since the overview. With the keyboard, Enter counts as a click, and Tab does not. */
+  /** The number of clicks since the overview was loaded. With the keyboard, Enter counts as a click and Tab does not. */
   clicks = 0;
   readonly #url: string;
   readonly #usesKeys: boolean;
@@ -19,7 +19,7 @@ export class Visitor {
     this.#usesKeys = usesKeys;
   }
 
-  /** Loads the overview anew, so that nothing is open or focused. */
+  /** Reloads the overview, so that nothing is open or focused. */
   async begin(): Promise<void> {
     await this.page.goto("about:blank");
     await this.page.goto(this.#url);
@@ -42,14 +42,14 @@ export class Visitor {
     return this.use(within.getByRole("button", { name, exact: true, disabled: false }));
   }
 
-  /** By the navigation, of which a phone has a part behind "More". */
+  /** Opens a page from the navigation. On a phone, some of the links are in the "More" menu. */
   async goTo(name: string): Promise<void> {
     const pages = this.page.getByRole("navigation");
     if (!(await pages.getByRole("link", { name }).isVisible())) await this.button("More", pages);
     await this.link(name, pages);
   }
 
-  /** In place of what the field has. */
+  /** Replaces the contents of the field. */
   async type(field: Locator, text: string): Promise<void> {
     if (this.#usesKeys) await this.#tabTo(field);
     else await this.use(field);
@@ -57,7 +57,7 @@ export class Visitor {
     await this.page.keyboard.type(text);
   }
 
-  /** Waits until the text can be seen. */
+  /** Waits until the text is visible. */
   sees(text: string | RegExp, within: Page | Locator = this.page): Promise<void> {
     return within.getByText(text).filter({ visible: true }).first().waitFor();
   }

@@ -1,4 +1,4 @@
-/** Counts running and waiting invocations in each bucket from the invocations themselves, to check the buckets' rows. */
+/** Recounts the running and waiting invocations of each bucket from the invocation rows, to verify the bucket rows. */
 import type { Invocation } from "../rows.ts";
 import { pathTo, slotsOf } from "../rules/limit-buckets.ts";
 import { placeOf } from "../rules/limit-queues.ts";
@@ -9,7 +9,7 @@ type Count = { running: number; waiting: number; promised: number };
 const NONE: Readonly<Count> = { running: 0, waiting: 0, promised: 0 };
 
 export class BucketCounts {
-  /** The top buckets are always checked: their counts include every slot that was not released below. */
+  /** The root buckets are always checked, because their counts include every slot that a descendant leaked. */
   readonly #counts = new Map([ROOT_BUCKET, HANDLERS_BUCKET].map((bucket) => [bucket, { ...NONE }]));
 
   add(row: Readonly<Invocation>): void {
@@ -28,7 +28,7 @@ export class BucketCounts {
     }
   }
 
-  /** Buckets whose rows have other counts. */
+  /** Yields the buckets whose stored counts differ from the recount. */
   *wrongIn(tables: Tables): Generator<string, void, undefined> {
     for (const [bucket, { running, waiting, promised }] of this.#counts) {
       const row = tables.buckets.get(bucket) ?? NONE;

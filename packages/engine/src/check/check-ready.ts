@@ -1,4 +1,4 @@
-/** Checks that something will start or end a ready invocation. */
+/** Checks that a ready invocation will eventually be started or completed. */
 import type { Invocation } from "../rows.ts";
 import { groupKeyOf } from "../rules/call-groups.ts";
 import { areOpen, bucketsOf, pathTo } from "../rules/limit-buckets.ts";
@@ -6,7 +6,7 @@ import { idAt, placeOf, placeOfClaim } from "../rules/limit-queues.ts";
 import { isWithinRate } from "../rules/limit-rates.ts";
 import type { Tables } from "../tables/tables.ts";
 
-/** Returns the problem, if there is one. */
+/** Returns a description of the problem, if there is one. */
 export function checkReady(tables: Tables, row: Readonly<Invocation>): string | undefined {
   const { handlerBucket, claim, expiry } = row.extras ?? {};
   if (row.inboxSeq === 0 && (expiry !== undefined || isNextOfGroup(tables, row))) return undefined;
@@ -17,7 +17,7 @@ export function checkReady(tables: Tables, row: Readonly<Invocation>): string | 
     (claim && idAt(tables, placeOfClaim(claim)) !== row.id)
   )
     return "is ready, but not in the queue for a concurrency slot, so it would never start";
-  // Behind a claim, the one that has made it is checked.
+  // If the invocation is queued after one that holds a claim, checking the claim's holder is enough.
   const isParked = pathTo(placeOf(row).bucket).some((bucket) => tables.buckets.get(bucket)?.isParked);
   if (isParked && claim === undefined) return undefined;
   const isAtHandler = handlerBucket !== undefined && (claim === undefined || row.hasSlot);

@@ -1,7 +1,7 @@
 /**
- * Checks that no invocation is lost: every invocation without an outcome has something that will continue it, and every reference
- * to an invocation leads to an existing one. Used by `holdfast doctor` and by tests. A problem is a bug in the engine, or damage
- * to its files.
+ * Checks that no invocation is lost: every in-flight invocation has something that will resume it, and every reference
+ * points to an existing invocation. Used by `holdfast doctor` and by tests. A problem indicates a bug in the engine or
+ * corrupt files.
  */
 import { isThirdEdition } from "../limits.ts";
 import type { Invocation, ObjectRow, OpenOperation, TimerRow } from "../rows.ts";
@@ -27,7 +27,7 @@ export type TableReport = {
   readonly problems: readonly TableProblem[];
 };
 
-/** Most problems that are listed. Damage often causes many similar ones. */
+/** The maximum number of problems to list. Corruption often causes many similar ones. */
 const PROBLEMS_MAX = 1_000;
 
 export function checkTables(tables: Tables): TableReport {
@@ -84,7 +84,7 @@ function checkJournal(tables: Tables, row: Readonly<Invocation>): string | undef
     : `its journal has ${length} entries and should have ${row.journalLength}`;
 }
 
-/** Checks what will continue an invocation, by its status. Returns the problem, if there is one. */
+/** Checks that something will resume the invocation, given its status. Returns the problem, if there is one. */
 function checkProgress(tables: Tables, row: Readonly<Invocation>): string | undefined {
   switch (row.status) {
     case "running":
@@ -118,7 +118,7 @@ function checkQueued(tables: Tables, row: Readonly<Invocation>): string | undefi
   return undefined;
 }
 
-/** Checks what will complete an open operation. Returns the problem, if there is one. */
+/** Checks that something will complete an open operation. Returns the problem, if there is one. */
 function checkOperation(
   tables: Tables,
   row: Readonly<Invocation>,

@@ -1,24 +1,24 @@
 /**
- * Compact binary encoding of records and rows: varints, length-prefixed strings and bytes. Only servers of this project read it,
- * always after a version byte that the caller writes. Messages between separately deployed programs have their own codec in
- * `protocol`.
+ * Compact binary encoding for records and rows: varints, and length-prefixed strings and bytes. Only Holdfast servers read
+ * it, always after a version byte that the caller writes. Messages between separately deployed programs have their own codec
+ * in `protocol`.
  */
 import { AssertionFailedError } from "../assert.ts";
 
-/** The bytes cannot be decoded: they are damaged, or a version wrote them that this program does not know. */
+/** The bytes cannot be decoded: they are corrupt, or were written by a version that this program does not support. */
 export class DecodeError extends Error {
   override readonly name = "DecodeError";
 }
 
 const INITIAL_BYTES = 4096;
-/** Size above which a writer frees its buffer after use. Usual batches are much smaller. */
+/** The size above which a writer frees its buffer after use. Typical batches are much smaller. */
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 /** Size of the blocks for `takeShared`, and the largest result that is placed in one. */
 const BLOCK_BYTES = 64 * 1024;
 const PIECE_BYTES_MAX = BLOCK_BYTES / 8;
-/** Longer texts are converted by the runtime. A text that is joined character by character takes 32 bytes for each. */
+/** Longer strings are converted by the runtime. A string that is built by concatenation takes 32 bytes per character. */
 const SHORT_TEXT_BYTES = 64;
-/** Characters that are joined at a time, where the runtime cannot convert a text. */
+/** The number of characters to join at a time when the runtime cannot decode a string. */
 const JOINED_CHARACTERS = 4096;
 
 const utf8Encoder = new TextEncoder();
@@ -90,7 +90,7 @@ export class BinaryWriter {
   /** Writes UTF-16 code units as UTF-8. Lone surrogates are kept (three bytes each), so any JavaScript string can be stored. */
   string(value: string): void {
     const units = value.length;
-    // Most strings are short ASCII. Assume a one-byte length, and start again if that turns out to be wrong.
+    // Most strings are short ASCII. Assume a one-byte length, and start over if that turns out to be wrong.
     if (units < 128) {
       this.#reserve(1 + units);
       const lengthAt = this.#length;
@@ -108,7 +108,7 @@ export class BinaryWriter {
         return;
       }
     }
-    // Programs in JavaScript can pass anything, and what is written here has to be readable for ever.
+    // JavaScript callers can pass any value, and the bytes written here must stay readable forever.
     if (typeof value !== "string")
       throw new TypeError(`A text is expected, not a value of type ${typeof value}`);
     this.bytes(
@@ -121,12 +121,12 @@ export class BinaryWriter {
     if (value !== undefined) this.string(value);
   }
 
-  /** Removes everything after the first `length` bytes, which a failed write may have left. */
+  /** Discards everything after the first `length` bytes, such as the remains of a failed write. */
   truncate(length: number): void {
     this.#length = length;
   }
 
-  /** The written bytes, in the writer's own buffer. Valid until the next write or `clear`. */
+  /** Returns the written bytes as a view into the writer's buffer. The view is valid until the next write or `clear`. */
   written(): Uint8Array {
     return this.#bytes.subarray(0, this.#length);
   }
@@ -139,9 +139,9 @@ export class BinaryWriter {
   }
 
   /**
-   * Like `take`, but small results share blocks of memory. A block lives as long as the last result in it. For results that are
-   * created in thousands and released together: a buffer of its own costs more than most rows have bytes, also for the garbage
-   * collector.
+   * Like `take`, but small results share blocks of memory. A block stays allocated as long as any result in it. Use this for
+   * results that are created by the thousand and released together: the overhead of a separate buffer exceeds the size of
+   * most rows, and adds work for the garbage collector.
    */
   takeShared(): Uint8Array {
     const length = this.#length;
@@ -251,7 +251,7 @@ export class BinaryReader {
     return value;
   }
 
-  /** A view into the input. Copy it if the input's buffer is reused. */
+  /** Returns a view into the input. Copy it if the input buffer is reused. */
   bytes(): Uint8Array {
     const length = this.uint();
     this.#need(length);
@@ -276,7 +276,7 @@ export class BinaryReader {
       this.#at = end;
       return text;
     } catch {
-      // It has a lone surrogate, or it is damaged.
+      // The string contains a lone surrogate or is corrupt.
       const parts: string[] = [];
       while (this.#at < end) {
         const part: string[] = [];
@@ -307,7 +307,7 @@ export class BinaryReader {
     return this.bool() ? this.string() : undefined;
   }
 
-  /** Reads a string with JSON. Its structure is not checked, because the writer had a typed value. */
+  /** Reads a JSON string and parses it. The structure is not validated, because the writer serialized a typed value. */
   json(): unknown {
     const text = this.string();
     try {

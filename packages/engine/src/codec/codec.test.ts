@@ -49,7 +49,7 @@ import {
   encodeTimer,
 } from "./row-codec.ts";
 
-/** A codec and the values it is for. */
+/** A codec and a generator of values for it. */
 type Codec<Value> = {
   readonly name: string;
   readonly any: fc.Arbitrary<Value>;
@@ -89,7 +89,7 @@ const CODECS: ReadonlyArray<Codec<unknown>> = [
   codec("limits", anyLimitRules, encodeLimitRules, decodeLimitRules),
 ];
 
-test("the kinds of records have the codes from 0 on, each its own", () => {
+test("record kinds have unique, consecutive codes that start at 0", () => {
   for (const [index, kind] of RECORD_KINDS.entries()) {
     assert.equal(
       KIND_CODES[kind],
@@ -109,14 +109,14 @@ test("the generated records cover every kind", () => {
 });
 
 for (const { name, any, encode, decode } of CODECS) {
-  test(`${name} are read as they were written`, () => {
+  test(`${name} survive a round trip`, () => {
     fc.assert(
       fc.property(any, (value) => assert.deepEqual(decode(encode(value)), value)),
       { numRuns: 200 },
     );
   });
 
-  test(`${name} are written as they were read`, () => {
+  test(`${name} re-encode to the same bytes`, () => {
     fc.assert(
       fc.property(any, (value) => {
         const bytes = encode(value);
@@ -126,7 +126,7 @@ for (const { name, any, encode, decode } of CODECS) {
     );
   });
 
-  test(`${name} that are cut off, flipped or made up are refused with an error of their own, at once`, () => {
+  test(`${name} that are truncated, corrupt or random are rejected promptly with a codec error`, () => {
     const edit = fc.record({
       at: fc.nat(),
       byte: fc.nat(255),
@@ -170,14 +170,14 @@ function readsOrRefuses(decode: (bytes: Uint8Array) => unknown, bytes: Uint8Arra
   }
 }
 
-test("a count larger than the remaining bytes is refused before anything is allocated", () => {
+test("a count larger than the remaining bytes is rejected before anything is allocated", () => {
   const bytes = new BinaryWriter();
   for (const field of [1, 4, 0]) bytes.byte(field); // Version, timers-fired, at.
   bytes.uint(Number.MAX_SAFE_INTEGER);
   assert.throws(() => decodeRecords(bytes.take()), DecodeError);
 });
 
-test("records and rows of a newer format are refused, not guessed at", () => {
+test("records and rows in a newer format are rejected", () => {
   assert.throws(() => decodeRecords(Uint8Array.of(RECORD_FORMAT_VERSION + 1, 0, 0)), RecordVersionError);
   assert.throws(() => decodeRecords(Uint8Array.of(1, 200, 0)), RecordVersionError);
   for (const { name, decode } of CODECS.slice(1)) {
@@ -206,14 +206,14 @@ test("a row that cannot be encoded leaves no bytes in the block", () => {
   assert.deepEqual(decodeInvocation(encodeInvocation(row)), row);
 });
 
-test("a number that is not an integer is refused, not rounded", () => {
+test("a non-integer is rejected instead of rounded", () => {
   const writer = new BinaryWriter();
   for (const value of [0.5, 2 ** 31 + 0.5, Number.NaN, Number.POSITIVE_INFINITY, -1, 2 ** 53]) {
     assert.throws(() => writer.uint(value), AssertionFailedError, String(value));
   }
 });
 
-test("any text and any integer survive a round trip, wherever the writer has to grow", () => {
+test("any string and any integer survive a round trip, even when the writer's buffer grows", () => {
   fc.assert(
     fc.property(fc.array(fc.oneof(anyText, fc.maxSafeNat()), { maxLength: 300 }), (values) => {
       const writer = new BinaryWriter();
@@ -246,7 +246,7 @@ test("bytes taken from a shared block do not change when more is written", () =>
   );
 });
 
-test("a row that has a state key twice is refused: what it counts would not be what it holds", () => {
+test("a row with a duplicate state key is rejected, because its byte count would be wrong", () => {
   const key = (text: string): number[] => [text.length, ...Buffer.from(text), 1, 7];
   const row = (...keys: readonly string[]): Uint8Array =>
     Uint8Array.of(1, 0, 0, 0, 0, keys.length, ...keys.flatMap(key), 1, 0, 0);
@@ -254,7 +254,7 @@ test("a row that has a state key twice is refused: what it counts would not be w
   assert.throws(() => decodeObject(row("a", "a")), DecodeError);
 });
 
-test("long texts come back as they were, also with a byte order mark or half of a surrogate pair", () => {
+test("long strings survive a round trip, even with a byte order mark or a lone surrogate", () => {
   for (const odd of ["", "\ufeff", "\ud83d", "\udc00\ud83d", "😀é\u0000"]) {
     for (const length of [60, 130, 4_095, 10_000]) {
       const text = odd + "x".repeat(length) + odd;

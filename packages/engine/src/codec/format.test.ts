@@ -1,6 +1,7 @@
 /**
- * The bytes of every kind of record and row, as the first version of each format wrote them. They lie in data directories
- * and are read for ever: when this test fails, a format has changed and needs a version of its own beside this one.
+ * Pins the bytes of every kind of record and row, as they were written when each format was introduced. Data directories
+ * contain these bytes, so they must stay readable forever. If this test fails, a format has changed and needs a new version
+ * in addition to the existing one.
  */
 import assert from "node:assert/strict";
 import { appendFileSync, readFileSync } from "node:fs";
@@ -44,7 +45,7 @@ const target = { service: "cart", handler: "add", key: "ada \u{1f6d2}", kind: "e
 const failure = { code: 409, message: "no", metadata: [["holdfast.code", "x"]] } as const;
 const manifest = endpoint([service("mail", ["send"]), object("cart", ["add"]), workflow("flow", ["ask"])]);
 
-/** Settings are kept as JSON, whatever there is of them. */
+/** Settings are stored as JSON, so any subset of them can be encoded. */
 const SETTINGS = { inboxMax: 7 } as unknown as FoldSettings;
 
 const BODIES: readonly RecordBody[] = [
@@ -208,7 +209,7 @@ const journal2 = [
   { ...entry, deployment: "dp_2", cause: "handler" },
 ].map((each) => ({ ...each, at: AT }));
 
-/** The third format lacks the bytes of the result. */
+/** Format 3 omits the bytes of the result. */
 const outputBody = bytesOf(`<${"y".repeat(64)}>`);
 const result = { kind: "value", value: outputBody.subarray(1, 65) } as const;
 const journal3 = [entry, { ...entry, type: 0x401, deployment: "dp_1", cause: "", body: outputBody }];
@@ -258,19 +259,19 @@ const configuring: RecordBody = {
 };
 const meta = { now: AT, nextTimerSeq: 3, epoch: 2, settingsJson: "{}" };
 
-/** What is stored under a name, and how it comes from and to bytes. */
-/** The first version has no place for the count. */
+/** A named sample value, with its encoded bytes and its decoder. */
+/** Format 1 has no field for the failure count. */
 const failing: Invocation = { ...invocation, failuresSinceCommand: 3 };
-/** Nor has the second one a place for the version, which is there without failures as well. */
+/** Format 2 has no field for the protocol version, which can also be set when there are no failures. */
 const pinned: Invocation = { ...invocation, restateVersion: 6 };
 
-/** Nor has the third one a place for scopes. */
+/** Format 3 has no field for scopes. */
 const scoped: Invocation = {
   ...invocation,
   hasSlot: true,
   target: { ...target, scope: "tenant-1", limitKey: "api/eu" },
 };
-/** Nor has the fourth one a place for breaks. */
+/** Format 4 has no field for `breaks`. */
 const broken: Invocation = {
   ...invocation,
   breaks: [
@@ -314,7 +315,7 @@ const limits: LimitRulesRow = {
 const ofHandler = { pattern: "handler:mail/*", ...rule, rate, weight: 3, version: 2, modifiedAt: AT };
 const rates: LimitRulesRow = { version: 3, rules: new Map([[ofHandler.pattern, ofHandler]]) };
 
-/** In the second format of records, where they name a scope. */
+/** Records with a scope, which use record format 2. */
 const SCOPED_BODIES: readonly RecordBody[] = [
   {
     kind: "invoke",
@@ -335,7 +336,7 @@ const SCOPED_BODIES: readonly RecordBody[] = [
   },
 ];
 
-/** In the third format of records. */
+/** Uses record format 3. */
 const edited: RecordBody = {
   kind: "restart",
   id: "inv_1",
@@ -345,7 +346,7 @@ const edited: RecordBody = {
   result: { kind: "value", value: bytesOf("yes") },
 };
 
-/** In the fourth format of records, with a scope and without one. */
+/** These use record format 4. One has a scope and one does not. */
 const WITH_DOCUMENTS: readonly RecordBody[] = [
   { kind: "keep-documents" },
   { kind: "patch-state", service: "cart", key: "ada", scope: "tenant-1", expectedVersion: 3, entries: [] },
@@ -375,7 +376,7 @@ const ofSchedule = { kind: "schedule", id: "nightly", completionId: 0 } as const
 
 type Sample = {
   readonly name: string;
-  /** `undefined`: this is only read, and written in a later form. */
+  /** `undefined` if this format is only read, because the value is now written in a later format. */
   readonly bytes: Uint8Array | undefined;
   readonly value: unknown;
   readonly decode: (bytes: Uint8Array) => unknown;
@@ -392,7 +393,10 @@ function recordSample(body: RecordBody, index: number, more: Pick<LogRecord, "do
   };
 }
 
-/** A sample of the row of `ACTION_RECORDS`. No two fields have the same number, so that their order shows. */
+/**
+ * Builds a sample for an entry of `ACTION_RECORDS`. Each field gets a different number, so a change in field order is
+ * detected.
+ */
 function actionSample(kind: (typeof ACTION_KINDS)[number]): Sample {
   let made = 0;
   const body = actionRecord(kind, "inv_1", {
@@ -504,7 +508,7 @@ test("there is a sample of every kind of record", () => {
   assert.deepEqual(missing, [], "add it at the end of SAMPLES, and its bytes with UPDATE=1");
 });
 
-test("every kind of record and row is written as it was when its format was new, and older formats are read", () => {
+test("every kind of record and row still encodes to its original bytes, and older formats still decode", () => {
   const lines = readFileSync(FIXTURE, "utf8").trimEnd().split("\n");
   const stored = new Map(lines.map((line) => line.split(": ")));
   for (const { name, bytes, value, decode } of SAMPLES) {

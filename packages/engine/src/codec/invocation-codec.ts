@@ -1,8 +1,15 @@
 /**
- * Encodes the row of an invocation. Formats: 1 the first; 2 adds the failures since the newest command; 3 the version of
- * Restate's protocol; 4 scope, limit key, and whether the invocation has a slot; 5 the times without an attempt;
- * 6 what it has inherited; 7 its extras, as one JSON object. An unknown format is refused. Each row is
- * written in the oldest format that can represent it, so that an older server can read it.
+ * Encodes invocation rows. Each format adds to the previous one:
+ * - 1: the original format
+ * - 2: the number of failures since the last command
+ * - 3: the Restate protocol version
+ * - 4: the scope, the limit key, and whether the invocation holds a slot
+ * - 5: the periods without an attempt (`breaks`)
+ * - 6: `inherited`
+ * - 7: `extras`, as one JSON object
+ *
+ * An unknown format is rejected. Each row is written in the oldest format that can represent it, so that an older server can
+ * read it.
  */
 import { EVENTS_MAX } from "../limits.ts";
 import type {
@@ -31,7 +38,7 @@ import {
 
 const NEWEST_VERSION = 7;
 
-/** Positions are codes on disk: append only. */
+/** Array indexes are stored on disk, so only append to these lists. */
 const STATUSES: readonly InvocationStatus[] = [
   "scheduled",
   "queued",
@@ -57,7 +64,7 @@ const BREAK_KINDS: ReadonlyArray<Break["why"]> = ["suspended", "ready", "backing
 
 const writer = new BinaryWriter();
 
-/** Starts a row, and removes what a failed write may have left. */
+/** Starts a row, discarding the remains of any failed write. */
 function begin(version: number): void {
   writer.truncate(0);
   writer.byte(version);
@@ -135,7 +142,7 @@ export function encodeInvocation(row: Invocation): Uint8Array {
   return writer.takeShared();
 }
 
-/** Each time is written as the distance from the one before, which takes two or three bytes. */
+/** Writes each timestamp as a delta from the previous one, which takes two or three bytes. */
 function writeBreaks(breaks: Invocation["breaks"]): void {
   writer.uint(breaks.length);
   let last = 0;

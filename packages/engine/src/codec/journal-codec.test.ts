@@ -18,7 +18,7 @@ import { decodeChunk, encodeChunk } from "./journal-codec.ts";
 
 const ENTRY = { at: 7, attempt: 1, deployment: "dp_1", cause: "" };
 
-/** A journal that ends with a result, as the fold has both: the result is a view into the command. */
+/** Builds a completed journal and its result. As in the state machine, the result is a view into the Output command. */
 function completed(value: Uint8Array, name = ""): { journal: JournalEntry[]; result: Result } {
   const body = encodeMessage({ type: MessageType.Output, name, result: { kind: "value", value } });
   const { result } = decodeMessage(MessageType.Output, body) as OutputCommand;
@@ -30,7 +30,7 @@ function completed(value: Uint8Array, name = ""): { journal: JournalEntry[]; res
   return { journal, result };
 }
 
-test("a journal without the bytes of the result is read as it was", () => {
+test("a journal survives a round trip when the result's bytes are omitted", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), fc.string({ maxLength: 5 }), (value, name) => {
       const { journal, result } = completed(value, name);
@@ -42,14 +42,14 @@ test("a journal without the bytes of the result is read as it was", () => {
   );
 });
 
-test("it is refused for an invocation without a result", () => {
+test("a chunk with an omitted result is rejected if the invocation has no result", () => {
   const { journal, result } = completed(new Uint8Array(100));
   const chunk = encodeChunk(journal, result);
   assert.throws(() => decodeChunk(chunk), DecodeError);
   assert.throws(() => decodeChunk(chunk, { kind: "void" }), DecodeError);
 });
 
-test("result and journal stay whole through checkpoints, restarts and the removal of either", () => {
+test("the result and the journal stay intact across checkpoints, restarts and the removal of either", () => {
   const w = new World({ services: [service("mail", ["send"])], historic: true });
   const result = "sent ".repeat(50);
   const ids = [0, 1, 2].map(() => w.invoke("mail/send", { input: "x" }));

@@ -1,7 +1,8 @@
 /**
- * Encodes journals in chunks. Formats: 1 the first; 2 usually has a single byte for the origin of an entry, because in a journal
- * of steps the names of deployments and causes were a third of all bytes; 3 lacks the bytes of the invocation's result in the
- * Output command, because the invocation's row has them. The row is kept at least as long as its journal.
+ * Encodes journals in chunks. The formats are:
+ * - 1: the original format.
+ * - 2: usually stores an entry's origin in one byte. Deployment names and causes made up a third of a journal of steps.
+ * - 3: omits the result's bytes from the Output command, because the invocation row has them. The row outlives its journal.
  */
 import { MessageType, type Result } from "@holdfast/protocol";
 
@@ -10,29 +11,29 @@ import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
 import { checkVersion } from "./row-version.ts";
 
 const CHUNK_FORMAT_VERSION = 3;
-/** Written if no result is left out, so that an older server can read the chunk. */
+/** The format used when no result is omitted, so that an older server can read the chunk. */
 const WHOLE_CHUNK_VERSION = 2;
-/** Smallest result that is left out, in bytes. */
+/** The minimum size of an omitted result, in bytes. */
 const LEFT_OUT_BYTES_MIN = 64;
 
-/** Common causes; any other is written as text. Positions are codes on disk: append only. */
+/** Common causes. Any other cause is written as a string. Array indexes are stored on disk, so only append to this list. */
 const CAUSES: readonly string[] = ["", "handler", "timer", "ingress", "admin"];
-/** Low bits of an entry's origin: no deployment, the last one named, or one that is named here. */
+/** The low bits of an entry's origin: no deployment, the same deployment as before, or a new one whose name follows. */
 const NO_DEPLOYMENT = 0;
 const SAME_DEPLOYMENT = 1;
 const NEW_DEPLOYMENT = 2;
 const DEPLOYMENT_BITS = 2;
-/** The higher bits: the code of the cause plus one, or 0 if the cause follows as text. */
+/** The high bits hold the code of the cause plus one, or 0 if the cause follows as a string. */
 const CAUSE_FOLLOWS = 0;
 
 const writer = new BinaryWriter();
 
-/** Key of the chunk whose first entry has this index. Sorts by index. */
+/** Returns the key of the chunk whose first entry has this index. Keys sort by index. */
 export function chunkKey(invocationId: string, firstIndex: number): string {
   return `${invocationId}/${String(firstIndex).padStart(9, "0")}`;
 }
 
-/** The place of a result: `length` bytes from `offset` on in the body of the entry with this index. */
+/** The location of a result: `length` bytes at `offset` in the body of the entry at `index`. */
 type ResultPlace = {
   readonly index: number;
   readonly body: Uint8Array;
@@ -40,10 +41,10 @@ type ResultPlace = {
   readonly length: number;
 };
 
-/** `result`: the outcome in the invocation's row, if it has one. `decodeChunk` needs the same. */
+/** `result` is the outcome in the invocation row, if there is one. `decodeChunk` must be given the same result. */
 export function encodeChunk(entries: readonly JournalEntry[], result?: Result): Uint8Array {
   const place = placeOfResult(entries, result);
-  // Removes what a failed write may have left.
+  // Discard the remains of any failed write.
   writer.truncate(0);
   writer.byte(place === undefined ? WHOLE_CHUNK_VERSION : CHUNK_FORMAT_VERSION);
   if (place !== undefined) {
@@ -72,7 +73,10 @@ export function encodeChunk(entries: readonly JournalEntry[], result?: Result): 
   return writer.takeShared();
 }
 
-/** Finds a result that is a view into the Output command from which it was decoded. An equal copy is stored twice. */
+/**
+ * Locates a result that is a view into the Output command it was decoded from. A result that is only an equal copy is stored
+ * twice.
+ */
 function placeOfResult(
   entries: readonly JournalEntry[],
   result: Result | undefined,
@@ -86,7 +90,7 @@ function placeOfResult(
   return offset >= 0 && offset + length <= body.length ? { index, body, offset, length } : undefined;
 }
 
-/** `result`: the outcome in the invocation's row, with which the chunk was encoded. */
+/** `result` is the outcome in the invocation row, as it was passed to `encodeChunk`. */
 export function decodeChunk(value: Uint8Array, result?: Result): JournalEntry[] {
   const reader = new BinaryReader(value);
   const version = checkVersion(reader, CHUNK_FORMAT_VERSION, "A journal chunk");
@@ -107,7 +111,10 @@ export function decodeChunk(value: Uint8Array, result?: Result): JournalEntry[] 
   return entries;
 }
 
-/** The journal from its end, for readers that stop early. `chunkAt` reads the stored chunk whose first entry has the given index. */
+/**
+ * Yields the journal in reverse, for readers that stop early. `chunkAt` reads the stored chunk whose first entry has the
+ * given index.
+ */
 export function* entriesFromEnd(
   { tail, chunks, journalLength, result }: Readonly<Invocation>,
   chunkAt: (first: number) => Uint8Array | undefined,
@@ -115,7 +122,7 @@ export function* entriesFromEnd(
   yield* tail.toReversed();
   const stored = journalLength - tail.length;
   for (const first of chunks.toReversed()) {
-    // A running checkpoint has listed the chunk that it makes of the tail.
+    // A checkpoint in progress has already listed the chunk that it is creating from the tail. Skip that chunk.
     const value = first < stored ? chunkAt(first) : undefined;
     if (value !== undefined) yield* decodeChunk(value, result).toReversed();
   }

@@ -1,12 +1,17 @@
 /**
- * Encodes the log's records. The payload of a batch is the concatenation of its records, each `version, kind, at, fields`.
+ * Encodes log records. The payload of a batch is the concatenation of its records, each `version, kind, at, fields`.
  *
- * Formats: 1 the first; 2 for records with a scope, which follows the other fields; 3 for a restart with a result, which follows
- * them too; 4 for documents, which a record of another format follows; 5 for a restart with what it carries over, and
- * then its result if it has one; 6 for a registration with a release,
- * for a call with extras, which follow its scope as one JSON object, and for a restart
- * with an input, which a byte with the format of its rest follows. An unknown format or kind stops the recovery: a newer
- * program wrote it, and skipping a record would change the history.
+ * The formats are:
+ * - 1: the original format.
+ * - 2: a record with a scope, which follows the other fields.
+ * - 3: a restart with a result, which follows the other fields.
+ * - 4: documents, followed by a record in another format.
+ * - 5: a restart with carry-over data, followed by its result if it has one.
+ * - 6: a registration with a release; a call with extras, which follow its scope as one JSON object; or a restart with an
+ *   input,
+ *   followed by a byte that gives the format of the remaining fields.
+ *
+ * An unknown format or kind stops recovery. A newer program wrote that record, and skipping it would change the history.
  */
 import type { EndpointManifest, FlowControl } from "@holdfast/protocol";
 
@@ -43,7 +48,10 @@ const WITH_DOCUMENTS = 4;
 const WITH_CARRY_OVER = 5;
 const WITH_EXTRAS = 6;
 
-/** Codes on disk, beside those of `ACTION_RECORDS`. A new kind gets the next number that neither has. */
+/**
+ * The on-disk codes of the kinds that are not in `ACTION_RECORDS`. A new kind gets the next number that is unused in both
+ * tables.
+ */
 const OTHER_CODES = {
   "engine-started": 0,
   invoke: 1,
@@ -80,7 +88,10 @@ export class RecordVersionError extends Error {
   override readonly name = "RecordVersionError";
 }
 
-/** Returns stored settings. Throws if they are of a newer edition: this program would come to other tables than the one that wrote them. */
+/**
+ * Returns the stored settings. Throws if they are from a newer edition, because this program would compute different tables
+ * than the program that wrote them.
+ */
 export function knownSettings(settings: FoldSettings): FoldSettings {
   const known = defaultFoldSettings.edition;
   if (settings.edition > known) {
@@ -91,7 +102,7 @@ export function knownSettings(settings: FoldSettings): FoldSettings {
   return settings;
 }
 
-/** Appends a record to a batch. Throws if it cannot be encoded, and leaves the batch unchanged. */
+/** Appends a record to a batch. If the record cannot be encoded, throws and leaves the batch unchanged. */
 export function encodeRecord(writer: BinaryWriter, record: LogRecord): void {
   const { body, documents } = record;
   const start = writer.length;
@@ -149,7 +160,7 @@ function withRestartRest(reader: BinaryReader, body: RestartRecord, version: num
   return reader.bool() ? { ...body, carryOver, result: readResult(reader) } : { ...body, carryOver };
 }
 
-/** Scope and limit key of a record, if it has them. */
+/** Returns the scope and limit key of a record, if it has them. */
 function flowOf(body: RecordBody): FlowControl | undefined {
   switch (body.kind) {
     case "invoke":
