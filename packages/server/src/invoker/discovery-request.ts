@@ -1,4 +1,4 @@
-/** Sends `GET /discover` over HTTP/1.1, and returns the response unchecked. */
+/** Sends `GET /discover` over HTTP/1.1 and returns the response without validating it. */
 
 import { request as httpRequest, type ClientRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
@@ -12,7 +12,7 @@ export const DISCOVERY_TIMEOUT_MS = 10_000;
 export const MANIFEST_BYTES_MAX: number = 1024 * 1024;
 
 export type DiscoveryRequest = {
-  /** URL as the operator gave it, for messages. */
+  /** The URL as the operator entered it. Used in error messages. */
   readonly url: string;
   readonly base: URL;
   readonly headers: Readonly<Record<string, string>>;
@@ -21,15 +21,15 @@ export type DiscoveryRequest = {
 
 export type DiscoveryAnswer = {
   readonly status: number;
-  /** Content type of the response; "" for none. */
+  /** The content type of the response, or "" if it has none. */
   readonly type: string;
-  /** Name of the SDK in `x-restate-server`; "" if missing. */
+  /** The SDK name from the `x-restate-server` header, or "" if the header is missing. */
   readonly server: string;
   readonly text: string;
   readonly http: "1.1" | "2";
 };
 
-/** Path of the manifest of the endpoint at `base`. */
+/** Returns the manifest path of the endpoint at `base`. */
 export function discoveryPath(base: URL): string {
   return `${base.pathname.replace(/\/$/, "")}/discover${base.search}`;
 }
@@ -45,12 +45,12 @@ function send({ base, url, headers, addresses }: DiscoveryRequest): ClientReques
       signal: AbortSignal.timeout(DISCOVERY_TIMEOUT_MS),
     });
   } catch (error) {
-    // The operator chooses the headers, and not every text is valid.
+    // The headers come from the operator, and Node throws on an invalid name or value.
     throw unreachable(url, error instanceof Error ? error.message : String(error));
   }
 }
 
-/** Rejects with a HoldfastError if there is no response. The caller checks the response. */
+/** Rejects with a `HoldfastError` if the endpoint does not respond. The caller validates the response. */
 export function askOverHttp1(asked: DiscoveryRequest): Promise<DiscoveryAnswer> {
   const { url } = asked;
   return new Promise((resolve, reject) => {

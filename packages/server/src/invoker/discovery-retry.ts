@@ -1,6 +1,7 @@
 /**
- * Retries the request for a manifest. An endpoint that is starting refuses connections, or a proxy in front of it answers with an
- * error. A registration need not fail for that. Other errors are reported at once.
+ * Retries the manifest request after transient errors, so that a registration does not fail while the endpoint is starting.
+ * During startup, the endpoint refuses connections or its proxy returns an error status. Other errors are reported
+ * immediately.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,14 +11,14 @@ import { HoldfastError } from "@holdfast/protocol";
 import { systemClock } from "../base/clock.ts";
 import type { DiscoveryAnswer } from "./discovery-request.ts";
 
-/** Pauses before the second and later tries. */
+/** The delay before each retry. */
 const PAUSES_MS = [100, 200, 400];
-/** No further try starts later than this after the first. */
+/** No retry is scheduled later than this after the first attempt. */
 const TRY_UNTIL_MS = 5_000;
 
 const TEMPORARY_STATUSES: ReadonlySet<number> = new Set([408, 429, 500, 502, 503, 504]);
 
-/** Errors that may be over in a moment: connection refused or reset, no route, name not found. */
+/** Transient errors, such as a refused or reset connection, no route to the host, or a failed DNS lookup. */
 const TEMPORARY_TROUBLE: ReadonlySet<string> = new Set([
   "EAI_AGAIN",
   "ECONNABORTED",
@@ -31,7 +32,7 @@ const TEMPORARY_TROUBLE: ReadonlySet<string> = new Set([
   "ETIMEDOUT",
 ]);
 
-/** Calls `ask` until it succeeds, a few times at most, and returns the last answer. */
+/** Calls `ask`, retries transient failures a limited number of times, and returns the last response. */
 export async function askWithRetries(ask: () => Promise<DiscoveryAnswer>): Promise<DiscoveryAnswer> {
   const start = systemClock.elapsed();
   for (const pauseMs of PAUSES_MS) {

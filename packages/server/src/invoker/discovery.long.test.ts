@@ -1,4 +1,4 @@
-/** What an endpoint may say about itself, and how it is told apart from everything else that answers HTTP. */
+/** Tests which manifests discovery accepts, and how it distinguishes an endpoint from other HTTP servers. */
 
 import assert from "node:assert/strict";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
@@ -34,7 +34,7 @@ const halfAnswer: Answer = (response) => {
   response.write("{", () => response.destroy());
 };
 
-/** An endpoint that gives these answers, and then the last one again and again. */
+/** Starts an endpoint that sends the given responses in order and then repeats the last one. */
 async function answering(...answers: readonly Answer[]) {
   const asked: IncomingMessage[] = [];
   const server = createServer((request, response) =>
@@ -43,7 +43,7 @@ async function answering(...answers: readonly Answer[]) {
   return { ...(await listen(server)), asked };
 }
 
-/** Expects a refusal that is a client's fault, says what is wrong, and passes nothing on of what a foreign server answered. */
+/** Asserts that discovery fails with a client error that explains the problem and does not leak the remote server's response. */
 async function refused(at: string, code: ErrorCode, reason: RegExp, headers = {}): Promise<void> {
   await assert.rejects(discover(at, headers), (error: unknown) => {
     assert.ok(error instanceof HoldfastError, String(error));
@@ -55,9 +55,9 @@ async function refused(at: string, code: ErrorCode, reason: RegExp, headers = {}
   });
 }
 
-// Together, because most of them pause between their tries.
+// These tests run concurrently, because most of them wait between retries.
 describe("discovery", { concurrency: true }, () => {
-  it("asks below the deployment's address, with its headers, and gives back the manifest", async () => {
+  it("requests the manifest under the deployment's URL with its headers, and returns the manifest", async () => {
     await using endpoint = await answering(manifestAnswer);
     assert.deepEqual(await discover(`${endpoint.url}/base/`, { "x-secret": "s" }), scriptedManifest);
     await discover(`${endpoint.url}/base?tenant=7`);
@@ -70,7 +70,7 @@ describe("discovery", { concurrency: true }, () => {
     );
   });
 
-  it("says why an address cannot be asked", async () => {
+  it("reports why a request cannot be sent to an address", async () => {
     await using endpoint = await answering(manifestAnswer);
     const { url } = endpoint;
     await refused("not a url", "deployment-unreachable", /this is not a URL/);
@@ -79,7 +79,7 @@ describe("discovery", { concurrency: true }, () => {
     await refused(url, "deployment-unreachable", /header/i, { "x-secret": "line\r\nbreak" });
   });
 
-  it("tries a few times where nobody listens, or the name does not exist", async (t) => {
+  it("retries a few times if the connection is refused or the host name does not resolve", async (t) => {
     const sign = t.mock.fn(() => ({}));
     const notFound = Object.assign(new Error("getaddrinfo ENOTFOUND"), { code: "ENOTFOUND" });
     const resolve = t.mock.fn((_name, done) => setImmediate(() => done(notFound, [])));
@@ -105,7 +105,7 @@ describe("discovery", { concurrency: true }, () => {
     ["half an answer", halfAnswer, /connection broke|ECONNRESET|aborted/, TRIES],
   ];
   for (const [name, answer, reason, tries = 1] of refusals) {
-    it(`that is answered with ${name} is refused, ${tries === 1 ? "at once" : "after a few tries"}`, async () => {
+    it(`rejects an endpoint that responds with ${name}, ${tries === 1 ? "at once" : "after a few tries"}`, async () => {
       await using endpoint = await answering(answer);
       const code = answer === halfAnswer ? "deployment-unreachable" : "deployment-incompatible";
       await refused(endpoint.url, code, reason);
@@ -114,7 +114,7 @@ describe("discovery", { concurrency: true }, () => {
   }
 
   for (const status of [408, 429, 500, 502, 503, 504]) {
-    it(`asks again after ${status}, with a signature of its own each time: none is believed twice`, async () => {
+    it(`retries after ${status} and signs each request separately, because a signature is accepted only once`, async () => {
       await using endpoint = await answering(says(status), says(status), manifestAnswer);
       let signed = 0;
       const sign = () => ({ "x-signature": String(++signed) });
@@ -189,7 +189,7 @@ describe("a manifest", () => {
     ["with another end of retries", handler({ retryPolicy: { onMaxAttempts: "drop" } }), /onMaxAttempts/],
   ];
   for (const [name, manifest, reason] of bad) {
-    it(`${name} is refused with what is wrong`, () => {
+    it(`${name} is rejected with the reason`, () => {
       assert.throws(
         () => checkManifest("http://there", manifest),
         (error: unknown) => {
@@ -202,7 +202,7 @@ describe("a manifest", () => {
     });
   }
 
-  it("that nests without end is refused before it can exhaust a stack", () => {
+  it("that is nested too deeply is rejected before it can overflow the stack", () => {
     for (const depth of [257, 100_000]) {
       const schema = `${'{"not":'.repeat(depth)}{}${"}".repeat(depth)}`;
       const text = JSON.stringify(handler({ inputSchema: "SCHEMA" })).replace('"SCHEMA"', schema);
@@ -213,14 +213,14 @@ describe("a manifest", () => {
     }
   });
 
-  it("that holds too much is refused before it is parsed, and for what it is", () => {
+  it("that exceeds the depth or size limits is rejected before parsing, with the specific reason", () => {
     const tooDeep = { code: "deployment-incompatible", message: /manifest is nested deeper than 256 levels/ };
     assert.throws(() => parseManifest("http://there", "[".repeat(600)), tooDeep);
     const tooMany = { code: "deployment-incompatible", message: /manifest has more than 250000 keys/ };
     assert.throws(() => parseManifest("http://there", `[${'{"a":1},'.repeat(250_001)}1]`), tooMany);
   });
 
-  it("of a runtime that cannot run the SDK is refused with what is needed", () => {
+  it("from an unsupported runtime is rejected with the required version", () => {
     for (const [runtime, isFine] of [
       ["node/18.20.8", false],
       ["node/20.11.0", true],

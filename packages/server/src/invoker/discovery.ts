@@ -1,10 +1,11 @@
 /**
- * Asks an endpoint for its manifest, and checks it.
+ * Fetches and validates the manifest of an endpoint.
  *
- * Endpoints with Holdfast's SDK answer over HTTP/1.1. Many with Restate's SDKs only speak HTTP/2 without TLS and without
- * negotiation, so an endpoint that gives no HTTP/1.1 response is asked again over HTTP/2. An endpoint that has answered over
- * HTTP/1.1 is also asked over HTTP/2 if it is driven by requests, as those with Restate's SDKs are: many can only receive
- * notifications during an attempt over HTTP/2.
+ * Endpoints that use Holdfast's SDK respond over HTTP/1.1. Many endpoints that use Restate's SDKs support only cleartext
+ * HTTP/2 with prior knowledge, so discovery falls back to HTTP/2 if there is no HTTP/1.1 response.
+ *
+ * If the endpoint responds over HTTP/1.1 and uses one request per attempt, as Restate's SDKs do, discovery also probes
+ * HTTP/2. Many of these endpoints need HTTP/2 to receive notifications during an attempt.
  */
 
 import {
@@ -35,28 +36,28 @@ import {
 export { discoveryPath } from "./discovery-request.ts";
 export { checkManifest } from "./manifest-check.ts";
 
-/** Deepest nesting of a manifest. JSON schemas nest deeper than the values that they describe. */
+/** The maximum nesting depth of a manifest. JSON schemas nest deeper than the values that they describe. */
 const MANIFEST_DEPTH_MAX = 256;
-/** Has no weights, because one of Restate's SDKs compares the elements literally. */
+/** The `Accept` header. It has no quality values, because one of Restate's SDKs compares the elements literally. */
 const ACCEPT: string = [MANIFEST_MEDIA_TYPE, ...RESTATE_MANIFEST_TYPES].join(", ");
 /**
- * Statuses of servers that expect another version of HTTP or of the request. Node answers 403 to a client without HTTP/2 over
- * TLS.
+ * Status codes that suggest that the server expects another HTTP version or another form of request. Node responds with 403
+ * to a TLS client that does not offer HTTP/2.
  */
 const ASK_OTHERWISE: ReadonlySet<number> = new Set([400, 403, 415, 426, 505]);
 
 export type DiscoveryOptions = {
   /** Never use HTTP/2 with this endpoint. */
   readonly http11Only?: boolean;
-  /** The endpoint is a function, see `RestateEndpoint.lambda`. */
+  /** True if the endpoint is a Lambda function. See `RestateEndpoint.lambda`. */
   readonly isLambda?: boolean;
-  /** Creates the headers that authenticate a request. Called for each request, because endpoints accept them only once. */
+  /** Creates the authentication headers. Called for each request, because endpoints accept a signature only once. */
   readonly sign?: () => Readonly<Record<string, string>>;
-  /** Newest version of Restate's protocol to use. */
+  /** The highest version of Restate's protocol to use. */
   readonly restateVersionMax?: number;
 };
 
-/** Returns the manifest of the endpoint at `url`. Every failure is a HoldfastError that names the endpoint and the cause. */
+/** Returns the manifest of the endpoint at `url`. Every failure is a `HoldfastError` that names the endpoint and the cause. */
 export async function discover(
   url: string,
   headers: Readonly<Record<string, string>>,
@@ -64,7 +65,7 @@ export async function discover(
   options: DiscoveryOptions = {},
 ): Promise<EndpointManifest> {
   const base = parseUrl(url);
-  // A header in two spellings would be sent twice.
+  // Header names that differ only in case would otherwise be sent twice.
   const named = lowerCased(Object.entries(headers));
   const request = (): DiscoveryRequest => ({
     url,
@@ -80,7 +81,8 @@ export async function discover(
   });
   const read = (answer: DiscoveryAnswer): EndpointManifest => readAnswer(url, answer, options);
   if (options.isLambda === true) {
-    // AWS's function URLs wrap requests themselves. A function behind one is an ordinary endpoint.
+    // AWS function URLs wrap requests in Lambda events themselves, so a function behind such a URL acts as an ordinary
+    // endpoint.
     const unwrapped = { ...options, isLambda: false };
     return await askAsFunction(request, read, () => discover(url, headers, addresses, unwrapped));
   }
@@ -88,18 +90,21 @@ export async function discover(
   if (first.http === "2" || options.http11Only === true) return read(first);
   const manifest = read(first);
   if (!isDrivenByRequests(manifest)) return manifest;
-  // The endpoint has just answered over HTTP/1.1. If it does not speak HTTP/2, it is used without.
+  // The endpoint has just responded over HTTP/1.1. If it does not support HTTP/2, keep using HTTP/1.1.
   const second = await askWithRetries(() => askOverHttp2(request())).catch(() => first);
   const isManifest = isRestateManifest(second.type) || second.type === MANIFEST_MEDIA_TYPE;
   return second.status === 200 && isManifest ? read(second) : manifest;
 }
 
-/** True if each attempt is a request. With HTTP/2, many of them share one connection. */
+/** Returns true if each attempt is a separate HTTP request. With HTTP/2, many such requests share one connection. */
 function isDrivenByRequests(manifest: EndpointManifest): boolean {
   return isRestateEndpoint(manifest) || manifest.wires[0] === "request-response";
 }
 
-/** Asks the endpoint as a function. Calls `otherwise` if the response is not that of a function with handlers. */
+/**
+ * Runs discovery against a Lambda function. Falls back to `otherwise` if the response is not from a function that serves
+ * handlers.
+ */
 async function askAsFunction(
   request: () => DiscoveryRequest,
   read: (answer: DiscoveryAnswer) => EndpointManifest,
@@ -111,7 +116,7 @@ async function askAsFunction(
     if (answer.status === 200) return read(answer);
     reason = `it answered ${answer.status}`;
   } catch (error) {
-    // If there was no response at all, `otherwise` would fail, too.
+    // If there was no response at all, `otherwise` would also fail.
     if (!(error instanceof HoldfastError) || error.cause !== BROKEN) throw error;
     reason = String(error.details["reason"]);
   }
@@ -135,7 +140,7 @@ async function askOnce(request: () => DiscoveryRequest, options: DiscoveryOption
   return isRefusal ? await askOverHttp2(request()).catch(() => first) : first;
 }
 
-/** True for errors that an HTTP/1.1 client gets from an HTTP/2 server: an unreadable response, or a closed connection. */
+/** Returns true for errors that an HTTP/1.1 client gets from an HTTP/2 server: an unparsable response or a closed connection. */
 function mayNeedHttp2(error: unknown): boolean {
   const code = error instanceof HoldfastError ? error.cause : undefined;
   if (typeof code !== "string") return false;
@@ -155,7 +160,7 @@ async function askAgain(asked: DiscoveryRequest, first: HoldfastError): Promise<
 
 function readAnswer(url: string, answer: DiscoveryAnswer, options: DiscoveryOptions): EndpointManifest {
   const { status, type, text } = answer;
-  // The response of an unknown server is never quoted. Its status is enough to find the mistake.
+  // Never quote the response body of an unknown server. The status code is enough to diagnose the problem.
   if (status !== 200) {
     throw incompatible(url, `GET /discover answered ${status}${doubtAbout(status)}`);
   }
@@ -175,21 +180,21 @@ function doubtAbout(status: number): string {
   return ": it may answer only engines whose key it was given (identityKeys; `holdfast version --server` shows this one's), or need additional headers";
 }
 
-/** Reads and checks the manifest in an endpoint's response. */
+/** Parses and validates the manifest in an endpoint's response. */
 export function parseManifest(url: string, text: string): EndpointManifest {
   const manifest = checkManifest(url, parseJson(url, text));
-  // Only `parseRestateManifest` may set this field. An endpoint with Holdfast's SDK must not claim it.
+  // Only `parseRestateManifest` may set this field. An endpoint that uses Holdfast's SDK must not send it.
   if (manifest.restate !== undefined) throw incompatible(url, 'its manifest has the unknown field "restate"');
   return manifest;
 }
 
-/** Like `parseManifest`, for an endpoint with Restate's SDK. */
+/** Like `parseManifest`, but for an endpoint that uses one of Restate's SDKs. */
 export function parseRestateManifest(url: string, text: string, answer: RestateAnswer): EndpointManifest {
   return checkManifest(url, translateManifest(url, parseJson(url, text), answer));
 }
 
 function parseJson(url: string, text: string): unknown {
-  // Too deep nesting would exhaust the stack of the code that writes it to the log.
+  // A deeply nested manifest would overflow the stack when it is written to the log.
   const excess = excessReason(text, MANIFEST_DEPTH_MAX);
   if (excess !== undefined) throw incompatible(url, `its manifest ${excess}`);
   try {
@@ -210,7 +215,7 @@ function parseUrl(url: string): URL {
   return parsed;
 }
 
-/** A header can carry anything, so only the two words of a media type are repeated. */
+/** Formats a content type for an error message. The header is untrusted, so only the type and subtype are included. */
 function shownType(type: string): string {
   const name = /^[a-z]{1,20}\/[a-z0-9.+-]{1,60}(?=\s*(?:;|$))/i.exec(type)?.[0];
   return name === undefined ? "no content type" : `content type ${name}`;

@@ -1,7 +1,6 @@
 /**
- * Restricts connections to deployments to allowed addresses. The check is part of the look-up for the connection: the name is
- * resolved once, and the checked address is the one that is dialled. A name whose address changes after the check gains nothing
- * (DNS rebinding).
+ * Restricts connections to deployments to the allowed addresses. The check runs inside the connection's DNS lookup, so the
+ * name is resolved only once and the connection uses the address that was checked. This prevents DNS rebinding.
  */
 
 import { lookup as systemLookup, type LookupAddress } from "node:dns";
@@ -18,8 +17,8 @@ export type Resolve = (
 ) => void;
 
 /**
- * Host names of clouds' metadata services, which serve credentials. Their addresses are refused as well, but the name gives an
- * earlier and clearer error.
+ * Host names of cloud metadata services, which serve credentials. Their addresses are also rejected, but checking the name
+ * gives an earlier and clearer error.
  */
 const METADATA_NAMES = new Set([
   "metadata",
@@ -32,15 +31,15 @@ export class EndpointAddresses {
   readonly #rules: NetworkRules;
   readonly #resolve: Resolve;
 
-  /** `resolve`: default is the system's resolver. */
+  /** `resolve` defaults to the system resolver. */
   constructor(rules: NetworkRules, resolve: Resolve = resolveBySystem) {
     this.#rules = rules;
     this.#resolve = resolve;
   }
 
   /**
-   * Returns options with which node:http connects to the host of `url` and nowhere else. Without an agent, because that could use
-   * a proxy. Throws `deployment-address-denied` if the host is an address that is not allowed.
+   * Returns `node:http` options that connect only to the host of `url`. The options disable the agent, because an agent
+   * could use a proxy. Throws `deployment-address-denied` if the host is an address that is not allowed.
    */
   connectOptions(url: URL): {
     readonly hostname: string;
@@ -48,11 +47,11 @@ export class EndpointAddresses {
     readonly agent: false;
     readonly lookup: LookupFunction;
   } {
-    // The URL parser has already normalised other notations of IPv4 addresses (decimal, octal, hex).
+    // The URL parser has already normalized alternative IPv4 notations (decimal, octal, hex).
     const hostname = url.hostname.replace(/^\[|\]$/g, "");
     const name = hostname.replace(/\.$/, "").toLowerCase();
     if (METADATA_NAMES.has(name)) throw denied(hostname, "which is the name of a cloud's metadata service");
-    // Node does not call the look-up for addresses.
+    // Node does not call `lookup` for IP literals, so check them here.
     if (isIP(name) !== 0) {
       const refusal = this.#rules.refusalOf(name);
       if (refusal !== undefined) throw denied(hostname, refusal);

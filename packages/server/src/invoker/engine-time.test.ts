@@ -11,7 +11,7 @@ import { fakeConnection } from "./testing/fake-connection.ts";
 
 const HOUR = 3_600_000;
 
-/** Unlike `advance`, it does not look at the wall clock. */
+/** Advances time by `ms`. Unlike `advance`, this ignores the wall clock. */
 async function pass(engine: TestEngine, ms: number): Promise<void> {
   const until = engine.clock.elapsed() + ms;
   await engine.settle();
@@ -19,7 +19,7 @@ async function pass(engine: TestEngine, ms: number): Promise<void> {
   await engine.settle();
 }
 
-it("a handler's process does not count as silent because the wall clock was set forward", () => {
+it("a handler process is not considered unresponsive when the wall clock jumps forward", () => {
   const { clock, socket, connection } = fakeConnection();
   const pass = (ms: number): void => {
     const until = clock.elapsed() + ms;
@@ -40,7 +40,7 @@ for (const [what, hang, reason] of [
   ["handler", never, /neither made progress nor suspended/],
   ["step", (ctx: Context) => ctx.run("never", never), /step "never" did not end/],
 ] as const) {
-  it(`a ${what} that hangs is cut off when its time is over, not because the wall clock was set forward`, async () => {
+  it(`a hanging ${what} is aborted when its timeout expires, not when the wall clock jumps forward`, async () => {
     const attempts: number[] = [];
     const stuck = service("stuck", {
       run: handler({ inactivityTimeout: "1m", abortTimeout: "1m" }, async (ctx: Context) => {
@@ -63,7 +63,7 @@ for (const [what, hang, reason] of [
   });
 }
 
-it("a step that failed is tried again soon, also if the wall clock was set back meanwhile", async () => {
+it("a failed step is retried promptly even if the wall clock is set back in the meantime", async () => {
   const attempts: number[] = [];
   const flaky = service("flaky", {
     run: handler({ retry: { initial: "1s" } }, async (ctx: Context) => {
@@ -84,9 +84,9 @@ it("a step that failed is tried again soon, also if the wall clock was set back 
   assert.ok(attempts.length > 1, `${attempts.length} attempts`);
 });
 
-it("a sleep takes as long as it was asked to, begun before or after the clock was set back", async () => {
+it("a sleep lasts the requested duration, whether it starts before or after the clock is set back", async () => {
   const naps = service("naps", {
-    // Suspended while they sleep, so that what wakes them is a replay.
+    // The invocations suspend while they sleep, so waking them requires a replay.
     nap: handler({ inactivityTimeout: "1ms" }, async (ctx: Context) => {
       await ctx.sleep("10s");
       await ctx.sleep("10s");
@@ -123,7 +123,7 @@ it("a sleep takes as long as it was asked to, begun before or after the clock wa
   assert.equal(ended.size, 5);
 });
 
-it("what a handler sends or moves begins after the delay it named, also once the clock was set back", async () => {
+it("a call that a handler sends or reschedules starts after the given delay, even after the clock is set back", async () => {
   const started = new Set<string>();
   const mail = service("mail", {
     note: async (_ctx: Context, name: string) => {
@@ -169,7 +169,7 @@ function recorded(message: SdkMessage, clock: { readonly now: () => number; read
   return sent.message;
 }
 
-it("a wait is as long as the handler says, whatever its clock shows", () => {
+it("a wait lasts the duration that the handler sent, regardless of the handler's clock", () => {
   const clock = { now: () => 1_000_000, aheadOfWall: HOUR };
   assert.deepEqual(recorded({ ...sleep, afterMs: 30 }, clock), { ...sleep, wakeUpAt: 1_000_030 });
   assert.deepEqual(recorded({ ...sleep, afterMs: 0 }, clock), { ...sleep, wakeUpAt: 1_000_000 });
@@ -177,7 +177,7 @@ it("a wait is as long as the handler says, whatever its clock shows", () => {
   assert.deepEqual(recorded({ ...send, invokeAt: 0 }, clock), { ...send, invokeAt: 0 });
 });
 
-it("a handler that only names a time has this machine's wall clock", () => {
+it("a timestamp without a duration is interpreted using this machine's wall clock", () => {
   assert.deepEqual(recorded(sleep, { now: () => 1_000_000, aheadOfWall: 0 }), sleep);
   assert.deepEqual(recorded(sleep, { now: () => 1_000_000, aheadOfWall: HOUR }), {
     ...sleep,
@@ -185,7 +185,7 @@ it("a handler that only names a time has this machine's wall clock", () => {
   });
 });
 
-it("a time at the end of all time stays there", () => {
+it("a timestamp near the maximum is clamped to the maximum", () => {
   const clock = { now: () => HOUR, aheadOfWall: HOUR };
   const last = { ...sleep, wakeUpAt: Number.MAX_SAFE_INTEGER };
   assert.deepEqual(recorded({ ...sleep, wakeUpAt: Number.MAX_SAFE_INTEGER - 1 }, clock), last);

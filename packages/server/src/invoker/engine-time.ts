@@ -1,19 +1,22 @@
-/** Converts times of a handler's clock to the engine's time. */
+/** Converts timestamps from a handler's clock to engine time. */
 
 import { encodeMessage, MessageType, type SdkMessage } from "@holdfast/protocol";
 
 import type { EngineClock } from "../partition/engine-clock.ts";
 import type { Sent } from "./bounded-failure.ts";
 
-/** Differences between the two clocks up to this are ignored, ms. */
+/** Differences between engine time and the wall clock up to this value are ignored. */
 const ROUNDING_MS = 2;
-/** The largest time that the wire can carry, which means "for ever". */
+/** The largest timestamp that the protocol can represent. It means "never". */
 const FOR_EVER = Number.MAX_SAFE_INTEGER;
 
 /**
- * Handlers compute the end of a sleep and the start of a delayed call with their wall clock. That may differ from this machine's, or
- * be set while the message is on its way. So if the handler also sent the duration, the engine adds that to its own time. If not, it
- * assumes that both wall clocks agree, and adds the difference between its own time and the wall clock.
+ * Converts the timestamp in a message to engine time.
+ *
+ * Handlers use their own wall clock to compute when a sleep ends or a delayed call starts. That clock may differ from this
+ * machine's, or be adjusted while the message is in transit. If the handler also sent the duration, the engine therefore
+ * adds the duration to its own time. Otherwise the engine assumes that both wall clocks agree, and adds its own offset from
+ * the wall clock.
  */
 export function inEngineTime(sent: Sent, clock: Pick<EngineClock, "now" | "aheadOfWall">): Sent {
   const { message } = sent;
@@ -35,7 +38,7 @@ function namesTime(message: SdkMessage): message is Timed {
       return true;
     case MessageType.OneWayCall:
     case MessageType.Reschedule:
-      // 0 means "at once".
+      // 0 means "immediately".
       return message.invokeAt !== 0;
     default:
       return false;

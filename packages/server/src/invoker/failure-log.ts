@@ -1,6 +1,6 @@
 /**
- * Logs attempts that the engine failed, for example because a handler called a service that is not registered. The handler's
- * process does not log them, because its code did not fail.
+ * Logs attempts that the engine failed, for example because a handler called an unregistered service. The handler process
+ * does not log these failures, because its own code did not fail.
  */
 
 import type { Invocation } from "@holdfast/engine";
@@ -9,18 +9,21 @@ import type { LogEntry, LogSink } from "@holdfast/protocol";
 import type { AttemptFailure, FailureListener } from "./attempt-failure.ts";
 
 const PERIOD_MS = 60_000;
-/** Most lines per period. Each reason is logged once per period, however many invocations fail for it. */
+/**
+ * The maximum number of lines per period. Each reason is logged once per period, regardless of how many invocations it
+ * affects.
+ */
 const LINES_MAX = 100;
 
 export type FailureLogOptions = {
   readonly log: LogSink;
-  /** How to add a missing service to this engine, as a sentence. */
+  /** A sentence that explains how to add a missing service to this engine. */
   readonly howToServe: string;
 };
 
 export class FailureLog implements FailureListener {
   readonly #options: FailureLogOptions;
-  /** A steady clock, ms. */
+  /** A monotonic clock, in milliseconds. */
   readonly #elapsed: () => number;
   readonly #logged = new Set<string>();
   #periodStart = Number.NEGATIVE_INFINITY;
@@ -32,7 +35,7 @@ export class FailureLog implements FailureListener {
 
   write(failure: AttemptFailure): void {
     const { invocation: row, by, attempt } = failure;
-    // A restart of the handlers' process breaks many connections. That is normal.
+    // Lost connections are not logged, because every restart of a handler process breaks many of them.
     if (by === "engine") this.#writeReason(failure);
     if (row.status !== "paused") return;
     const text = `paused until \`await engine.handle("${row.id}").resume()\``;
@@ -58,7 +61,7 @@ export class FailureLog implements FailureListener {
   }
 }
 
-/** Logs a message of the engine about an invocation. */
+/** Logs an engine message about an invocation. */
 export function logAbout(
   log: LogSink,
   { id, target }: Readonly<Invocation>,

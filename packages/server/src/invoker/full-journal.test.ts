@@ -1,4 +1,4 @@
-/** A full journal makes no step run twice, and leaves room to undo them. */
+/** Tests that a full journal never causes a step to run twice and still leaves room to undo the steps. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -23,7 +23,8 @@ function seats() {
   };
   const undo = (seat: string) => ({ undo: () => void released.push(seat) });
   const hall = object("hall", {
-    // In rounds: a step whose command is on its way when the last result pauses the invocation is not known to the engine.
+    // The steps run in rounds. Otherwise a step's command could be in transit when the last result pauses the invocation,
+    // and the engine would not know about that step.
     fill: async (ctx, rows: number) => {
       for (let place = 0; ; place++) {
         await Promise.all(
@@ -45,9 +46,9 @@ function seats() {
 
 for (const [wire, reach] of Object.entries(WIRES)) {
   for (const [limit, settings] of Object.entries(LIMITS)) {
-    describe(`a journal that is full of ${limit}, ${wire}`, () => {
+    describe(`a journal that has reached its limit on ${limit}, ${wire}`, () => {
       for (const rows of [1, 3]) {
-        it(`repeats no step when it is resumed, and a cancel undoes each once: ${rows} at a time`, async () => {
+        it(`repeats no step on resume and undoes each step once on cancel: ${rows} at a time`, async () => {
           const { hall, booked, released } = seats();
           await using world = await SessionWorld.open(await reach([hall]), { settings });
           const handle = await world.client.send(hall.fill, "opera", rows);
@@ -66,7 +67,7 @@ for (const [wire, reach] of Object.entries(WIRES)) {
         });
       }
 
-      it("by the undo after a failure lets that run to its end", async () => {
+      it("lets the undo finish if the limit is reached while undoing after a failure", async () => {
         const { hall, released } = seats();
         await using world = await SessionWorld.open(await reach([hall]), { settings });
         await assert.rejects(world.client.call(hall.giveUp, "opera"), { message: "sold out" });
@@ -76,7 +77,7 @@ for (const [wire, reach] of Object.entries(WIRES)) {
   }
 }
 
-it("no further step begins while a full journal waits for a slow one", async () => {
+it("no new step starts while a full journal waits for a slow step", async () => {
   const slow = new Gate();
   let begun = 0;
   const hall = object("hall", {
@@ -87,7 +88,7 @@ it("no further step begins while a full journal waits for a slow one", async () 
   });
   await using world = await SessionWorld.open(await inProcess([hall]), { settings: LIMITS.entries });
   const { invocationId } = await world.client.send(hall.fill, "opera");
-  // The tenth is the first beyond the limit.
+  // The tenth step is the first to exceed the limit.
   await until(() => begun >= 10);
   await settle();
   slow.open();

@@ -1,4 +1,7 @@
-/** A handler's process that lies, rambles, floods or comes back from the dead. Only its own invocation may suffer. */
+/**
+ * Tests a handler process that sends invalid or excessive messages, or keeps sending after its session has ended. Only the
+ * offending invocation may be affected.
+ */
 
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
@@ -20,7 +23,10 @@ import { quickRetries, SessionWorld, settle } from "./testing/session-harness.ts
 let endpoint: ScriptedEndpoint;
 let world: SessionWorld;
 
-/** A new endpoint and engine for each test of the suite that calls this; hooks outside of one would serve every file. */
+/**
+ * Creates a new endpoint and engine for each test of the calling suite. Hooks registered outside a suite would apply to
+ * every file.
+ */
 function freshForEachTest(): void {
   beforeEach(async () => {
     endpoint = await ScriptedEndpoint.listen();
@@ -32,7 +38,7 @@ function freshForEachTest(): void {
   afterEach(() => world.close());
 }
 
-/** Runs `misbehave` on a session of `go`, with one of `other` open beside it. Returns the invocation of `go`. */
+/** Runs `misbehave` on a session of `go` while a session of `other` is also open. Returns the invocation id of `go`. */
 async function besideAnother(misbehave: (session: ScriptedSession) => void): Promise<string> {
   let beside: ScriptedSession | undefined;
   endpoint.onJournal = (session) => {
@@ -65,7 +71,7 @@ const sleep = (completionId: number): Message => ({
 const output: Message = { type: MessageType.Output, result: { kind: "void" } };
 const NOTHING = new Uint8Array(0);
 
-describe("what a session must not send pauses its invocation with a reason", () => {
+describe("an invalid message pauses the session's invocation with a reason", () => {
   freshForEachTest();
 
   const cases: ReadonlyArray<[name: string, send: (session: ScriptedSession) => void, reason?: RegExp]> = [
@@ -131,10 +137,10 @@ describe("what a session must not send pauses its invocation with a reason", () 
   }
 });
 
-describe("what a session says behind its end counts for nothing", () => {
+describe("messages that arrive after a session has ended are ignored", () => {
   freshForEachTest();
 
-  it("commands behind End", async () => {
+  it("commands after End", async () => {
     const id = await besideAnother((session) => {
       session.send(run(1), output, { type: MessageType.End }, run(2), proposal(2), output, {
         type: MessageType.End,
@@ -147,7 +153,7 @@ describe("what a session says behind its end counts for nothing", () => {
     );
   });
 
-  it("commands behind an error", async () => {
+  it("commands after an error", async () => {
     let sessions = 0;
     const id = await besideAnother((session) => {
       sessions += 1;
@@ -168,7 +174,7 @@ describe("what a session says behind its end counts for nothing", () => {
     assert.equal(world.row(id).commandCount, 1);
   });
 
-  it("commands behind a suspension", async () => {
+  it("commands after a suspension", async () => {
     const id = await besideAnother((session) => {
       session.send(
         sleep(1),
@@ -180,7 +186,7 @@ describe("what a session says behind its end counts for nothing", () => {
     assert.equal(world.row(id).commandCount, 2);
   });
 
-  it("frames of sessions that never were", async () => {
+  it("frames for sessions that never existed", async () => {
     const id = await besideAnother((session) => {
       const { writer } = session.connection;
       writer.appendMessage(4_000_000, run(1));
@@ -195,7 +201,7 @@ describe("what a session says behind its end counts for nothing", () => {
 describe("the connection itself", () => {
   freshForEachTest();
 
-  it("takes pings, unknown frame types of the connection, and reasons that cannot be read", async () => {
+  it("tolerates pings, unknown connection-level frame types and unreadable close reasons", async () => {
     const id = await besideAnother((session) => {
       const { writer } = session.connection;
       writer.appendPing(new Uint8Array(5));
@@ -206,7 +212,7 @@ describe("the connection itself", () => {
     assert.equal(world.status(id), "completed");
   });
 
-  it("is given up when it carries garbage; the invocations on it are tried again on a new one", async () => {
+  it("is closed when it receives garbage, and its invocations are retried on a new connection", async () => {
     let isFirst = true;
     endpoint.onJournal = (session) => {
       if (isFirst) session.connection.socket.write(Buffer.from("GET / HTTP/1.1\r\n\r\n"));
@@ -220,7 +226,7 @@ describe("the connection itself", () => {
     assert.deepEqual(world.failures, []);
   });
 
-  it("that is ended by the endpoint in the middle of every frame loses nothing that was recorded", async () => {
+  it("loses no recorded entries when the endpoint closes it in the middle of a frame", async () => {
     const script1 = new FrameWriter();
     endpoint.onJournal = (session) => {
       if (session.start.knownEntries >= 3) {
@@ -237,7 +243,7 @@ describe("the connection itself", () => {
     assert.equal(await handle.attach(), "knew 3");
   });
 
-  it("that an endpoint turns sessions away on is used again later, and that does not count as failing", async () => {
+  it("is reused later if the endpoint rejects sessions, and the rejections do not count as failures", async () => {
     let refusals = 0;
     endpoint.onJournal = (session) => {
       if (refusals < 6) {
@@ -254,10 +260,10 @@ describe("the connection itself", () => {
   });
 });
 
-describe("pressure", () => {
+describe("backpressure", () => {
   freshForEachTest();
 
-  it("an endpoint that reads without granting credit is sent no more than the credit and one message", async () => {
+  it("an endpoint that reads without granting credit receives at most the credit plus one message", async () => {
     const chunk = "x".repeat(50_000);
     const commands: Message[] = [];
     for (let id = 1; id <= 15; id++) commands.push(run(id), proposal(id, chunk));
@@ -265,7 +271,7 @@ describe("pressure", () => {
     const { invocationId } = await world.client.send(script.go);
     await until(() => world.row(invocationId).journalLength === 31, "the journal");
     await world.request({ kind: "pause", id: invocationId });
-    // With these the journal is four times the credit.
+    // These signals grow the journal to four times the credit.
     for (let i = 0; i < 60; i++) await world.signal(invocationId, "s", chunk);
     endpoint.onJournal = () => {};
     const before = endpoint.sessions.length;
@@ -276,7 +282,7 @@ describe("pressure", () => {
     await until(() => session.receivedBytes > 1_000_000, "a credit's worth of journal");
     await settle();
     assert.ok(session.receivedBytes <= 1024 * 1024 + 100_000, `${session.receivedBytes} bytes were sent`);
-    // Credit makes the rest come, in its order.
+    // Granting credit delivers the remaining entries in order.
     for (let grants = 0; session.received.length < session.start.knownEntries && grants < 100; grants++) {
       session.connection.writer.appendCredit(session.number, 300_000);
       session.connection.flush();
@@ -289,8 +295,8 @@ describe("pressure", () => {
     assert.deepEqual(sent, recorded);
   });
 
-  it("an endpoint that sends more than it was granted is cut off", async () => {
-    // The log is held, so nothing is taken care of and nothing granted.
+  it("an endpoint that exceeds its credit is disconnected", async () => {
+    // The log is blocked, so no messages are processed and no credit is granted.
     let flooding: ScriptedSession | undefined;
     endpoint.onJournal = (session) => {
       flooding = session;

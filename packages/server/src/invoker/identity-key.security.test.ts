@@ -12,7 +12,7 @@ import { RequestSigner } from "./request-signer.ts";
 
 const directory = new TemporaryDirectory().path;
 
-test("a key is made once, readable for its owner alone, and is the same after that", () => {
+test("a key is created once, is readable only by its owner, and is reused afterwards", () => {
   const path = identityKeyPath(directory);
   const first = new RequestSigner(identityKey(path), Date.now).publicKey;
   assert.equal(statSync(path).mode & 0o777, 0o600);
@@ -20,7 +20,7 @@ test("a key is made once, readable for its owner alone, and is the same after th
   assert.match(first, /^publickeyv1_[A-Za-z0-9_-]{43}$/);
 });
 
-test("a key file that others may read is refused, with the command that helps", () => {
+test("a key file that other users can access is rejected, and the error includes the command that fixes it", () => {
   const path = join(directory, "open.pem");
   identityKey(path);
   for (const mode of [0o640, 0o604, 0o620, 0o666]) {
@@ -37,7 +37,7 @@ test("a key file that others may read is refused, with the command that helps", 
   }
 });
 
-test("a file that holds another kind of key, or none, is refused without quoting it", () => {
+test("a file that contains another kind of key, or no key, is rejected without quoting its contents", () => {
   const rsa = generateKeyPairSync("ed448").privateKey.export({ type: "pkcs8", format: "pem" }).toString();
   for (const [name, text] of [
     ["other.pem", rsa],

@@ -1,4 +1,4 @@
-/** Reads or creates the file with the private key with which this engine signs its requests to handlers. */
+/** Reads or creates the private key file that this engine uses to sign its requests to handlers. */
 
 import { createPrivateKey, generateKeyPairSync, type KeyObject } from "node:crypto";
 import {
@@ -20,14 +20,14 @@ const FILE_NAME = "identity.pem";
 const FILE_MODE = 0o600;
 const GROUP_AND_OTHERS = 0o077;
 
-/** Default path of the key, unless `identity.keyFile` is set. */
+/** Returns the default key path, which is used unless `identity.keyFile` is set. */
 export function identityKeyPath(dataDirectory: string): string {
   return join(dataDirectory, FILE_NAME);
 }
 
 /**
- * Reads the key, or creates it if the file is missing. Throws `config-invalid` if it is not an Ed25519 key, or if other users can
- * read it: with the key, they could run every handler that trusts this engine.
+ * Reads the key, or creates it if the file is missing. Throws `config-invalid` if it is not an Ed25519 key or if other users
+ * can read it. Anyone with the key could invoke every handler that trusts this engine.
  */
 export function identityKey(path: string): KeyObject {
   if (!existsSync(path)) makeKey(path);
@@ -77,8 +77,8 @@ function makeKey(path: string): void {
   } finally {
     closeSync(fd);
   }
-  // The file gets its name only when it is complete. It must be durable before this returns, because endpoints will be configured
-  // with the public key.
+  // The file is renamed into place only when it is complete. The rename must be durable before this function returns,
+  // because endpoints will be configured with the public key.
   renameSync(unfinished, path);
   new NodeDisk().syncDirectory(dirname(path));
 }

@@ -1,4 +1,4 @@
-/** The wire to handlers in the engine's own process: message objects, without a socket. */
+/** The transport for handlers that run in the engine's own process. It passes message objects directly, without a socket. */
 
 import type { JournalEntry } from "@holdfast/engine";
 import {
@@ -23,7 +23,7 @@ export class InProcessWire implements Wire {
     this.#messageBytesMax = messageBytesMax;
   }
 
-  /** Messages are delivered at once. */
+  /** Does nothing, because messages are delivered immediately. */
   send(): void {}
 
   open(start: StartMessage, journal: readonly JournalEntry[], listener: SessionListener): Session {
@@ -39,8 +39,8 @@ export class InProcessWire implements Wire {
           listener.onLost("message-too-large", reason, true);
           return;
         }
-        // Decode the encoded message. The fold must see what a replay will read from the log, and the object may differ from its
-        // encoding.
+        // Decode the encoded message instead of passing on the original object, which may differ from its encoding. The
+        // state machine must see exactly what a replay will read from the log.
         listener.onMessage(decodeMessage(message.type, body) as SdkMessage, body);
       },
       closed: (reason) => {

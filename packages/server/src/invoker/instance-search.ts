@@ -1,43 +1,46 @@
 /**
- * Finds the processes (replicas) behind one address. A load balancer decides which one gets a connection, so the search opens
- * connections until only known processes answer.
+ * Finds the processes (replicas) behind one address. A load balancer decides which process receives a connection, so the
+ * search keeps opening connections until it reaches only known processes.
  */
 
 import type { Clock } from "../base/clock.ts";
 
-/** Concurrent connection attempts, once a process has answered. */
+/** The maximum number of concurrent connection attempts once a process has responded. */
 const DIALS_MAX = 3;
 /**
- * If the first connection attempt has no answer after this time, ms, others start beside it: the balancer may have chosen a
- * process that hangs.
+ * If the first connection attempt gets no response within this time, further attempts start concurrently. The load balancer
+ * may have chosen a hung process.
  */
 const SILENCE_MS_MAX = 1_000;
-/** A search that attempts wait for ends only after this many times more misses. */
+/** The factor by which the miss limit is multiplied when attempts are waiting for a specific process. */
 const THOROUGHNESS = 4;
 
 /**
- * Result of a connection attempt: a process that is not connected yet, one that is, or one whose SDK sends no id, so that a
- * search cannot help.
+ * The result of a connection attempt. "new" is a process that was not connected yet, and "known" is one that already was.
+ * "unnamed" is a process whose SDK sends no instance id, which makes a search pointless.
  */
 export type Found = "new" | "known" | "unnamed";
 
 export type InstanceSearchOptions = {
   readonly clock: Clock;
-  /** Calls one of the callbacks once, asynchronously. The returned function cancels the attempt. */
+  /**
+   * Opens a connection and asynchronously calls exactly one of the callbacks. The returned function cancels the connection
+   * attempt.
+   */
   readonly dial: (found: (what: Found) => void, failed: (reason: string) => void) => () => void;
-  /** Number of connected processes. */
+  /** Returns the number of connected processes. */
   readonly connected: () => number;
-  /** The search ends when this many are connected. */
+  /** The search ends when this many processes are connected. */
   readonly instancesMax: number;
-  /** The search has ended. `failure`: why no process is connected. */
+  /** Called when the search ends. If no process is connected, `failure` contains the reason. */
   readonly ended: (failure: string | undefined) => void;
 };
 
 export class InstanceSearch {
   readonly #options: InstanceSearchOptions;
-  /** Cancel the connection attempts under way. */
+  /** The cancel functions of the connection attempts in progress. */
   readonly #dials = new Set<() => void>();
-  /** Connection attempts in a row that found no new process. */
+  /** The number of consecutive connection attempts that found no new process. */
   #misses = 0;
   #isThorough = false;
   #isOver = true;
@@ -50,7 +53,7 @@ export class InstanceSearch {
     return this.#isOver;
   }
 
-  /** Starts the search, or starts it over. `isThorough`: attempts wait for a certain process. */
+  /** Starts or restarts the search. Set `isThorough` if attempts are waiting for a specific process. */
   begin(isThorough: boolean): void {
     this.#misses = 0;
     this.#isThorough ||= isThorough;
@@ -66,7 +69,10 @@ export class InstanceSearch {
     if (this.#dials.size === 0) this.#end(undefined);
   }
 
-  /** Number of misses that ends the search. A balancer that chooses at random can return the same process several times. */
+  /**
+   * The number of misses that ends the search. A load balancer that picks at random can return the same process several
+   * times.
+   */
   get #enough(): number {
     const connected = this.#options.connected();
     if (connected === 0) return Number.POSITIVE_INFINITY;

@@ -9,7 +9,7 @@ import { until } from "@holdfast/testkit";
 import { createTestEngine } from "../embedded/test-engine.ts";
 import { Gate, request, rowOf, statusOf } from "../embedded/testing/semantics-harness.ts";
 
-describe("more attempts than attemptsMax", () => {
+describe("attempts in excess of attemptsMax", () => {
   it("wait in the order in which they became due", async () => {
     const gates = Array.from({ length: 9 }, () => new Gate());
     const order: number[] = [];
@@ -32,7 +32,7 @@ describe("more attempts than attemptsMax", () => {
     assert.deepEqual(order, [0, 1, 2, 3, 4, 5, 6, 7, 8]);
   });
 
-  it("miss nothing that arrives while they wait", async () => {
+  it("receive everything that arrived while they were waiting", async () => {
     const gate = new Gate();
     const work = service("work", {
       block: async (ctx) => ctx.run("block", () => gate.pass()),
@@ -63,7 +63,7 @@ describe("more attempts than attemptsMax", () => {
     assert.equal(rowOf(engine, listening.invocationId).attempt, 1);
   });
 
-  it("can be cancelled, killed and paused while they wait, and free no place that they did not take", async () => {
+  it("can be cancelled, killed and paused while waiting, without releasing a slot that they never held", async () => {
     const gate = new Gate();
     const begun: string[] = [];
     const work = service("work", {
@@ -92,7 +92,7 @@ describe("more attempts than attemptsMax", () => {
     assert.deepEqual(checkTables(engine.engine.tables).problems, []);
   });
 
-  it("all get their turn, also when attempts fail, suspend and end in every way", async () => {
+  it("all run eventually, whether other attempts fail, suspend or complete", async () => {
     const work = service("work", {
       go: handler(
         { inactivityTimeout: "1s", retry: { initial: "10ms" } },

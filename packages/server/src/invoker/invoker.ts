@@ -1,8 +1,8 @@
 /**
- * Runs attempts. It carries out the fold's effects on handlers, and proposes what handlers send.
+ * Runs attempts. The invoker applies the state machine's effects to handlers and proposes the handlers' messages as records.
  *
- * All state here is volatile. If the process dies, every running invocation gets a new attempt. The fold refuses messages of old
- * sessions, because their attempt number is not the newest.
+ * All state here is volatile. If the process dies, every running invocation gets a new attempt. The state machine rejects
+ * messages from old sessions, because their attempt number is out of date.
  */
 
 import {
@@ -50,29 +50,38 @@ import { RestingKeys } from "./resting-keys.ts";
 import { waitIfUnfit, type HadOtherCode } from "./unfit-code.ts";
 import type { NoWire, Session, SessionListener, Wire } from "./wire.ts";
 
-/** Shortest time between two checks of timeouts, ms. */
+/** The minimum interval between timeout checks. */
 const SWEEP_MS_MIN = 20;
 const SWEEP_MS_MAX = 1_000;
-/** Checks per shortest timeout. Determines how late a timeout can be noticed. */
+/** The number of checks per shortest timeout. This determines how late a timeout can be detected. */
 const SWEEPS_PER_TIMEOUT = 4;
 
-/** Handlers that are silent for less than this, ms, have probably gone on before they answer what they wait for. */
+/**
+ * Handlers that have been idle for less than this are not asked what they are waiting for. They would probably resume before
+ * they respond.
+ */
 const SILENT_MS_MIN = 100;
-/** Most silent handlers that are asked at once: some milliseconds. */
+/** The maximum number of idle handlers that are queried in one call. Querying this many takes a few milliseconds. */
 const SILENT_ASKED_MAX = 1_000;
 
-/** Silence after which a handler with a held cancel is asked to suspend, ms. The fold then sees what it waits for. */
+/**
+ * The idle time after which a handler with a held cancel is asked to suspend. The suspension tells the state machine what
+ * the handler is waiting for.
+ */
 const HELD_CANCEL_SILENCE_MS = 250;
 
-/** Time between two looks at the attempts that drain, ms. */
+/** The interval at which draining attempts are polled. */
 const DRAIN_LOOK_MS = 10;
-/** Silence after which an attempt without a running step is not waited for, ms. Its handler waits for something of its own. */
+/**
+ * The idle time after which a drain stops waiting for an attempt that has no running step. Such a handler is waiting for
+ * something outside the engine.
+ */
 const DRAIN_SILENCE_MS = 500;
 
-/** How long a planned stop waits for running steps, ms. */
+/** How long a graceful shutdown waits for running steps, in milliseconds. */
 export type DrainTimes = {
   readonly ms: number;
-  /** For steps that can be handed over to the next server. */
+  /** The timeout for steps that can be handed over to the next server. */
   readonly handOverMs: number;
 };
 
@@ -81,20 +90,23 @@ export type InvokerOptions = {
   readonly tables: Tables;
   readonly ids: InvocationIds;
   readonly meters: HandlerMeters;
-  /** Most attempts under way at a time. Others wait in the order in which they became due. */
+  /** The maximum number of concurrent attempts. Further attempts wait in the order in which they became due. */
   readonly attemptsMax: number;
   /** Throws if the record cannot be encoded. */
   readonly submit: (body: RecordBody, done: () => void) => void;
-  /** Asks for `flush` at the end of this turn. */
+  /** Requests a call to `flush` at the end of the current tick. */
   readonly requestTurn: () => void;
-  /** Position up to which the log is durable. */
+  /** Returns the position up to which the log is durable. */
   readonly position: () => number;
-  /** Calls `act` when it is certain that no other process has taken over: at once, unless others share the log. */
+  /**
+   * Calls `act` once it is certain that no other process has taken over. The call is immediate unless other processes share
+   * the log.
+   */
   readonly whenLeading: (act: () => void) => void;
-  /** Returns the wire to a deployment, or the reason why there is none. */
+  /** Returns the transport for a deployment, or the reason why there is none. */
   readonly wireFor: (deployment: string) => Wire | NoWire;
   readonly onDeploymentsChanged: () => void;
-  /** Makes every wire send its buffered messages. */
+  /** Flushes the buffered messages of every transport. */
   readonly sendOnWires: () => void;
   /** Undefined if tracing is off. */
   readonly tracer: InvocationTracer | undefined;
@@ -110,7 +122,7 @@ type Loss = {
   readonly message: string;
   readonly counted: boolean;
   readonly pause: boolean;
-  /** Default: the delay of the retry policy. */
+  /** Defaults to the delay from the retry policy. */
   readonly retryDelayMs?: number;
 };
 
@@ -119,12 +131,15 @@ export class Invoker implements AttemptEffects {
   readonly #attempts = new BusyMap<string, AttemptSession>();
   /** Attempts with messages to propose. */
   #dirty: AttemptSession[] = [];
-  /** Attempts that wait, beyond `attemptsMax` or for a resting key, oldest first, by invocation. */
+  /**
+   * Attempts that are waiting because of `attemptsMax` or a resting key (see `RestingKeys`). Keyed by invocation id, oldest
+   * first.
+   */
   readonly #waiting = new Map<string, WaitingAttempt>();
   #stopSweeping: (() => void) | undefined;
   #shortestTimeoutMs = Number.POSITIVE_INFINITY;
   #isDraining = false;
-  /** The limit rules as it has last seen them. */
+  /** The limit rules that the invoker last saw. */
   #limits: Tables["limits"] | undefined;
   #closed = false;
   readonly #traces: TraceContexts;
@@ -167,12 +182,15 @@ export class Invoker implements AttemptEffects {
     return found;
   }
 
-  /** Attempts that wait while `attemptsMax` are running. Below the limit, attempts wait only for a resting key. */
+  /**
+   * The number of attempts that are waiting because `attemptsMax` is reached. Below the limit this is 0, because attempts
+   * then wait only for resting keys.
+   */
   get waitingCount(): number {
     return this.#attempts.size >= this.#options.attemptsMax ? this.#waiting.size : 0;
   }
 
-  /** True if an attempt is executing a step, and not just waiting to retry one. */
+  /** Returns true if any attempt is executing a step. Waiting to retry a step does not count. */
   isExecutingSteps(): boolean {
     for (const attempt of this.#attempts.values()) if (this.#isExecutingStep(attempt)) return true;
     return false;
@@ -218,13 +236,13 @@ export class Invoker implements AttemptEffects {
   #deliver(effect: DeliverEffect): void {
     const waiting = this.#waiting.get(effect.id);
     if (waiting !== undefined) {
-      // The attempt starts with the journal as of the time when it became due. Later entries are delivered after that.
+      // The attempt starts with the journal as it was when the attempt became due. Later entries are delivered afterwards.
       if (waiting.effect.attempt === effect.attempt) waiting.missed.push(effect);
       return;
     }
     const session = this.#session(effect.id, effect.attempt);
     session?.deliver(effect.entry);
-    // A cancel does not stop the undo after a failure.
+    // A cancel does not interrupt an undo that is running after a failure.
     if (isCancel(effect.entry) && !this.#openSteps(effect.id).some(isUndoName)) session?.interrupt?.();
   }
 
@@ -240,7 +258,7 @@ export class Invoker implements AttemptEffects {
     if (this.#isDraining) return;
     const { tables, clock, meters } = this.#options;
     const row = tables.invocations.get(effect.id);
-    // A later record may have ended the attempt already. Its own effects follow.
+    // A later record may already have ended the attempt. That record's effects are performed next.
     if (row === undefined || row.status !== "running" || row.attempt !== effect.attempt) return;
     const wire = this.#wireTo(effect.deployment, row);
     if ("isGone" in wire) {
@@ -306,7 +324,7 @@ export class Invoker implements AttemptEffects {
     };
   }
 
-  /** True if the invocation was not executing anything, so that it cannot have caused the loss of the connection. */
+  /** Returns true if the invocation was not executing anything and therefore cannot have caused the connection loss. */
   #onlyWaits(id: string): boolean {
     const open = this.#options.tables.invocations.get(id)?.open;
     if (open === undefined || open.size === 0) return false;
@@ -343,11 +361,12 @@ export class Invoker implements AttemptEffects {
   flush(): void {
     if (this.#dirty.length > 0) this.#submitSent();
     if (this.#options.tables.limits !== this.#limits) this.#followRules();
-    // The timer may be set only for the timeouts. An invocation may wait for a concurrency slot since this turn.
+    // An invocation may have started waiting for a concurrency slot in this tick, while the timer interval reflects only the
+    // timeouts.
     if (!this.#closed && isAnyWaitingForSlot(this.#options.tables)) this.#watch(AWAITED_SLOT_SILENCE_MS);
   }
 
-  /** Asks the attempts that a pause holds to end their running steps, and to begin no more. */
+  /** Asks the attempts that are affected by a pause to finish their running steps and start no new ones. */
   #followRules(): void {
     const { tables } = this.#options;
     this.#limits = tables.limits;
@@ -376,7 +395,7 @@ export class Invoker implements AttemptEffects {
     }
   }
 
-  /** Ends an attempt whose messages cannot be recorded. Later ones would build on those. */
+  /** Aborts an attempt whose messages cannot be recorded, because its later messages would depend on them. */
   #giveUp(attempt: AttemptSession, error: unknown): void {
     const message = `What the handler sent was refused: ${error instanceof Error ? error.message : String(error)}`;
     this.#cutOff(attempt, message);
@@ -414,13 +433,13 @@ export class Invoker implements AttemptEffects {
 
   #lose(id: string, attempt: number, loss: Loss, by: "connection" | "engine" = "engine"): void {
     if (this.#closed) return;
-    // Its earlier messages count, and must be recorded before the end.
+    // The attempt's earlier messages are still valid and must be recorded before the loss.
     this.flush();
     this.#options.submit({ kind: "attempt-lost", id, attempt, retryDelayMs: -1, ...loss }, () => {});
     this.#logFailure(id, { attempt, by, code: loss.code, message: loss.message, step: "" });
   }
 
-  /** Call after the failure was applied, because the invocation then tells what follows. */
+  /** Call this after the failure has been applied, because the invocation's status then determines what happens next. */
   #logFailure(id: string, failure: Omit<AttemptFailure, "invocation" | "nextTryMs">): void {
     const { failureLog, tables, clock } = this.#options;
     const invocation = failureLog === undefined ? undefined : tables.invocations.get(id);
@@ -464,7 +483,7 @@ export class Invoker implements AttemptEffects {
   }
 
   #makeRoom(): void {
-    // What makes room may be the end of a long freeze.
+    // The event that freed capacity may come at the end of a long process freeze, so confirm leadership first.
     if (this.#waiting.size > 0) this.#options.whenLeading(() => this.#startWaiting());
   }
 
@@ -478,7 +497,7 @@ export class Invoker implements AttemptEffects {
     }
   }
 
-  /** Starts the timer for all attempts, which checks them a few times per shortest timeout. */
+  /** Starts the timer that checks all attempts several times per shortest timeout. */
   #watch(timeoutMs: number): void {
     if (timeoutMs >= this.#shortestTimeoutMs && this.#stopSweeping !== undefined) return;
     this.#shortestTimeoutMs = Math.min(timeoutMs, this.#shortestTimeoutMs);
@@ -523,7 +542,10 @@ export class Invoker implements AttemptEffects {
     if (this.#attempts.size > 0) this.#watch(shortest);
   }
 
-  /** Pings, or the keep-alive of TCP, tell when the process of a step has died. A cancel does not wait for the step's end. */
+  /**
+   * Returns true if a running step may outlast the default abort timeout. Pings or TCP keep-alive already detect a dead
+   * handler process, and a cancel does not have to wait for the step to finish.
+   */
   #mayTakeLonger(attempt: AttemptSession): boolean {
     return (
       attempt.timeouts.isAbortDefault &&
@@ -552,8 +574,8 @@ export class Invoker implements AttemptEffects {
   }
 
   /**
-   * Starts no further attempt, and lets those under way end their running steps. Call `close` when it has resolved.
-   * `goesOn`: called at every look; false if results cannot be recorded any more.
+   * Stops starting attempts and lets in-flight attempts finish their running steps. Call `close` after the promise resolves.
+   * `goesOn` is called on every poll and returns false if results can no longer be recorded.
    */
   async drain({ ms, handOverMs }: DrainTimes, goesOn: () => boolean): Promise<void> {
     const { clock } = this.#options;
@@ -570,7 +592,7 @@ export class Invoker implements AttemptEffects {
     };
     while (goesOn() && Array.from(this.#attempts.values()).some(isAwaited))
       await new Promise<void>((resolve) => void clock.after(DRAIN_LOOK_MS, resolve));
-    // The last attempt may have ended in this turn, and closing would drop its results.
+    // The last attempt may have ended in this tick, and closing without a flush would drop its results.
     if (goesOn()) this.flush();
   }
 

@@ -1,4 +1,4 @@
-/** Handlers in a process of their own that is killed in the middle of steps, again and again. The engine lives on. */
+/** Tests handlers in a separate process that is repeatedly killed in the middle of steps while the engine keeps running. */
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
@@ -32,7 +32,7 @@ class Handlers {
     this.#ledger = ledger;
   }
 
-  /** Starts a process, and returns the port it serves on. */
+  /** Starts a process and returns the port that it listens on. */
   start(): Promise<number> {
     this.#child = new Child({ command: process.execPath, args: [PROGRAM, this.#ledger] });
     return this.#child.line("its port", Number);
@@ -42,7 +42,7 @@ class Handlers {
     await this.#child?.kill();
   }
 
-  /** Idempotency keys of all executions so far, in order. */
+  /** Returns the idempotency keys of all executions so far, in order. */
   executions(): string[] {
     if (!existsSync(this.#ledger)) return [];
     return readFileSync(this.#ledger, "utf8")
@@ -51,7 +51,7 @@ class Handlers {
   }
 }
 
-/** Idempotency keys of the steps whose results are in some journal. */
+/** Returns the idempotency keys of the steps whose results are recorded in a journal. */
 function recordedSteps(world: SessionWorld): Set<string> {
   const keys = new Set<string>();
   for (const [id] of Array.from(world.engine.tables.invocations.all())) {
@@ -77,7 +77,7 @@ describe("handlers whose process is killed", () => {
     for (let kill = 0; kill < KILLS; kill++) {
       for (let i = 0; i < FLOWS_PER_KILL; i++) handles.push(await world.client.send(flow, STEPS));
       const seen = handlers.executions().length;
-      // From the first step on to well into the work.
+      // Vary the time of the kill, from the first step to well into the work.
       await until(() => handlers.executions().length >= seen + 1 + (kill % 4) * 5, "work");
       await handlers.kill();
       await until(() => world.engine.health().runningAttempts === 0, "the loss to be noticed");

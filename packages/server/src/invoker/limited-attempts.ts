@@ -1,12 +1,13 @@
-/** Finds attempts that have to end early, so that what their handlers do next waits for a rate or a pause. */
+/** Finds attempts that must end early so that a rate limit or pause applies to the handler's next action. */
 import { isMetered, pausesOf, type Tables } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
 import type { FailureMessage } from "./attempt-session.ts";
 
 /**
- * True if a step has failed that its SDK would try again within the attempt, where no rate counts it. A draining attempt leaves the try to
- * the next one. This is for attempts that are older than the rule: the others were told `isMetered`.
+ * Returns true if a step has failed and the SDK would retry it within the same attempt, bypassing the rate limit. Draining
+ * the attempt defers the retry to the next attempt. This is needed only for attempts that started before the rule was
+ * created. Later attempts start with `isMetered` set.
  */
 export function mustRetryInTurn(tables: Tables, id: string, failures: readonly FailureMessage[]): boolean {
   if (failures.length === 0 || failures.at(-1)?.type !== MessageType.RunAttemptFailed) return false;

@@ -1,4 +1,4 @@
-/** Checks manifests of endpoints. Nothing in them is used unchecked. */
+/** Validates endpoint manifests. No field is used without validation. */
 
 import {
   DURATIONS,
@@ -25,7 +25,7 @@ import { incompatible } from "./discovery-errors.ts";
 const SERVICES_MAX = 1_000;
 const HANDLERS_MAX = 1_000;
 const SHOWN_LENGTH = 100;
-/** Oldest version of Node that the SDK supports. In older ones it would hang instead of failing. */
+/** The oldest Node version that the SDK supports. On older versions the SDK would hang instead of failing. */
 const NODE_MAJOR_MIN = 20;
 
 const OWN_WIRES: ReadonlySet<unknown> = new Set(["native", "in-process", "request-response"]);
@@ -42,13 +42,16 @@ export function isObject(value: unknown): value is Json {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** The beginning of an unexpected value, for messages. Does not call `toString`, which untrusted objects may override. */
+/**
+ * Returns a truncated form of an unexpected value for error messages. Does not call `toString`, which untrusted objects may
+ * override.
+ */
 export function shown(value: unknown): string {
   const text = typeof value === "string" ? value : (JSON.stringify(value) ?? "undefined");
   return text.slice(0, SHOWN_LENGTH);
 }
 
-/** Checks a manifest. Also used for endpoints in the same process. */
+/** Validates a manifest. Also used for in-process endpoints. */
 export function checkManifest(url: string, value: unknown): EndpointManifest {
   const problem = manifestProblem(value);
   if (problem !== undefined) throw incompatible(url, problem);
