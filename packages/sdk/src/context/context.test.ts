@@ -1,4 +1,7 @@
-/** The context against a scripted engine. What needs a clock is tested in packages/server/src/embedded/timing.test.ts. */
+/**
+ * Tests the context against a scripted engine. Behavior that needs a clock is tested in
+ * packages/server/src/embedded/timing.test.ts.
+ */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 
@@ -33,26 +36,26 @@ describe("state", () => {
       ...options,
     });
 
-  test("that came with the attempt is answered at once, and sees the handler's own writes", async () => {
+  test("reads state sent with the attempt from memory, including the handler's own writes", async () => {
     const engine = engineFor({ input: 2, state: { count: 5 } });
     assert.deepEqual(valueOf(await engine.run()), [7, 7, undefined, ["count"]]);
     assert.ok(engine.notifications.length === 0);
   });
 
-  test("that did not come is fetched; what was written or fetched before is not fetched again", async () => {
+  test("fetches state not sent with the attempt, unless it was already written or fetched", async () => {
     const engine = engineFor({ input: 2, state: { count: 5 }, partialState: true });
     assert.deepEqual((valueOf(await engine.run()) as unknown[]).slice(0, 2), [7, 7]);
     const kinds = engine.commands.map(({ type }) => type);
     assert.equal(kinds.filter((type) => type === MessageType.GetLazyStateKeys).length, 1);
   });
 
-  test("of a shared handler may change between two reads, so both are fetched", async () => {
+  test("fetches every read in a shared handler, because state may change between reads", async () => {
     const engine = engineFor({ handler: "read", partialState: true });
     assert.deepEqual(valueOf(await engine.run()), [undefined, undefined]);
     assert.equal(engine.commands.filter(({ type }) => type === MessageType.GetLazyState).length, 2);
   });
 
-  test("read on a replay is what was read then, whatever it is now", async () => {
+  test("returns the recorded value on replay, regardless of the current value", async () => {
     const first = engineFor({ input: 2, state: { count: 5 } });
     await first.run();
     const again = engineFor({ journal: first.journal.slice(0, -1), state: { count: 100 } });
@@ -80,21 +83,21 @@ describe("input and output", () => {
       input,
     });
 
-  test("an input that does not fit ends the invocation with code 400 and the issues", async () => {
+  test("an invalid input fails the invocation with code 400 and the validation issues", async () => {
     const failure = failureIn(await engineFor("place", { id: 1, count: "x" }).run());
     assert.equal(failure.code, 400);
     assert.match(failure.message, /^the input does not fit orders\/place: id: .*; count: /);
     assert.match(new Map(failure.metadata).get("holdfast.data") ?? "", /"path":\["id"\]/);
   });
 
-  test("an output that does not fit pauses the invocation", async () => {
+  test("an invalid output pauses the invocation", async () => {
     const error = errorIn(await engineFor("wrong", undefined).run());
     assert.match(error.message, /PauseError: the result does not fit the handler's output schema: total: /);
     assert.equal(error.behavior, 1);
   });
 });
 
-describe("promises of a workflow", () => {
+describe("workflow promises", () => {
   const approval = z.object({ ok: z.boolean() });
   const definition = workflow("release", { promises: { approval } }, () => {}, {
     bare: async (ctx) => (await ctx.promise("approval")).ok,
@@ -109,7 +112,7 @@ describe("promises of a workflow", () => {
       ...options,
     });
 
-  test("a payload that does not fit its schema is not taken for one", async () => {
+  test("a payload that does not match its schema is rejected", async () => {
     const wrong = { kind: "value", value: encodeValue({ ok: "yes" }) } as const;
     const failure = failureIn(await engineFor("bare", { promises: { approval: wrong } }).run());
     assert.match(failure.message, /^promise "approval" does not fit its schema: ok: /);
@@ -121,14 +124,14 @@ describe("promises of a workflow", () => {
     assert.match(failure.message, /^The value of the promise cannot be decoded: /);
   });
 
-  test("a name that is not declared is an error that lists those that are", async () => {
+  test("an undeclared name causes an error that lists the declared names", async () => {
     const error = errorIn(await engineFor("other").run());
     assert.match(error.message, /workflow "release" declares no promise "aproval"\. It declares: approval\./);
   });
 });
 
-describe("talking to others", () => {
-  test("an awakeable has an id that names it, and takes its value by schema", async () => {
+describe("communication between invocations", () => {
+  test("an awakeable has an id that identifies it, and validates its value with a schema", async () => {
     const { engine } = drive(
       async (ctx) => {
         const first = ctx.awakeable(z.object({ n: z.number() }));
@@ -141,7 +144,7 @@ describe("talking to others", () => {
     assert.deepEqual(valueOf(await engine.run()), [{ n: 1 }, "early"]);
   });
 
-  test("a call gives the callee's outcome and its id", async () => {
+  test("a call returns the callee's outcome and invocation id", async () => {
     const { engine } = drive(async (ctx) => {
       const call = ctx.call(echo.back, "hi", { idempotencyKey: "k", headers: { "x-a": "1" } });
       return [await call.invocationId, await call];
@@ -180,7 +183,7 @@ describe("talking to others", () => {
     assert.deepEqual(valueOf(await engine.run()), ["CardError", "declined", 402, { left: 3n }]);
   });
 
-  test("waits as long as it was told: the engine gets the duration, because its clock may differ", async () => {
+  test("waits are sent to the engine as durations, because its clock may differ", async () => {
     const { engine } = drive(async (ctx) => {
       await ctx.sleep("3s");
       await ctx.sleepUntil(1_000_500);
@@ -202,7 +205,7 @@ describe("talking to others", () => {
     ]);
   });
 
-  test("attaching and asking for output name the invocation in each way there is", async () => {
+  test("ctx.attach and ctx.output accept every kind of invocation target", async () => {
     const { engine } = drive(async (ctx) => {
       void ctx.attach(INVOCATION_ID).catch(() => {});
       void ctx.attach({ handler: echo.back, idempotencyKey: "k" }).catch(() => {});
@@ -221,7 +224,7 @@ describe("talking to others", () => {
   });
 });
 
-test("every command says which line issued it", async () => {
+test("every command records the line that issued it", async () => {
   const { engine } = drive(async (ctx) => {
     await ctx.run("a", () => 1);
     await ctx.sleep("1s");

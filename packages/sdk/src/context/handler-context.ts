@@ -1,4 +1,4 @@
-/** Implements `ctx` for all kinds of handlers. The interfaces in `context.ts` show each kind only what it may use. */
+/** Implements `ctx` for all kinds of handlers. The interfaces in `context.ts` expose only the methods that each kind may use. */
 import {
   FIRST_AWAKEABLE_SIGNAL,
   formatAwakeableId,
@@ -57,14 +57,14 @@ import { Waits } from "./waits.ts";
 
 let requireItself: (context: HandlerContext | undefined, what: string) => Session;
 
-/** Call first in every method of `ctx`. Returns the session. */
+/** Must be called first in every method of `ctx`. Returns the session. */
 function enter(context: HandlerContext | undefined, what: string): Session {
   const session = requireItself(context, what);
   session.assertOutsideStep(what);
   return session;
 }
 
-/** All installed copies of the SDK share this key, because a library may bring its own. */
+/** All installed copies of the SDK share this key, because a library may depend on its own copy. */
 const ENTER = Symbol.for("holdfast.enter");
 
 /** Like `enter`, for functions of the SDK that take `ctx` as an argument. */
@@ -221,8 +221,8 @@ export class HandlerContext implements Context {
         invocationIdCompletionId: idId,
         completionId,
       }) as const;
-    // Registered before the call, because its notification comes first, also on a replay: so the id is known when the output is
-    // read.
+    // Register the id before the call. Its notification arrives first, including on replay, so the id is known when the
+    // output is read.
     let invocationId: string | undefined;
     const readId: Reader<unknown> = (result) => {
       if (result.kind === "invocation-id") invocationId = result.id;
@@ -468,7 +468,7 @@ function targetOf(invocation: InvocationRef, what: string): InvocationTarget {
   };
 }
 
-/** Place of the invocation's output, with the fields that the reader knows. */
+/** Returns the `ValuePlace` of the invocation's output, with only the fields that the target provides. */
 function outputOf(target: InvocationTarget): ValuePlace {
   if (target.kind === "invocation") return { kind: "output", invocationId: target.id };
   const { service, key } = target;

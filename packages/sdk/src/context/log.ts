@@ -3,7 +3,7 @@ import type { LogEntry } from "@holdfast/protocol";
 import type { Log, LogFields } from "../context.ts";
 import type { Session } from "../replay/session.ts";
 
-/** Logs each message once: what the handler repeats on a replay was logged in an earlier attempt. */
+/** Logs each message once. Messages are suppressed during replay, because an earlier attempt already logged them. */
 export class HandlerLog implements Log {
   readonly #session: Session;
 

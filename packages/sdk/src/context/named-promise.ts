@@ -1,4 +1,4 @@
-/** `ctx.promise(name)`. No command is issued before the handler awaits, peeks at or settles the promise. */
+/** Implements `ctx.promise(name)`. No command is issued until the handler awaits, peeks at or settles the promise. */
 import {
   MessageType,
   reasonText,
@@ -66,7 +66,7 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
   reject(reason: string): Promise<Settled<unknown>> {
     this.#session.assertOutsideStep("ctx.promise().reject");
     const error = new TerminalError(reasonText(reason));
-    // Without the stack, which differs on a replay.
+    // Omit the stack trace, which differs on replay.
     const { code, message } = failureOf(error);
     return this.#complete(
       { kind: "failure", failure: { code, message } },
@@ -115,7 +115,7 @@ function peeked(value: unknown): Peek<unknown> {
   return { ok: true, value };
 }
 
-/** A value that the schema refuses counts as a rejection, as it does for `get`. */
+/** A value that fails schema validation counts as a rejection, as it does for `get`. */
 function refused(error: unknown): Peek<unknown> {
   if (!isTerminalError(error)) throw error;
   return { ok: false, reason: "rejected", error };

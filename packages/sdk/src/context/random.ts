@@ -1,4 +1,4 @@
-/** Random numbers that are the same in every attempt of an invocation: the generator sfc32 with a 64-bit seed. */
+/** Generates the same random numbers in every attempt of an invocation. Uses the sfc32 generator with a 64-bit seed. */
 export class SeededRandom {
   #a: number;
   #b: number;
@@ -9,11 +9,11 @@ export class SeededRandom {
     this.#a = Number(seed & 0xffff_ffffn) | 0;
     this.#b = Number((seed >> 32n) & 0xffff_ffffn) | 0;
     this.#c = 0x9e37_79b9 | 0;
-    // The first numbers of sfc32 still resemble the seed.
+    // Discard the first outputs of sfc32, which are still correlated with the seed.
     for (let round = 0; round < WARM_UP_ROUNDS; round++) this.next32();
   }
 
-  /** 32 random bits. */
+  /** Returns 32 random bits. */
   next32(): number {
     const sum = (((this.#a + this.#b) | 0) + this.#counter) | 0;
     this.#counter = (this.#counter + 1) | 0;
@@ -23,14 +23,14 @@ export class SeededRandom {
     return sum >>> 0;
   }
 
-  /** A number in [0, 1) with 53 random bits. */
+  /** Returns a number in [0, 1) with 53 random bits. */
   next(): number {
     const high = this.next32() >>> 5;
     const low = this.next32() >>> 6;
     return (high * 0x400_0000 + low) / 2 ** 53;
   }
 
-  /** A UUID of version 4. */
+  /** Returns a version 4 UUID. */
   uuid(): string {
     let hex = "";
     for (let word = 0; word < 4; word++) hex += this.next32().toString(16).padStart(8, "0");

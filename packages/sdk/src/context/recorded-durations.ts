@@ -6,7 +6,7 @@ import { parseDuration, parseStoredDuration } from "@holdfast/protocol";
 
 import type { Session } from "../replay/session.ts";
 
-/** Options that hold a duration, or further options. */
+/** Options that contain a duration or nested options. */
 const DURATION_OPTIONS = [
   "timeout",
   "stopTimeout",
@@ -19,12 +19,15 @@ const DURATION_OPTIONS = [
   "debounceMax",
 ];
 
-/** `given` is a duration or an object of options for the session's next command. */
+/**
+ * Keeps the old meaning of ambiguous durations if the session's next command is already recorded. `given` is a duration or
+ * an options object for that command.
+ */
 export function withRecordedDurations<Given>(session: Session, given: Given): Given {
   return given === undefined || session.peekRecorded() === undefined ? given : (unambiguous(given) as Given);
 }
 
-/** Returns the same value if nothing in it is ambiguous. */
+/** Rewrites ambiguous durations in milliseconds. Returns the same value if it contains none. */
 function unambiguous(given: unknown): unknown {
   if (typeof given === "string") {
     const size = given.trim().replace(/^[+-]/, "");

@@ -1,4 +1,4 @@
-/** Compares a value that a schema accepted with what another schema makes of it. */
+/** Compares a value that one schema accepted with the result of validating it against another schema. */
 import { isOwnCheck } from "../definition/schema-traits.ts";
 import type { StandardIssue } from "../standard-schema.ts";
 
@@ -6,8 +6,8 @@ type Path = readonly PropertyKey[];
 type Fields = Record<PropertyKey, unknown>;
 
 /**
- * The issues that show that a schema wants another form of value. The others may come from a world that has changed since the
- * value was accepted: a name is taken now, a date is past.
+ * Returns the issues that indicate that the schema expects a different shape. Other issues may be caused by external changes
+ * since the value was accepted, such as a name that is now taken or a date that has passed.
  */
 export function issuesOfForm(
   issues: readonly StandardIssue[],
@@ -27,16 +27,19 @@ function isMissing(value: unknown, { path = [] }: StandardIssue): boolean {
 }
 
 export interface Completion {
-  /** The recorded value, with the declared fields that only the new output has. */
+  /** The recorded value, plus the declared fields that exist only in the new output. */
   readonly value: unknown;
   readonly added: StandardIssue[];
-  /** What else only the new output has. It may differ from run to run, like the random keys of a record. */
+  /** Undeclared fields that exist only in the new output. They may differ between runs, like the random keys of a record. */
   readonly leftOut: StandardIssue[];
-  /** Fields that have another type in the new output. */
+  /** Fields that have a different type in the new output. */
   readonly misfits: StandardIssue[];
 }
 
-/** What was recorded stays, so that a random or clock default does not change. `recorded` is changed in place. */
+/**
+ * Adds the new declared fields of `output` to `recorded`, in place. Recorded values are kept, so that a random or time-based
+ * default does not change.
+ */
 export function complete(
   recorded: unknown,
   output: unknown,

@@ -1,6 +1,7 @@
 /**
- * Reads a stored value through a schema. The schema runs in the first attempt that reads the value, and later attempts take what
- * it noted. Only a schema that may have changed sees the value again (docs/schemas.md).
+ * Validates a stored value with a schema. The schema runs in the first attempt that reads the value, and its result is
+ * recorded in a note that later attempts reuse. The value is validated again only if the schema may have changed
+ * (docs/schemas.md).
  */
 import { encodeValue, type Failure, type Result, type SchemaNote } from "@holdfast/protocol";
 
@@ -22,36 +23,39 @@ import { complete, issuesOfForm } from "./schema-change.ts";
 
 export interface StoredValue {
   readonly schema: StandardSchema;
-  /** Name of the value's note: the same in every attempt. */
+  /** The name of the value's note. It is the same in every attempt. */
   readonly subject: string;
-  /** For messages, e.g. `signal "paid"`. */
+  /** A description for messages, e.g. `signal "paid"`. */
   readonly what: string;
   readonly bytes: Uint8Array;
   readonly place: ValuePlace;
-  /** True if an operation waits for the value, which a cancel can end. */
+  /** True if an operation that a cancellation can interrupt is waiting for the value. */
   readonly isAwaited: boolean;
-  /** Returns a new copy each time, because schemas and handlers may change theirs. */
+  /** Returns a new copy each time, because schemas and handlers may mutate the value. */
   decode(): unknown;
-  /** Call if the schema refuses a value without a note. Returns the error for the handler, or the value to go on with. */
+  /**
+   * Called when the schema rejects a value that has no note. Returns the error for the handler, or the value to continue
+   * with.
+   */
   refused(issues: readonly StandardIssue[]): TerminalError | { readonly value: unknown };
 }
 
-/** A smaller value is copied into its note without asking whether only its spelling differs, bytes. */
+/** The size in bytes up to which a value is copied into its note without checking whether only its encoding differs. */
 const COPIED_BYTES_MAX = 256;
 const AS_IT_WAS: Result = { kind: "void" };
-/** Message of the failure that is noted for a schema that gave way to a cancel. */
+/** The failure message that is recorded when a cancellation interrupts a pending schema. */
 const GAVE_WAY = "Cancelled before a schema had answered";
 
-/** Schemas whose output could not be stored, and of which the log has told. */
+/** Schemas whose output could not be stored and for which a warning has been logged. */
 const warnedOf = new WeakSet<StandardSchema>();
 
-/** Returns the value for the handler, or a promise of it if the schema answers with one. */
+/** Returns the value for the handler, or a promise of the value if the schema is asynchronous. */
 export function readThroughSchema(session: Session, stored: StoredValue): unknown {
   const noted = session.notes.get(stored.subject);
   return new Reading(session, stored).read(noted);
 }
 
-/** Pauses the invocation, because a value that was accepted does not fit the schema of the present code. */
+/** Pauses the invocation, because a previously accepted value does not match the schema in the current code. */
 export function waitForPerson(
   session: Session,
   what: string,
@@ -81,7 +85,10 @@ class Reading {
   readonly #session: Session;
   readonly #stored: StoredValue;
   readonly #traits: SchemaTraits;
-  /** A schema that cannot describe itself is known to be the same only in the process that ran it. */
+  /**
+   * For a schema that cannot be described, this includes the process, because only that process knows that the schema is
+   * unchanged.
+   */
   readonly #fingerprint: string;
   #isAsync = false;
 
@@ -99,7 +106,8 @@ class Reading {
       return this.#run(
         (checked) => this.#judge(checked),
         (error) => this.#threw(error),
-        // Giving way has to be noted, and recorded commands may follow from the answer.
+        // Yield to a cancellation only if that can be recorded in a note and no recorded command may depend on the schema's
+        // result.
         start.takesSchemaNotes === true && !notes.isReplaying && !notes.isOutputNext,
       );
     const { note, result } = noted;
@@ -109,7 +117,8 @@ class Reading {
         (error) => (this.#session.isCancelAhead ? this.#stored.decode() : this.#failed(error)),
         false,
       );
-    // What a cancel has to clean up was done with the recorded value, whatever the schema is now.
+    // Skip revalidation if a cancellation is pending. The work that it must clean up used the recorded value, regardless of
+    // the current schema.
     if (note.schema !== this.#fingerprint && result.kind !== "failure" && !this.#session.isCancelAhead)
       return this.#run(
         (checked) => this.#compare(noted, checked),
@@ -150,7 +159,10 @@ class Reading {
     return this.#session.values.decode(result.value, this.#stored.place);
   }
 
-  /** A wait whose schema gave way stays open until the cancel has its turn, so that the handler gets that cancel only once. */
+  /**
+   * If a cancellation interrupted the schema, the wait stays pending until the cancellation is delivered, so that the
+   * handler sees it only once.
+   */
   #errorOf(failure: Failure): unknown {
     const { isCancelAhead, isCancelBehind } = this.#session;
     const staysOpen =
@@ -164,7 +176,7 @@ class Reading {
     return refusal instanceof Error ? this.#threw(refusal) : refusal.value;
   }
 
-  /** A TerminalError is the schema's answer. Any other error says nothing of the value, and the schema runs again. */
+  /** A `TerminalError` is the schema's result. Any other error is not a verdict on the value, so the schema runs again. */
   #threw(error: unknown): never {
     if (error instanceof NoAnswer) return this.#giveUp(error);
     const terminal = terminalErrorOf(error);
@@ -191,7 +203,7 @@ class Reading {
     throw new AttemptOver();
   }
 
-  /** Notes the output, and returns it as later attempts will get it. */
+  /** Records the output in a note, and returns it in the form that later attempts will receive. */
   #accept(output: unknown): unknown {
     const { callsUser, hasDefaults } = this.#traits;
     if (this.#isAsItWas(output)) {
@@ -220,10 +232,10 @@ class Reading {
     try {
       const plain = encodeValue(output);
       if (isSame(plain, bytes)) return true;
-      // The sender may have written it with spaces, or encrypted it.
+      // The sender may have encoded the value with whitespace, or encrypted it.
       return bytes.length > COPIED_BYTES_MAX && isSame(plain, encodeValue(this.#stored.decode()));
     } catch {
-      return false; // Only a codec of the user's can store it, if anything can.
+      return false; // The value can be stored only by a custom codec, if at all.
     }
   }
 
@@ -249,13 +261,19 @@ class Reading {
     return this.#accept(recorded);
   }
 
-  /** Only a function of the user's throws. The TypeError of a changed schema is how such a function meets a missing field. */
+  /**
+   * Only user code in a schema can throw. A `TypeError` from a changed schema indicates that such code accessed a missing
+   * field.
+   */
   #threwAgain({ note, result }: Noted, error: unknown): unknown {
     if (error instanceof TypeError && this.#isOtherThan(note)) return this.#failed(error);
     return this.#keep(this.#recorded(result), messageOf(error));
   }
 
-  /** The schema may have changed: the recorded value stays if it fits, and gets the fields that a changed one declares. */
+  /**
+   * Handles a schema that may have changed. Keeps the recorded value if it is compatible, and adds the fields that a changed
+   * schema declares.
+   */
   #compare({ note, result }: Noted, checked: StandardResult<unknown>): unknown {
     const session = this.#session;
     const { what, schema } = this.#stored;

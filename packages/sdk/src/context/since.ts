@@ -1,13 +1,15 @@
 /**
- * `ctx.since`. The answer is false if there is a sign that earlier code went past the place, and true otherwise. It is kept as a note,
- * which is no command: so code that no longer asks still matches the journal.
+ * Implements `ctx.since`. The result is false if there is evidence that earlier code ran past the call site, and true
+ * otherwise. The result is stored as a note rather than a command, so code that no longer makes the call still matches the
+ * journal.
  *
- * A crash can lose a note, with everything that the attempt sent after it. So a sign counts only if code that asks would have recorded
- * its note before:
+ * A crash can lose a note, along with everything that the attempt sent after it. Evidence therefore counts only if code that
+ * makes the call would have recorded its note first. There are two kinds:
  *
- * - a recorded command that the handler has not issued yet, or a suspension behind the place;
- * - that an attempt got the results before the place, and the journal does not say that its code knew the name. Handlers say that when
- *   they begin, for the names in their own text.
+ * - A recorded command that the handler has not issued yet, or a suspension after the call site.
+ * - An attempt received the results that precede the call site, and the journal does not show that its code contained the
+ *   name.
+ *   When a handler starts, it records the names that appear in its own source.
  */
 import { sinceSubject, type SinceState } from "@holdfast/protocol";
 
@@ -18,10 +20,10 @@ const NAME_LENGTH_MAX = 200;
 
 export class SinceAnswers {
   readonly #session: Session;
-  /** Names in the handler's text that no earlier attempt has noted. */
+  /** The names in the handler's source that no earlier attempt has recorded. */
   readonly #new: ReadonlySet<string>;
 
-  /** `names`: those in the handler's text. */
+  /** `names` are the names that appear in the handler's source. */
   constructor(session: Session, names: readonly string[]) {
     this.#session = session;
     this.#new = new Set(names.filter((name) => this.#stateOf(name) === undefined));
@@ -52,7 +54,7 @@ export class SinceAnswers {
       session.isWithin(session.start.passedEntries) ||
       (this.#new.has(name) && session.isWithin(session.start.givenEntries));
     this.#note(name, wasPast ? "false" : "true");
-    // At once, because the session does not send notes before an output.
+    // Flush immediately, because the session does not send pending notes before an output.
     session.notes.flush();
     return !wasPast;
   }

@@ -1,4 +1,4 @@
-/** `ctx.state`. Values that came with the attempt are answered from memory, others are fetched. */
+/** Implements `ctx.state`. Values that were sent with the attempt are read from memory. Other values are fetched. */
 import { MessageType } from "@holdfast/protocol";
 
 import type { OpenState } from "../context.ts";
@@ -10,11 +10,11 @@ import { textFrom } from "./arguments.ts";
 
 export class StateOfKey implements OpenState {
   readonly #session: Session;
-  /** Stored values by name; `undefined` for a name that is known to have none. */
+  /** Stored values by name. `undefined` marks a name that is known to have no value. */
   readonly #known: Map<string, Uint8Array | undefined>;
   /** True if names that are not in `#known` are known to have no value. */
   #isComplete: boolean;
-  /** True for exclusive handlers: no other handler can change the state meanwhile, so a fetched value stays valid. */
+  /** True for exclusive handlers. No other handler can change the state concurrently, so a fetched value stays valid. */
   readonly #isExclusive: boolean;
 
   constructor(session: Session, isExclusive: boolean) {
@@ -58,7 +58,8 @@ export class StateOfKey implements OpenState {
     const bytes = session.values.encode(value, `state ${JSON.stringify(key)}`, session.values.state(key));
     const isReplay = session.peekRecorded() !== undefined;
     session.issue({ type: MessageType.SetState, key, value: bytes }, this.set);
-    // The state that came with this attempt already has the writes of earlier ones, and other handlers may have written since.
+    // The state sent with this attempt already includes the writes of earlier attempts, and other handlers may have written
+    // since.
     if (!isReplay) this.#known.set(key, bytes);
   }
 
@@ -91,8 +92,8 @@ export class StateOfKey implements OpenState {
   }
 
   /**
-   * Fetches a value, and remembers it if it is still current. A replayed read returns an old value: the writes that followed it
-   * are replayed too, without being remembered. A clear may also come between a read and its answer.
+   * Fetches a value, and caches it if it is still current. A replayed read returns an old value, and the writes that
+   * followed it are replayed without being cached. The state may also be cleared between a read and its result.
    */
   #fetch(key: string): Promise<unknown> {
     const session = this.#session;

@@ -1,4 +1,4 @@
-/** Waits with a time limit. The first notification decides: that of the operation, or the end of a sleep. */
+/** Implements waits with a timeout. The first notification wins: either the operation's result or the end of a sleep. */
 import { MessageType, type Duration } from "@holdfast/protocol";
 
 import type { Wait } from "../context.ts";
@@ -33,7 +33,7 @@ export class Waits {
     return this.#rest(ms, now, textOf(moment), name, entry);
   }
 
-  /** A replay takes the recorded time: the duration counts only when the command is new. */
+  /** A replay uses the recorded wake-up time. The duration applies only when the command is new. */
   #rest(
     afterMs: number,
     now: number,
@@ -47,7 +47,7 @@ export class Waits {
     return this.#session.request("sleep", name ?? shownAs, build, nothing, entry);
   }
 
-  /** A cancel throws. A rejection and a timeout are values. */
+  /** Waits for the operation. A cancellation throws. A rejection or a timeout is returned as a value. */
   settle<Value>(
     operation: Operation<Value>,
     timeout: Duration | undefined,
@@ -76,7 +76,7 @@ export class Waits {
 }
 
 function nothing(): void {
-  // A sleep ends without a value.
+  // A sleep has no result.
 }
 
 function fulfilled<Value>(value: Value): Wait<Value> {

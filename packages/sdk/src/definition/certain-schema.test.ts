@@ -1,4 +1,7 @@
-/** What the engine is told about schemas is held against the schemas themselves: it must never refuse what they take. */
+/**
+ * Checks the constraints sent to the engine against the original schemas. The engine must never reject a value that the
+ * schema accepts.
+ */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
@@ -147,8 +150,8 @@ const { schema } = fc.letrec<{ schema: z.ZodType }>((tie) => ({
   ),
 }));
 
-describe("what a schema refuses for certain", () => {
-  it("is nothing that it takes, whatever it converts, cleans, fills in or counts otherwise", () => {
+describe("the constraints derived from a schema", () => {
+  it("never reject a value that the schema accepts, despite coercion, trimming, defaults or length rules", () => {
     let taken = 0;
     let refused = 0;
     fc.assert(
@@ -195,13 +198,13 @@ describe("what a schema refuses for certain", () => {
     { ...order, count: undefined },
     [order],
   ];
-  it("is what is ordinarily wrong", () => {
+  it("reject common invalid values", () => {
     assert.ok(!isRefused(Order, JSON.stringify(order)));
     assert.ok(isRefused(Order, "") && !isRefused(Order.optional(), ""));
     for (const each of wrong) assert.ok(isRefused(Order, JSON.stringify(each)), JSON.stringify(each));
   });
 
-  it("ends for schemas that contain themselves", () => {
+  it("can be derived from recursive schemas", () => {
     const Folder = z.object({
       name: z.string(),
       get folders() {
@@ -215,7 +218,7 @@ describe("what a schema refuses for certain", () => {
     assert.ok(!isRefused(Folder, '{"name":"a","folders":[{"name":"b","folders":[]}]}'));
   });
 
-  it("is nothing where the library is not known", () => {
+  it("are undefined for an unknown schema library", () => {
     const foreign = {
       "~standard": { version: 1, vendor: "other", validate: (given: unknown) => ({ value: given }) },
     };

@@ -1,8 +1,9 @@
 /**
- * Derives from a schema what it is certain to refuse, so that the engine can refuse it before it starts an invocation. The JSON
- * Schema that the library writes does not tell: `z.coerce.number()` is a number there but also accepts "5", and trimming,
- * defaults and the flags of regular expressions are missing. So this reads the structure of the schema itself, for zod from 4.0
- * on. Where any detail is unknown, nothing counts as certain, and only the handler checks the value.
+ * Determines which values a schema is certain to reject, so that the engine can reject them before it starts an invocation.
+ * The library's own JSON Schema is not accurate enough: it describes `z.coerce.number()` as a number although "5" is also
+ * accepted, and it omits trimming, defaults and regular expression flags. This module therefore inspects the structure of
+ * the schema itself, for zod 4.0 and later. If any detail is unknown, no constraint is derived and only the handler
+ * validates the value.
  */
 import type { CertainSchema } from "@holdfast/protocol";
 
@@ -10,10 +11,10 @@ import type { StandardSchema } from "../standard-schema.ts";
 
 type JsonSchema = Readonly<Record<string, unknown>>;
 
-/** `mayLack`: the schema also accepts `undefined`, so a property may be missing. */
+/** `mayLack` is true if the schema also accepts `undefined`, so the property may be missing. */
 type Certain = { readonly schema: JsonSchema; readonly mayLack?: boolean };
 
-/** A schema of zod, or one of its checks. */
+/** A zod schema, or one of its checks. */
 interface ZodNode {
   readonly _zod: { readonly def: ZodDefinition };
 }
@@ -44,7 +45,7 @@ interface ZodDefinition {
 
 /** Deeper levels are checked by the handler only. */
 const DEPTH_MAX = 12;
-/** Formats that zod checks by their pattern alone. */
+/** Formats that zod validates only with a pattern. */
 const PATTERN_FORMATS: ReadonlySet<unknown> = new Set([
   "regex",
   "email",
@@ -56,10 +57,10 @@ const PATTERN_FORMATS: ReadonlySet<unknown> = new Set([
   "duration",
   "ipv4",
 ]);
-/** Escapes that mean something else in JSON Schema, where every pattern has the flag "u". */
+/** Escapes that have a different meaning in JSON Schema, where every pattern has the "u" flag. */
 const MEANS_MORE_WITH_U = /\\[pPu]\{/;
 
-/** Undefined when nothing is certain. */
+/** Returns undefined if no constraint can be derived with certainty. */
 export function certainSchemaOf(schema: StandardSchema | undefined): CertainSchema | undefined {
   const known = isZod(schema) ? certain(schema, []) : undefined;
   return known === undefined ? undefined : { schema: known.schema, isRequired: known.mayLack !== true };
@@ -69,7 +70,7 @@ function isZod(schema: object | undefined): schema is ZodNode {
   return schema !== undefined && "_zod" in schema;
 }
 
-/** `around`: the schemas that contain this one, to stop at a schema that contains itself. */
+/** `around` lists the enclosing schemas, which is how recursive schemas are detected. */
 function certain(schema: ZodNode, around: readonly ZodNode[]): Certain | undefined {
   const { def } = schema._zod;
   if (def.coerce === true || around.length > DEPTH_MAX || around.includes(schema)) return undefined;
@@ -133,7 +134,7 @@ function objectSchema(
   };
 }
 
-/** Values that JSON cannot represent arrive as something else, so they are not certain. */
+/** Values that JSON cannot represent arrive in a different form, so no constraint is derived for them. */
 function oneOf(values: readonly unknown[]): Certain | undefined {
   const isJson = (value: unknown): boolean =>
     value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value);
@@ -158,10 +159,10 @@ function allOf(sides: ReadonlyArray<Certain | undefined>): Certain | undefined {
   };
 }
 
-/** Bounds from the checks, in their order, up to the first that may change the value for the checks after it. */
+/** Collects bounds from the checks in order. Stops at the first check that may change the value that later checks see. */
 function bounds(def: ZodDefinition): JsonSchema {
   const found: Record<string, unknown> = {};
-  // `z.email()` and `z.int()` are a type and its check in one definition.
+  // `z.email()` and `z.int()` combine a type and a check in one definition.
   const checks = [
     ...(def.check === undefined ? [] : [def]),
     ...(def.checks ?? []).map(({ _zod }) => _zod.def),
@@ -169,13 +170,13 @@ function bounds(def: ZodDefinition): JsonSchema {
   for (const check of checks) {
     const bound = boundOf(check, def.type === "array" ? "Items" : "Length");
     if (bound === undefined) break;
-    // Of several bounds of the same kind only the last is kept. Each of them holds, so this refuses nothing that is valid.
+    // Only the last bound of each kind is kept. All of them apply, so this never rejects a valid value.
     Object.assign(found, bound);
   }
   return found;
 }
 
-/** Undefined for an unknown check. */
+/** Returns undefined for an unknown check. */
 function boundOf(check: ZodDefinition, unit: "Items" | "Length"): JsonSchema | undefined {
   switch (check.check) {
     case "min_length":
@@ -210,6 +211,6 @@ function isUnicode(source: string): boolean {
   try {
     return new RegExp(source, "u").unicode;
   } catch {
-    return false; // It uses escapes that are invalid with this flag.
+    return false; // The pattern uses escapes that are invalid with this flag.
   }
 }

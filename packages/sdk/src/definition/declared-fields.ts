@@ -1,19 +1,25 @@
-/** Tells the fields that a schema names from keys that are data: those of a record, and those that a conversion makes. */
+/**
+ * Distinguishes the fields that a schema declares from keys that are data, such as the keys of a record or those created by
+ * a transform.
+ */
 import type { StandardSchema } from "../standard-schema.ts";
 import { jsonSchemaOf } from "./json-schema.ts";
 import { traitsOf } from "./schema-traits.ts";
 
 type Node = Record<PropertyKey, unknown>;
 
-/** Where zod 4, zod 3, valibot and JSON Schema keep an object's fields, the schema of all items, and schemas of the same value. */
+/**
+ * The properties in which zod 4, zod 3, valibot and JSON Schema store an object's fields, the item schema, and inner schemas
+ * for the same value.
+ */
 const FIELDS = ["shape", "entries", "properties"];
 const ITEMS = ["element", "valueType", "type", "item", "value", "items", "additionalProperties"];
 const INNER = ["innerType", "in", "out", "schema", "getter", "left", "right", "wrapped", "allOf"];
 const BRANCHES = ["options", "anyOf", "oneOf"];
-/** Ends the search in a schema that contains itself. */
+/** Limits the search in a recursive schema. */
 const WRAPPERS_MAX = 12;
 
-/** Returns a function that is true if the schema certainly names the field at the end of a path. */
+/** Returns a predicate that is true if the schema definitely declares the field at a given path. */
 export function declaredFields(schema: StandardSchema): (path: readonly PropertyKey[]) => boolean {
   const { callsUser } = traitsOf(schema);
   const declares = (node: unknown, path: readonly PropertyKey[], wrappers = 0): boolean => {
@@ -30,7 +36,7 @@ export function declaredFields(schema: StandardSchema): (path: readonly Property
     const fields = FIELDS.map(part).find(isNode);
     if (fields !== undefined && Object.hasOwn(fields, key))
       return rest.length === 0 || declares(fields[key], rest);
-    // A check of the user's can send the same value down another branch, unless a field picks the branch.
+    // A user-defined check can route the same value to a different branch, unless a discriminator selects the branch.
     const inner = callsUser && part("discriminator") === undefined ? INNER : [...INNER, ...BRANCHES];
     return (
       ITEMS.some((name) => declares(part(name), rest)) ||

@@ -1,4 +1,7 @@
-/** What JavaScript programs pass to a definition: it works where it is clear, and is refused with the way out where it is not. */
+/**
+ * Tests untyped arguments to definitions, as JavaScript programs pass them. Unambiguous ones work, and the rest are rejected
+ * with a suggested fix.
+ */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 
@@ -20,7 +23,7 @@ type Refs<Name extends string> = { readonly [Key in Name]: HandlerRef<[name: str
 
 const greet = async (_ctx: unknown, name: string): Promise<string> => `Hi ${name}`;
 
-test("options can be left out, or stand behind the function", async () => {
+test("options can be omitted, or passed after the function", async () => {
   const greeter: Servable & Refs<"bare" | "last"> = service("greeter", {
     bare: handler(greet),
     last: handler(greet, { lazyState: true }),
@@ -37,12 +40,12 @@ test("options can be left out, or stand behind the function", async () => {
   await engine.close();
 });
 
-test("an engine starts with definitions alone", async () => {
+test("an engine rejects services that are not a list of definitions", async () => {
   for (const services of [[undefined], [greet], service("a", { greet })])
     await assert.rejects(createTestEngine({ services } as never), /^TypeError: services.* definition/);
 });
 
-describe("refused at once", () => {
+describe("rejected at definition time", () => {
   const cases: ReadonlyArray<readonly [what: string, define: () => unknown, message: RegExp]> = [
     [
       "a handler that is not there",

@@ -1,4 +1,4 @@
-/** Run-time form of a definition: names, options and functions, without the types. */
+/** The runtime form of a definition: names, options and functions, without the types. */
 import {
   HANDLER_NAME,
   isReservedName,
@@ -24,7 +24,7 @@ import { fingerprintOf, traitsOf } from "./schema-traits.ts";
 import { sinceNamesIn } from "./since-names.ts";
 import { tagPathsOf, type TagsFunction } from "./tag-paths.ts";
 
-/** Property in which a definition keeps its run-time form. Not part of the public interface. */
+/** The property in which a definition stores its runtime form. Not part of the public API. */
 export const definitionOf: unique symbol = Symbol.for("holdfast.definition") as never;
 
 export interface Definition {
@@ -42,9 +42,9 @@ export interface DefinedHandler {
   readonly input: StandardSchema | undefined;
   readonly output: StandardSchema | undefined;
   readonly tags: TagsFunction | undefined;
-  /** Durable promises of its workflow. */
+  /** The durable promises of the handler's workflow. */
   readonly promises: SchemaRecord | undefined;
-  /** Names that its own text passes to `ctx.since`. */
+  /** The names that the handler's own source passes to `ctx.since`. */
   readonly since: readonly string[];
   readonly run: (context: never, input: never) => unknown;
 }
@@ -61,7 +61,7 @@ type SpecWithSchemas = ExecutionOptions & {
   readonly tags?: TagsFunction;
 };
 
-/** The handlers that a user passed. Throws a TypeError if they are not an object of handlers by name. */
+/** Returns the handlers that a user passed. Throws a TypeError if they are not an object that maps names to handlers. */
 export function handlersIn(service: string, handlers: unknown): Readonly<Record<string, WrittenHandler>> {
   if (typeof handlers === "object" && handlers !== null && !Array.isArray(handlers))
     return handlers as Readonly<Record<string, WrittenHandler>>;
@@ -70,7 +70,7 @@ export function handlersIn(service: string, handlers: unknown): Readonly<Record<
   );
 }
 
-/** Run-time form of a handler. `place.kind` is the kind of handlers that are not marked as shared. */
+/** Creates the runtime form of a handler. `place.kind` is the kind to use unless the handler is marked as shared. */
 export function defineHandler(
   place: {
     readonly service: string;
@@ -150,7 +150,10 @@ export function checkName(what: "service" | "handler", name: string): void {
   }
 }
 
-/** The reference that callers pass to `ctx.call` and the like. The types of arguments and result exist at compile time only. */
+/**
+ * Creates the reference that callers pass to `ctx.call` and similar methods. The argument and result types exist only at
+ * compile time.
+ */
 export function referenceTo(handler: DefinedHandler, keyOf?: (input: never) => string): AnyHandlerRef {
   const { service, name, kind } = handler;
   const reference: Omit<AnyHandlerRef, "~args" | "~output"> = {
@@ -163,7 +166,8 @@ export function referenceTo(handler: DefinedHandler, keyOf?: (input: never) => s
 }
 
 /**
- * Run-time forms of the definitions that a user passed. Throws a TypeError if one is not a definition, or if two have the same name.
+ * Returns the runtime forms of the definitions that a user passed. Throws a TypeError if a value is not a definition, or if
+ * two definitions have the same name.
  */
 export function definitionsIn(servables: readonly Servable[]): readonly Definition[] {
   if (!Array.isArray(servables))
@@ -230,7 +234,7 @@ function handlerManifest(handler: DefinedHandler): HandlerManifest {
   };
 }
 
-/** The server checks it when the code is registered, because the calendar is there. */
+/** The server validates the schedule at registration, because the calendar logic lives in the server. */
 function declaredSchedule(schedule: HandlerSchedule): DeclaredSchedule {
   if (typeof schedule !== "object")
     throw new TypeError(
@@ -257,7 +261,7 @@ function certainSchemas({ kind, input, promises = {} }: DefinedHandler): Certain
   };
 }
 
-/** One fingerprint for all promises of a workflow; "" if it has none. */
+/** Returns a single fingerprint for all promises of a workflow, or "" if it has none. */
 export function promisesFingerprint(promises: SchemaRecord): string {
   const parts = Object.entries(promises).map(
     ([name, schema]) => `${name} ${schema ? traitsOf(schema).fingerprint : ""}`,

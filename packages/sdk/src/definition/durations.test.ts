@@ -34,7 +34,7 @@ for (const [wait, ms] of WAITS) {
   });
 }
 
-test("what is no wait is refused by name, with what to write", () => {
+test("an invalid wait is rejected with the option name and a valid example", () => {
   const none = [undefined, null, "", "5", "soon", "5 apples", `${Number.NaN}ms`, Number.NaN, {}, [], true];
   for (const wait of [...none, new Date(Number.NaN), Object.create(null), Symbol("5s")]) {
     assert.throws(
@@ -45,7 +45,7 @@ test("what is no wait is refused by name, with what to write", () => {
   }
 });
 
-test("a moment is a Date, an ISO text that means the same everywhere, or milliseconds", () => {
+test("an instant is a Date, an ISO string that is independent of the local time zone, or milliseconds", () => {
   for (const moment of [
     new Date(NOW),
     NOW,
@@ -75,7 +75,7 @@ test("a moment is a Date, an ISO text that means the same everywhere, or millise
     );
 });
 
-test("an option needs a unit, an interval between retries does not, and neither is negative", () => {
+test("an option requires a unit, a retry interval does not, and neither may be negative", () => {
   assert.equal(milliseconds("1.5s", "timeout"), 1_500);
   assert.equal(milliseconds(undefined, "timeout"), undefined);
   assert.equal(intervalMs(250.5 as never, "retry.initial"), 251);

@@ -1,20 +1,23 @@
 /**
- * Converts durations that users give into whole milliseconds, from 0 on: the only form that the engine accepts. Programs also
- * pass numbers, dates, and computed durations that are negative, fractions or NaN.
+ * Converts user-supplied durations to non-negative whole milliseconds, the only form that the engine accepts. Programs also
+ * pass numbers, dates, and computed durations that are negative, fractional or NaN.
  */
 import { durationAmbiguity, parseDuration, parseInstant, type Duration } from "@holdfast/protocol";
 
 import { isInstance, shown, textOf, UsageError } from "../errors.ts";
 
-/** Longest duration, ms: about 140,000 years. Added to the present time it is still an exact number. */
+/** The longest duration in milliseconds, about 140,000 years. Adding it to the current time still gives an exact integer. */
 export const DURATION_MS_MAX = 2 ** 52;
 
-/** Rounds up, because a wait may take longer but not shorter. A negative duration is 0. NaN stays NaN. */
+/** Rounds up, because a wait may be longer than requested but not shorter. A negative duration becomes 0. NaN stays NaN. */
 export function wholeMs(ms: number): number {
   return Math.min(Math.max(0, Math.ceil(ms)), DURATION_MS_MAX);
 }
 
-/** Milliseconds of an option. Throws a UsageError that names `option`, because retrying the handler would not help. */
+/**
+ * Converts an option to milliseconds. If it is invalid, throws a UsageError that names `option`, because retrying the
+ * handler would not help.
+ */
 export function milliseconds(duration: Duration, option: string): number;
 export function milliseconds(duration: Duration | undefined, option: string): number | undefined;
 export function milliseconds(duration: Duration | undefined, option: string): number | undefined {
@@ -23,15 +26,16 @@ export function milliseconds(duration: Duration | undefined, option: string): nu
   return ms === undefined || ms < 0 ? refuse(duration, option) : wholeMs(ms);
 }
 
-/** Like `milliseconds`, for intervals between retries: a bare number is milliseconds. */
+/** Like `milliseconds`, but for retry intervals, where a bare number is accepted as milliseconds. */
 export function intervalMs(interval: Duration | undefined, option: string): number | undefined {
   const given: unknown = interval;
   return typeof given === "number" && given >= 0 ? wholeMs(given) : milliseconds(interval, option);
 }
 
 /**
- * Milliseconds from `now` until a wait ends; 0 if its deadline has passed. A bare number is milliseconds, as in setTimeout, and a
- * Date is the moment at which the wait ends. Throws a UsageError that names `what`.
+ * Returns the milliseconds from `now` until a wait ends, or 0 if its deadline has passed. A bare number is milliseconds, as
+ * in setTimeout, and a Date is the time at which the wait ends. Throws a UsageError that names `what` if the wait is
+ * invalid.
  *
  * @param now Milliseconds since the Unix epoch.
  */
@@ -42,10 +46,13 @@ export function waitMs(wait: Duration, what: string, now: number): number {
   return ms === undefined || Number.isNaN(ms) ? refuse(given, what) : wholeMs(ms);
 }
 
-/** With "Z" or an offset, because what a time without one means depends on the machine. A date alone begins in UTC. */
+/** Requires "Z" or an offset, because a time without one depends on the machine's time zone. A date alone means midnight UTC. */
 const ISO_TIME = /^\d{4}-\d\d-\d\d(?:T\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d))?$/;
 
-/** Milliseconds since the Unix epoch of a Date, an ISO text or such a number. Throws a UsageError that names `what`. */
+/**
+ * Converts a Date, an ISO string or a number to epoch milliseconds. Throws a UsageError that names `what` for any other
+ * value.
+ */
 export function instantMs(moment: unknown, what: string): number {
   const ms = isInstance(moment, Date)
     ? moment.getTime()
@@ -63,7 +70,7 @@ function isoMs(text: string): number | undefined {
   return ISO_TIME.test(text) ? parseInstant(text) : undefined;
 }
 
-/** Milliseconds of a duration with or without a sign. Undefined for everything else, also for a bare number. */
+/** Parses an optionally signed duration into milliseconds. Returns undefined for anything else, including a bare number. */
 export function signedMs(duration: unknown): number | undefined {
   const known = parsed.get(duration);
   if (known !== undefined) return known;
@@ -73,17 +80,17 @@ export function signedMs(duration: unknown): number | undefined {
   if (ms === undefined) return undefined;
   const signed = text.startsWith("-") ? -ms : ms;
   if (typeof duration !== "string") return signed;
-  // Bounded, because programs also compute durations from data.
+  // The cache is bounded, because programs may compute durations from data.
   if (parsed.size >= PARSED_MAX) parsed.clear();
   parsed.set(duration, signed);
   return signed;
 }
 
-/** Programs use the same few durations again and again, and parsing one costs as much as recording a step. */
+/** A cache of parsed durations. Programs reuse a few durations, and parsing one costs as much as recording a step. */
 const parsed = new Map<unknown, number>();
 const PARSED_MAX = 200;
 
-/** Forms that `${number}ms` can produce and parseDuration does not take: ".5s", "1e-7ms", "1e+21ms". */
+/** Parses forms that `${number}ms` can produce but `parseDuration` rejects: ".5s", "1e-7ms", "1e+21ms". */
 function computedMs(text: string): number | undefined {
   const [, count, unit] = /^((?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?)(ms|[smhdw])$/.exec(text) ?? [];
   const unitMs = parseDuration(`1${unit}`);

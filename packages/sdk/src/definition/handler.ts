@@ -1,23 +1,25 @@
-/** Handlers with options: schemas, retries, time limits. A handler without options is a plain function. */
+/** Defines handlers with options such as schemas, retries and timeouts. A handler without options is a plain function. */
 import type { ScheduleOptions } from "@holdfast/protocol";
 
 import type { StandardSchema } from "../standard-schema.ts";
 import type { ExecutionOptions } from "./options.ts";
 
 /**
- * Options of one handler.
+ * The options of a handler.
  *
- * `CallerInput` is what callers pass, `Input` what the schema makes of it for the handler; likewise for the output.
+ * `CallerInput` is the type that callers pass, and `Input` is the type that the schema produces for the handler. Likewise,
+ * `Output` is the type that the handler returns, and `CallerOutput` is the type that callers receive.
  */
 export interface HandlerSpec<CallerInput, Input, Output, CallerOutput> extends ExecutionOptions {
-  /** Schema of the input, checked before the handler runs. An input that does not fit fails the call with code 400. */
+  /** The input schema, checked before the handler runs. An invalid input fails the call with code 400. */
   readonly input?: StandardSchema<CallerInput, Input>;
-  /** Schema of the result, checked when the handler returns. A result that does not fit pauses the invocation. */
+  /** The result schema, checked when the handler returns. An invalid result pauses the invocation. */
   readonly output?: StandardSchema<Output, CallerOutput>;
   /**
-   * Names the fields of the input by which operators find, count and repair invocations. Tags are never encrypted, and everybody who may
-   * look at invocations sees them. A field that is only picked is there while the call still waits; one that is computed, from the first
-   * attempt on. If the function throws, the call goes on.
+   * Selects the input fields that operators can use to find, count and repair invocations. Tags are never encrypted, and
+   * they are visible to everyone who can view invocations. A tag that is copied directly from a field is available while the
+   * call is still waiting to start. A computed tag is available from the first attempt. If the function throws, the call
+   * still proceeds.
    *
    * @example
    * handler({ input: Order, tags: (order) => ({ customer: order.customer }) }, async (ctx, order) => { … })
@@ -26,7 +28,7 @@ export interface HandlerSpec<CallerInput, Input, Output, CallerOutput> extends E
     input: Input,
   ) => Readonly<Record<string, string | number | boolean | bigint | Date | null | undefined>>;
   /**
-   * Calls the handler at these times, for as long as the newest code says so.
+   * Calls the handler on this schedule, for as long as the newest code declares it.
    *
    * @example schedule: { cron: "0 2 * * *", zone: "Europe/Berlin" }
    */
@@ -35,41 +37,45 @@ export interface HandlerSpec<CallerInput, Input, Output, CallerOutput> extends E
     | ReadonlyArray<HandlerSchedule<NoInfer<CallerInput>>>;
 }
 
-/** Operators know it as "service/handler". Several of one handler need a `name`, and are "service/handler/name". */
+/**
+ * A handler's schedule, shown to operators as "service/handler". If a handler has several, each needs a `name` and is shown
+ * as "service/handler/name".
+ */
 export type HandlerSchedule<Input = unknown> = ScheduleOptions<Input> & { readonly name?: string };
 
-/** A function that can be a handler, by the context it needs. */
+/** A function that can be used as a handler, parameterized by the context it requires. */
 // oxlint-disable-next-line typescript/no-explicit-any -- anything narrower would refuse functions or lose their inputs
 export type HandlerFunction<Context> = (context: Context, input: any) => unknown;
 
-/** What the definition of a service accepts as a handler. */
+/** A handler that a service definition accepts. */
 export interface AnyHandler<in Context> {
   readonly run: (context: Context, input: never) => unknown;
   readonly spec: ExecutionOptions;
 }
 
-/** What the definition of an object accepts as a shared handler. */
+/** A shared handler that an object definition accepts. */
 export interface AnySharedHandler<in Context> {
   readonly runShared: (context: Context, input: never) => unknown;
   readonly spec: ExecutionOptions;
 }
 
-/** Made by `handler`. */
+/** The return type of `handler`. */
 export interface Handler<in Context, Input, Output> extends AnyHandler<Context> {
-  /** Types only. */
+  /** Carries type information only. Not present at runtime. */
   readonly "~call"?: { readonly input: Input; readonly output: Output };
 }
 
-/** Made by `shared`. */
+/** The return type of `shared`. */
 export interface SharedHandler<in Context, Input, Output> extends AnySharedHandler<Context> {
-  /** Types only. */
+  /** Carries type information only. Not present at runtime. */
   readonly "~call"?: { readonly input: Input; readonly output: Output };
 }
 
 /**
- * Gives a handler options. A handler without any is a plain async function.
+ * Defines a handler with options. A handler without options can be a plain async function.
  *
- * @param spec Schemas, retries, time limits, retention. Defaults are the service's, then the server's.
+ * @param spec Schemas, retries, timeouts and retention. Unset options fall back to the service's options, then to the
+ * server's settings.
  * @example
  * service("mail", {
  *   send: handler({ input: Mail, retry: { attempts: 10 } }, (ctx, mail) => ctx.run("send", () => smtp.send(mail))),
@@ -90,9 +96,10 @@ export function handler<
 }
 
 /**
- * Makes a handler of an object shared: it runs beside other handlers of the same key, and reads state without writing it.
+ * Defines a shared handler of an object. It runs concurrently with other handlers for the same key, and it can read state
+ * but not write it.
  *
- * @param spec Options of the handler; `{}` for none.
+ * @param spec The handler's options, or `{}` for none.
  * @example
  * object("counter", {
  *   add: async (ctx, amount: number) => { … },
@@ -107,7 +114,7 @@ export function shared<Context, Input = undefined, Output = void, CallerInput = 
   return { spec: options, runShared: called };
 }
 
-/** JavaScript programs may leave the options out, or pass them last. */
+/** JavaScript programs may omit the options, or pass them last. */
 function inOrder<Spec extends object, Run>(spec: Spec, run: Run): readonly [spec: Spec, run: Run] {
   return typeof spec === "function" ? [(run ?? {}) as Spec, spec as unknown as Run] : [spec, run];
 }

@@ -1,4 +1,7 @@
-/** Converts a schema to JSON Schema, if its library can (Standard JSON Schema: zod from 4.2, arktype, valibot's adapter). */
+/**
+ * Converts a schema to JSON Schema if its library supports Standard JSON Schema (zod 4.2 and later, arktype, valibot's
+ * adapter).
+ */
 import type { StandardSchema } from "../standard-schema.ts";
 
 interface JsonSchemaConverter {
@@ -8,7 +11,10 @@ interface JsonSchemaConverter {
   };
 }
 
-/** Undefined if the library cannot convert, or if the schema has no JSON form. Then only the handler checks the value. */
+/**
+ * Returns undefined if the library does not support conversion or the schema has no JSON form. In that case only the handler
+ * validates the value.
+ */
 export function jsonSchemaOf(schema: StandardSchema | undefined, side: "input" | "output"): unknown {
   const converter = (schema?.["~standard"] as JsonSchemaConverter | undefined)?.jsonSchema;
   if (converter === undefined) return undefined;
@@ -16,16 +22,16 @@ export function jsonSchemaOf(schema: StandardSchema | undefined, side: "input" |
     const convert = (): unknown => converter[side]({ target: "draft-2020-12" });
     return withoutDrawnDefaults(convert(), convert());
   } catch {
-    return undefined; // A transform, or a type that JSON does not have.
+    return undefined; // The schema contains a transform, or a type that JSON cannot represent.
   }
 }
 
-/** A default this close to the present time is taken to come from the clock, ms. */
+/** A default within this many milliseconds of the current time is assumed to come from the clock. */
 const CLOCK_MS = 60_000;
 
 /**
- * Libraries call the function of a default and write down what it returned. A random id or the time would make the manifest
- * another one with every start, and forms would offer the same id to everybody.
+ * Removes generated defaults. Libraries call a default's function and embed the result. A random id or a timestamp would
+ * change the manifest on every start, and forms would offer the same id to every user.
  */
 function withoutDrawnDefaults(one: unknown, other: unknown): unknown {
   if (typeof one !== "object" || one === null || typeof other !== "object" || other === null) return one;
@@ -33,7 +39,7 @@ function withoutDrawnDefaults(one: unknown, other: unknown): unknown {
     return one.map((item, index) => withoutDrawnDefaults(item, Reflect.get(other, index)));
   const kept = Object.entries(one).flatMap(([key, value]) => {
     const twin: unknown = Reflect.get(other, key);
-    // Below `properties`, "default" is the name of a field, and its value a schema.
+    // Inside `properties`, "default" is a field name and its value is a schema.
     if (key === "default" && "type" in one && typeof one.type === "string" && isDrawn(value, twin)) return [];
     return [[key, withoutDrawnDefaults(value, twin)] as const];
   });

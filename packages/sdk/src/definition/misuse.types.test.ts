@@ -1,4 +1,7 @@
-/** What the compiler must refuse. Each line below a directive fails to compile; were it accepted, the directive would. */
+/**
+ * Code that the compiler must reject. Each line below a directive fails to compile. If the line compiled, the unused
+ * directive would be an error.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -179,7 +182,7 @@ interface Plugin {
   start(): void;
 }
 
-/** Functions around ctx.run, generic in the result. */
+/** A wrapper around `ctx.run` that is generic in the result type. */
 async function around<Result, Item>(
   ctx: Context,
   work: () => Promise<Result>,

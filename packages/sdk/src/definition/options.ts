@@ -1,4 +1,4 @@
-/** Options of services and handlers, and their form in the manifest. */
+/** Service and handler options, and their representation in the manifest. */
 import {
   eachDuration,
   eachFlag,
@@ -14,52 +14,57 @@ import { intervalMs, milliseconds } from "./durations.ts";
 import { attemptsOf, factorOf, requireRetryOptions } from "./retry.ts";
 
 /**
- * Options of a whole service or of one handler. A handler's options come first, then the service's, then the server's settings.
+ * Options for a whole service or a single handler. Handler options override service options, which override the server's
+ * settings.
  */
 export interface ExecutionOptions {
-  /** When a failed attempt is repeated. An attempt fails when the handler throws an error that is no TerminalError. */
+  /** The retry policy for failed attempts. An attempt fails when the handler throws an error that is not a TerminalError. */
   readonly retry?: AttemptRetryOptions;
-  /** A handler without any recorded event for this long is asked to suspend. Default "1m". */
+  /** How long a handler may go without a recorded event before it is asked to suspend. Default "1m". */
   readonly inactivityTimeout?: Duration;
   /**
-   * Time that the handler then has until its attempt is cut off. Default "10m", which does not apply while a step is executing;
-   * a value that you set does.
+   * How long the handler has after the inactivity timeout before its attempt is aborted. Default "10m". The default does not
+   * apply while a step is executing, but a value that you set does.
    */
   readonly abortTimeout?: Duration;
-  /** How long the journal is kept after the invocation has ended. Default "1d". */
+  /** How long the journal is kept after the invocation completes. Default "1d". */
   readonly journalRetention?: Duration;
   /** How long the result of a call with an idempotency key is kept. Default "1d". */
   readonly idempotencyRetention?: Duration;
-  /** Workflows only: how long result, state and promises are kept after the end. Default "1d". */
+  /** Workflows only: how long the result, state and promises are kept after the workflow completes. Default "1d". */
   readonly workflowRetention?: Duration;
   /** Fetch state when it is read, instead of sending all of it with each attempt. Default false. */
   readonly lazyState?: boolean;
-  /** Callable only from other handlers, not over HTTP. Default false. */
+  /** If true, only other handlers can call this service or handler, and HTTP clients cannot. Default false. */
   readonly ingressPrivate?: boolean;
   /**
-   * "newest": when this code is registered, it takes over the open invocations of older deployments whose journals it fits. The others
-   * stay there. Default "pinned": all stay on the deployment on which they began.
+   * With "newest", registering this code moves in-flight invocations from older deployments to it if their journals are
+   * compatible. Incompatible invocations are not moved. With "pinned" (the default), all invocations stay on the deployment
+   * where they started.
    */
   readonly versioning?: Versioning;
-  /** Shown to operators, and in the OpenAPI document. */
+  /** A description that is shown to operators and included in the OpenAPI document. */
   readonly documentation?: string;
-  /** Shown to operators. */
+  /** Key-value pairs that are shown to operators. */
   readonly metadata?: Readonly<Record<string, string>>;
 }
 
-/** When to repeat a failed attempt, and when to give up. */
+/** Controls when a failed attempt is retried, and when retries stop. */
 export interface AttemptRetryOptions extends RetryOptions {
-  /** Failed attempts in a row; every recorded event resets the count. Default 70. */
+  /** The maximum number of consecutive failed attempts. Every recorded event resets the count. Default 70. */
   readonly attempts?: number;
-  /** Wait before the second attempt. Default "500ms". This and all later waits are up to a third longer, chosen at random. */
+  /** The delay before the second attempt. Default "500ms". Random jitter extends this and every later delay by up to a third. */
   readonly initial?: Duration;
-  /** Longest wait. Default "1m". */
+  /** The maximum delay between attempts. Default "1m". */
   readonly max?: Duration;
-  /** After the last attempt: "pause" the invocation until an operator resumes it (default), or "kill" it with the last error. */
+  /**
+   * The action after the last attempt: "pause" the invocation until an operator resumes it (default), or "kill" it with the
+   * last error.
+   */
   readonly whenExhausted?: "pause" | "kill";
 }
 
-/** The options in the manifest's form. Throws a UsageError that names an option with an invalid value. */
+/** Converts the options to their manifest form. Throws a UsageError that names the option if a value is invalid. */
 export function manifestOptions(options: ExecutionOptions): HandlerOptions {
   const retry = options.retry ?? undefined;
   const retryPolicy = retry === undefined ? undefined : manifestRetryPolicy(retry);
@@ -87,7 +92,7 @@ function manifestRetryPolicy(retry: AttemptRetryOptions): Partial<RetryPolicy> {
   });
 }
 
-/** The manifest is JSON, which has no infinite numbers. */
+/** The manifest is JSON, which cannot represent Infinity. */
 function finite(value: number | undefined): number | undefined {
   return value === undefined ? undefined : Math.min(value, Number.MAX_SAFE_INTEGER);
 }

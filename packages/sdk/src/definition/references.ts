@@ -1,10 +1,10 @@
-/** Types of the references to handlers that a definition has. */
+/** The types of the handler references that a definition exposes. */
 import type { HandlerRef } from "@holdfast/protocol";
 
-/** Arguments for the input: optional if `undefined` is a valid input. */
+/** The argument list for the input. The argument is optional if `undefined` is a valid input. */
 export type InputArgs<Input> = undefined extends Input ? [input?: Input] : [input: Input];
 
-/** One reference for each handler. `Key` is `[key: string]` for objects and workflows, else `[]`. */
+/** One reference for each handler. `Key` is `[key: string]` for objects and workflows, and `[]` otherwise. */
 export type References<Handlers, Key extends readonly unknown[]> = {
   readonly [Name in keyof Handlers]: Handlers[Name] extends {
     readonly "~call"?: { readonly input: infer Input; readonly output: infer Output };
@@ -15,5 +15,5 @@ export type References<Handlers, Key extends readonly unknown[]> = {
       : never;
 };
 
-/** The input comes before the options, so a handler without input still has a place for it. */
+/** The input precedes the options, so a handler without input still needs a placeholder argument. */
 type PlaceOfInput<Args extends readonly unknown[]> = Args extends readonly [] ? [input?: undefined] : Args;

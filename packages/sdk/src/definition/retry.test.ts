@@ -36,7 +36,7 @@ for (const [retryAfter, ms] of ASKED) {
   });
 }
 
-test("retryAfter that makes no sense is ignored, and the log says so", () => {
+test("an invalid retryAfter is ignored with a warning", () => {
   const wrong = [
     Number.NaN,
     Number.POSITIVE_INFINITY,
@@ -61,13 +61,13 @@ test("retryAfter that makes no sense is ignored, and the log says so", () => {
   }
 });
 
-test("without retryAfter there is nothing to say", () => {
+test("a missing retryAfter gives no delay and no warning", () => {
   const missing = new RetryableError("429", { retryAfter: null as never });
   for (const error of [new RetryableError("429"), missing, new Error("x"), "x"])
     assert.equal(retryAfterMs(error, NOW, assert.fail), undefined);
 });
 
-test("whatever a policy says, its waits are whole milliseconds, or it is refused", () => {
+test("every policy either produces delays in whole milliseconds or is rejected", () => {
   const odd = fc.constantFrom(
     Number.NaN,
     Number.POSITIVE_INFINITY,
@@ -106,7 +106,7 @@ test("whatever a policy says, its waits are whole milliseconds, or it is refused
   );
 });
 
-test("the numbers mean what they meant", () => {
+test("a policy keeps the meaning of its options and has the expected defaults", () => {
   const policy = stepRetryPolicy({ attempts: 2.5, factor: 1.5, initial: "10ms", max: "30ms" });
   assert.equal(policy.attempts, 3);
   assert.deepEqual(

@@ -1,11 +1,11 @@
-/** Checks the retry options that users give, and converts them to the numbers that the engine takes. */
+/** Validates user-supplied retry options and converts them to the numbers that the engine expects. */
 import type { RetryOptions } from "../context.ts";
 import { isInstance, isRetryableError, shown, textOf, UsageError } from "../errors.ts";
 import { DURATION_MS_MAX, intervalMs, signedMs, wholeMs } from "./durations.ts";
 
-/** When a step is retried. */
+/** The retry policy of a step. */
 export interface StepRetryPolicy {
-  /** Number of executions, the first included. May be infinite. */
+  /** The maximum number of executions, including the first. May be infinite. */
   readonly attempts: number;
   readonly initialMs: number;
   readonly factor: number;
@@ -16,7 +16,7 @@ const INITIAL_MS = 100;
 const FACTOR = 2;
 const MAX_MS = 60_000;
 
-/** Throws a UsageError that names an option with an invalid value. */
+/** Throws a UsageError that names the option if a value is invalid. */
 export function stepRetryPolicy(retry: RetryOptions): StepRetryPolicy {
   requireRetryOptions(retry);
   return {
@@ -32,13 +32,13 @@ export function requireRetryOptions(retry: RetryOptions): void {
   throw new UsageError(`retry is ${shown(retry)}. Write its options, e.g. { attempts: 5 }.`);
 }
 
-/** Whole milliseconds to wait after the given number of failed executions. */
+/** Returns the delay after the given number of failed executions, in whole milliseconds. */
 export function retryDelayMs({ initialMs, factor, maxMs }: StepRetryPolicy, failures: number): number {
   // 0 times Infinity is NaN.
   return initialMs === 0 ? 0 : wholeMs(Math.min(maxMs, initialMs * factor ** (failures - 1)));
 }
 
-/** Number of executions, rounded up to a whole number of at least 1. */
+/** Returns the number of executions, rounded up to an integer of at least 1. */
 export function attemptsOf({ attempts }: RetryOptions): number | undefined {
   const count = numberOf(attempts, "retry.attempts", "the number of executions, e.g. 5");
   return count === undefined ? undefined : Math.max(1, Math.ceil(count));
@@ -52,7 +52,7 @@ export function factorOf({ factor }: RetryOptions): number | undefined {
   );
 }
 
-/** Also takes texts, which is what environment variables hold. */
+/** Also accepts strings, because values may come from environment variables. */
 function numberOf(value: unknown, option: string, meaning: string): number | undefined {
   if (value === undefined || value === null) return undefined;
   const number = typeof value === "string" && value.trim() !== "" ? Number(value) : value;
@@ -61,9 +61,9 @@ function numberOf(value: unknown, option: string, meaning: string): number | und
 }
 
 /**
- * The wait that a RetryableError asks for, in whole milliseconds: `retryAfter` is a number of milliseconds, a duration, a Date,
- * or the text of a Retry-After header. A time in the past is 0. Undefined for every other error, and for an invalid `retryAfter`,
- * which is passed to `warn`.
+ * Returns the delay that a RetryableError requests, in whole milliseconds. `retryAfter` may be a number of milliseconds, a
+ * duration, a Date, or the value of a Retry-After header. A time in the past gives 0. Returns undefined for any other error.
+ * An invalid `retryAfter` is reported through `warn` and also gives undefined.
  *
  * @param now Milliseconds since the Unix epoch.
  */
@@ -85,12 +85,12 @@ export function retryAfterMs(
   return undefined;
 }
 
-/** A Retry-After header counts in seconds. */
+/** A numeric Retry-After header is in seconds. */
 function secondsIn(given: unknown): number | undefined {
   return typeof given === "string" && /^\s*-?\d+(\.\d+)?\s*$/.test(given) ? Number(given) * 1000 : undefined;
 }
 
-/** The three date formats of HTTP, of which asctime names no time zone, and the one of JSON. */
+/** The three HTTP date formats (asctime has no time zone), and the ISO format used in JSON. */
 const HTTP_DATE = /^(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun)[a-z]*,? .*\d/;
 const ISO_DATE = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:\d\d)$/;
 
