@@ -1,4 +1,7 @@
-/** Backups for the command line: where they are kept, and how they are made and restored. Not published. */
+/**
+ * Backup exports for the CLI: storage locations, and functions that create and restore backups. This entry point is not
+ * published.
+ */
 export {
   BackupDamagedError,
   type BackupManifest,

@@ -1,4 +1,4 @@
-/** How one receiver's responses are handled. */
+/** Tests how the responses of a single receiver are handled. */
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 
@@ -35,7 +35,7 @@ test("failures are retried with backoff, in order, and health reports them until
   assert.deepEqual([mock.ids(), harness.alerts.problems()], [["a-began", "b-began"], []]);
 });
 
-test("Retry-After is honored in every spelling, up to an hour", async (t) => {
+test("Retry-After is honored in every format, up to an hour", async (t) => {
   const dates = { date: "Mon, 07 Jan 2030 09:00:00 GMT", "retry-after": "Mon, 07 Jan 2030 09:05:00 GMT" };
   const cases: Array<[Reply, number]> = [
     [{ status: 429, headers: { "retry-after": "90" } }, 90_000],
@@ -101,7 +101,7 @@ test("no alert overtakes the first while the receiver is unavailable", async (t)
   }
 });
 
-test("health says what to check for each kind of failure", async (t) => {
+test("health reports what to check for each kind of failure", async (t) => {
   for (const [status, message] of [
     [403, /denied access/],
     [410, /webhook or its channel was removed/],
@@ -139,7 +139,7 @@ test("an error in the body of a Teams connector's 200 response is a failure", as
   await harness.retryUntil(() => mock.accepted.length === 2);
 });
 
-test("credentials are sent, but are neither stored nor shown when the receiver repeats them", async (t) => {
+test("credentials are sent, but are neither stored nor shown when the receiver echoes them", async (t) => {
   const mock = await MockReceiver.start(t, "pagerduty");
   mock.reply = ({ url, headers, body }) => {
     const echo = [url, encodeURIComponent(url), decodeURIComponent(url), url.split("/")[2], body.routing_key];
@@ -160,7 +160,7 @@ test("credentials are sent, but are neither stored nor shown when the receiver r
   for (const secret of ["hunter", ROUTING_KEY, login]) assert.ok(!shown.includes(secret), shown);
 });
 
-test("a signature equals the one that the package standardwebhooks computes", () => {
+test("a signature matches the one computed by the standardwebhooks package", () => {
   const now = Date.parse("2030-01-07T09:00:00.999Z");
   assert.deepEqual(signatureHeaders("inc_1-began", '{"text":"Größe 😀"}', [Buffer.alloc(32, 1)], now), {
     "webhook-id": "inc_1-began",
@@ -169,7 +169,7 @@ test("a signature equals the one that the package standardwebhooks computes", ()
   });
 });
 
-test("the bytes that are sent are signed with every secret, at the time of this machine", async (t) => {
+test("the request body is signed with every secret, using the system clock", async (t) => {
   const keys = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)];
   const options = keys.map((key) => `secret=whsec_${key.toString("base64")}`).join(" ");
   const mock = await MockReceiver.start(t);

@@ -4,11 +4,11 @@ import type { AlertFormat } from "@holdfast/protocol";
 
 type Rule = {
   readonly format: AlertFormat;
-  /** Matches the domain and its subdomains. */
+  /** Each entry matches a domain and its subdomains. */
   readonly domains: readonly string[];
-  /** Required on those domains, which also have endpoints that take arbitrary JSON. */
+  /** The path required on those domains, because they also have endpoints that accept arbitrary JSON. */
   readonly path: RegExp;
-  /** Distinctive enough to identify the product on any host, such as a reverse proxy. */
+  /** A path that is distinctive enough to identify the product on any host, such as a reverse proxy. */
   readonly proxiedPath: RegExp;
 };
 
@@ -62,7 +62,7 @@ export function detectFormat(url: URL): AlertFormat {
   return RULES.find(({ proxiedPath }) => proxiedPath.test(url.pathname))?.format ?? "webhook";
 }
 
-/** The product that owns the host of the URL, whatever the path. */
+/** Returns the product that owns the URL's host, regardless of the path. */
 export function productOfHost(url: URL): AlertFormat | undefined {
   return ruleForHost(url)?.format;
 }

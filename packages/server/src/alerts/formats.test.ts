@@ -15,7 +15,7 @@ function bodies(format: string, alert: Alert, path = "/workflows/1") {
   return JSON.parse(JSON.stringify(bodiesOf(alert, receiver)));
 }
 
-/** The strings in a body that contain `marker`. */
+/** Returns the lines of a body's strings that contain `marker`. */
 function stringsWith(marker: string, value: unknown): string[] {
   if (typeof value === "string") return value.split("\n").filter((line) => line.includes(marker));
   return typeof value === "object" && value !== null
@@ -49,7 +49,7 @@ test("every format stays within its limits for any text, and keeps the link", ()
   }
 });
 
-test("callers' text adds no mention, link or markup in any format", () => {
+test("caller-supplied text adds no mention, link or markup in any format", () => {
   const texts = [
     "@channel @here @everyone @ada",
     String.raw`@channe&#108; &#64;all &#x40;here &commat;here \@channel @\_ada`,
@@ -72,7 +72,7 @@ test("callers' text adds no mention, link or markup in any format", () => {
   }
 });
 
-test("products that link bare domain names get none", () => {
+test("bare domain names are neutralized for products that turn them into links", () => {
   const alert = alertOf("inc_1", "began", { lines: ["MARK evil.test/login"] });
   for (const format of ["slack", "discord", "google-chat"])
     assert.doesNotMatch(stringsWith("MARK", bodies(format, alert)).join(), /evil\.test/);
@@ -84,7 +84,7 @@ test("ordinary text is unchanged", () => {
   assert.equal(chatText(text), text);
 });
 
-test("the generic format has the released fields, which workflows also get", () => {
+test("the generic format keeps its released fields, and Teams workflows also get them", () => {
   const alert = alertOf("inc_1", "healed", {
     handler: "charge",
     key: "<a>",

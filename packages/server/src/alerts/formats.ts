@@ -25,7 +25,7 @@ const BODIES: Readonly<Record<AlertFormat, (alert: Alert, receiver: Receiver) =>
   pagerduty: pagerDutyBodies,
 };
 
-/** The bodies to post for one alert, in order. */
+/** Returns the request bodies to post for one alert, in order. */
 export function bodiesOf(alert: Alert, receiver: Receiver): readonly object[] {
   return BODIES[receiver.format](alert, receiver);
 }

@@ -1,4 +1,4 @@
-/** Matches stored threads with the receivers that are configured now, and keeps the threads of receivers that are gone. */
+/** Matches stored threads to the currently configured receivers, and keeps the threads of removed receivers. */
 
 import { counted, DAY, type HealthInfo } from "@holdfast/protocol";
 
@@ -12,7 +12,10 @@ const KEPT_MS = 7 * DAY;
 const REPORTED_MS = DAY;
 const INCIDENTS_SHOWN = 5;
 
-/** The queue of a receiver that is not configured. It follows its incidents, and is delivered if the receiver returns. */
+/**
+ * The queue of a receiver that is no longer configured. It keeps tracking its incidents, and is delivered if the receiver is
+ * added back.
+ */
 export class RemovedReceiver {
   readonly queue: AlertQueue;
   readonly #name: string;
@@ -31,7 +34,7 @@ export class RemovedReceiver {
     for (const { latest } of this.queue.threads()) this.queue.forget(latest.incident);
   }
 
-  /** Only PagerDuty keeps notifying responders about an alert that is not resolved. */
+  /** Reports only PagerDuty receivers, because only PagerDuty keeps notifying responders about an unresolved alert. */
   problems(now: number): HealthInfo["problems"] {
     const until = this.#removedAt + REPORTED_MS;
     const open = this.queue
@@ -52,7 +55,10 @@ export type Queues = {
   readonly removed: readonly RemovedReceiver[];
 };
 
-/** A thread follows its destination if the receiver is renamed, and follows the name if the URL is replaced. */
+/**
+ * Opens a queue for each receiver. Threads are matched by destination if a receiver was renamed, and by name if its URL was
+ * replaced.
+ */
 export function openQueues(store: AlertStore, receivers: readonly Receiver[], now: number): Queues {
   const stored = store.readThreads();
   const take = (from: string, to: string, change: Partial<Thread>): Thread[] => {
@@ -62,7 +68,8 @@ export function openQueues(store: AlertStore, receivers: readonly Receiver[], no
       const { incident } = before.latest;
       const thread = { ...before, ...change };
       if (from !== to) store.putThread(from, incident, undefined);
-      // The old destination rejected this incident. Without a thread, the new one gets it from the start.
+      // The old destination rejected this incident. Drop the thread, so that the new destination gets the incident from the
+      // start.
       if (from !== to && !thread.isDelivered && thread.pending.length === 0) return [];
       if (from !== to || JSON.stringify(thread) !== JSON.stringify(before))
         store.putThread(to, incident, thread);
@@ -91,7 +98,10 @@ export function openQueues(store: AlertStore, receivers: readonly Receiver[], no
   return { configured, removed };
 }
 
-/** PagerDuty ignores a resolve with another routing key, so its threads never move to another destination. */
+/**
+ * Returns the fingerprint of the receiver's previous destination. PagerDuty threads never move to another destination,
+ * because PagerDuty ignores a resolve event with a different routing key.
+ */
 function predecessorOf(
   { name, format }: Receiver,
   stored: ReadonlyMap<string, readonly Thread[]>,

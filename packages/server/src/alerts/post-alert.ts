@@ -14,16 +14,19 @@ const TIMEOUT_MS = 10 * SECOND;
 const READ_BYTES_MAX = 16_384;
 const SHOWN_BYTES_MAX = 1_000;
 const RETRY_AFTER_MS_MAX = HOUR;
-/** These statuses are about the message, so a retry cannot succeed. After any other failure, the alert stays queued. */
+/**
+ * These statuses mean that the message itself is unacceptable, so a retry cannot succeed. After any other failure, the alert
+ * stays queued.
+ */
 const REJECTIONS = new Set([400, 413, 422]);
-/** These statuses say that the receiver is busy or down, whatever the message is. */
+/** These statuses mean that the receiver is busy or down, regardless of the message. */
 const UNAVAILABLE = new Set([408, 429, 503, 504]);
 
 export type Attempt = {
   readonly outcome: "accepted" | "rejected" | "failed";
   /** Absent if there was no response. */
   readonly status?: number;
-  /** Truncated, and without secrets. */
+  /** The response body, truncated and with secrets redacted. */
   readonly body?: string;
   /** What happened and what to check, as two sentences. Absent if the alert was accepted. */
   readonly error?: string;
@@ -34,7 +37,7 @@ export type Attempt = {
 
 export type PostOptions = { readonly signal: AbortSignal; readonly timeoutMs?: number | undefined };
 
-/** Never rejects because of the receiver or the network. */
+/** Posts an alert to a receiver. Receiver and network failures are reported in the result, not thrown. */
 export async function postAlert(alert: Alert, receiver: Receiver, options: PostOptions): Promise<Attempt> {
   let attempt: Attempt = { outcome: "accepted" };
   for (const body of bodiesOf(alert, receiver)) {
@@ -44,7 +47,7 @@ export async function postAlert(alert: Alert, receiver: Receiver, options: PostO
   return attempt;
 }
 
-/** The headers of the Standard Webhooks specification. `now` is in milliseconds. */
+/** Returns the signature headers defined by the Standard Webhooks specification. `now` is in milliseconds. */
 export function signatureHeaders(
   id: string,
   body: string,
@@ -76,7 +79,7 @@ async function post(
         ...(credentials === undefined
           ? {}
           : { authorization: `Basic ${Buffer.from(credentials).toString("base64")}` }),
-        // The receiver compares the timestamp with its own clock, so this is not the engine's time.
+        // The receiver compares the timestamp with its own clock, so use the system clock instead of the engine's.
         ...signatureHeaders(id, body, signingKeys, Date.now()),
       },
       body,
@@ -162,7 +165,7 @@ function networkError(error: unknown): string {
   return `The connection to the receiver failed (${code}). Check the configured URL, the receiver, and the network between it and this server`;
 }
 
-/** `Retry-After` has seconds or a date. Discord also has `retry_after` in the body, in seconds. */
+/** Parses `Retry-After`, which contains either seconds or a date. Discord also sends `retry_after` in the body, in seconds. */
 function retryAfterMs(headers: Headers, body: string): number | undefined {
   const value = headers.get("retry-after") ?? /"retry_after":\s*([\d.]+)/.exec(body)?.[1];
   if (value === undefined) return undefined;

@@ -7,7 +7,7 @@ import { readReceivers } from "./receivers.ts";
 import { receiversOf } from "./testing/alerts-harness.ts";
 import { ROUTING_KEY } from "./testing/mock-receiver.ts";
 
-test("the format follows from the host, or from a product's path behind a proxy", () => {
+test("the format is detected from the host, or from a product's path behind a proxy", () => {
   const flow = "workflows/3f29/triggers/manual/paths/invoke?sig=x";
   const urls = {
     slack: [
@@ -49,7 +49,7 @@ test("the format follows from the host, or from a product's path behind a proxy"
     for (const url of list) assert.equal(detectFormat(new URL(`https://${url}`)), format, url);
 });
 
-test("receivers are read from commas, lines or JSON, together with incidents.webhook", () => {
+test("receivers are parsed from a comma-separated list, lines or JSON, together with incidents.webhook", () => {
   const chat = "chat=https://proxy.test/a?b=c format=Slack";
   const pager = `oncall=https://events.eu.pagerduty.com/v2/enqueue key=${ROUTING_KEY}`;
   for (const text of [
@@ -82,12 +82,12 @@ test("the URL of incidents.webhook may contain spaces, and may be followed by op
   assert.deepEqual([url.href, severity], ["https://a.test/?to=night%20shift", "page"]);
 });
 
-test("a Discord URL asks for confirmation, and keeps its thread", () => {
+test("a Discord URL gets wait=true, and keeps its thread", () => {
   const [{ url }] = receiversOf("a=https://discord.com/api/webhooks/1/token/slack?thread_id=5");
   assert.equal(url.href, "https://discord.com/api/webhooks/1/token?thread_id=5&wait=true");
 });
 
-test("an invalid receiver stops the start, and the error contains no secret", () => {
+test("an invalid receiver prevents startup, and the error contains no secret", () => {
   const cases = [
     ["a=https://ada:100%hunter2@a.test/", /not percent-encoded/],
     ["a=https://ada:%ffhunter2@a.test/", /not percent-encoded/],

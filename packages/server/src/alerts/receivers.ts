@@ -1,4 +1,7 @@
-/** Reads and validates the settings that name alert receivers. Any part of a value can be a secret, so no error repeats one. */
+/**
+ * Parses and validates the alert receiver settings. Any part of a value can be a secret, so error messages never include the
+ * value.
+ */
 
 import { createHash } from "node:crypto";
 import { unescape } from "node:querystring";
@@ -19,21 +22,21 @@ const ENCODING_HINT = "Write % as %25, # as %23, / as %2F and ? as %3F.";
 
 export type Receiver = {
   readonly name: string;
-  /** Identifies the destination in stored data, without revealing it. It does not change when the receiver is renamed. */
+  /** Identifies the destination in stored data without revealing it. It does not change when the receiver is renamed. */
   readonly fingerprint: string;
   readonly format: AlertFormat;
-  /** Without credentials. */
+  /** The URL, with credentials removed. */
   readonly url: URL;
   /** "user:password", decoded. */
   readonly credentials: string | undefined;
   /** The lowest severity that opens an alert. "none": only alerts that are already open are updated. */
   readonly severity: (typeof SEVERITIES)[number];
   readonly routingKey: string | undefined;
-  /** More than one while a secret is rotated. */
+  /** The keys that sign requests. There is more than one during secret rotation. */
   readonly signingKeys: readonly Buffer[];
 };
 
-/** Takes the values of `incidents.webhook` and `incidents.receivers`. Throws `config-invalid`. */
+/** Parses the values of `incidents.webhook` and `incidents.receivers`. Throws `config-invalid`. */
 export function readReceivers(
   single: string,
   list: readonly string[],
@@ -67,7 +70,7 @@ export function readReceivers(
   );
 }
 
-/** Throws `config-invalid`, without the value. */
+/** Parses an HTTP URL. Throws a `config-invalid` error that does not include the value. */
 export function readHttpUrl(where: string, text: string): URL {
   const url = URL.parse(text);
   if (url !== null && /^https?:$/.test(url.protocol)) return url;
@@ -77,7 +80,10 @@ export function readHttpUrl(where: string, text: string): URL {
   );
 }
 
-/** Release 0.1.0 started with any HTTP URL in this setting. Without options, a problem is therefore only a warning. */
+/**
+ * Parses `incidents.webhook`. Release 0.1.0 accepted any HTTP URL in this setting, so a problem in a value without options
+ * is only a warning.
+ */
 function readWebhook(text: string, warn: (text: string) => void): Receiver {
   const where = "incidents.webhook";
   const optionsAt = text.search(new RegExp(`\\s(?:${OPTIONS.join("|")})=|$`));
@@ -92,7 +98,7 @@ function readWebhook(text: string, warn: (text: string) => void): Receiver {
   const { username, password } = url;
   if (!isEncoded(url)) {
     warn(`${where} may have a user or password that is not percent-encoded. ${ENCODING_HINT}`);
-    // A % that does not start an escape stands for itself.
+    // A % that does not start an escape sequence is taken literally.
     url.username = encodeURIComponent(unescape(username));
     url.password = encodeURIComponent(unescape(password));
     url.hash = "";
@@ -138,7 +144,7 @@ function readReceiver(name: string, text: string, where: string, warn: (text: st
     // Without this parameter, Discord reports success for a message that it does not save.
     url.searchParams.set("wait", "true");
   }
-  // PagerDuty applies an event to an alert only if it has the routing key of the trigger.
+  // PagerDuty applies an event to an alert only if the event has the same routing key as the trigger.
   const destination = routingKey ?? url.href;
   const fingerprint = createHash("sha256").update(`${format} ${destination}`).digest("hex").slice(0, 16);
   const severity = options.choice("severity", SEVERITIES) ?? "ticket";
@@ -160,7 +166,7 @@ function isEncoded({ username, password, hash }: URL): boolean {
   } catch {
     return false;
   }
-  // In "user:123#abc@host", the parser takes the user for the host.
+  // In "user:123#abc@host", the parser mistakes the user for the host.
   return !hash.includes("@");
 }
 

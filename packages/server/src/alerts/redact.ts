@@ -1,4 +1,4 @@
-/** Removes a receiver's secrets from its response. Error pages often repeat the request's URL, headers or body. */
+/** Removes a receiver's secrets from its response. Error pages often echo the request's URL, headers or body. */
 
 import type { Receiver } from "./receivers.ts";
 

@@ -1,8 +1,9 @@
 /**
- * Delivers the queue of one receiver in order, with retries. Delivery is at least once: after a crash between the response and its
- * record, the alert is sent again with the same id.
+ * Delivers one receiver's queue in order, with retries. Delivery is at least once: if the server crashes before it records
+ * the response, the alert is sent again with the same ID.
  *
- * An alert that keeps failing must not block the queue. After each of its retries, the later alerts are attempted until one fails.
+ * An alert that keeps failing must not block the queue. After each of its retries, the later alerts are attempted until one
+ * fails.
  */
 
 import {
@@ -28,7 +29,7 @@ import type { Receiver } from "./receivers.ts";
 const RETRY_MS_MIN = 2 * SECOND;
 const RETRY_MS_MAX = MINUTE;
 const CLOSE_GRACE_MS = 2 * SECOND;
-/** Consecutive failures after which health reports the receiver, and later alerts may overtake the first. */
+/** The number of consecutive failures after which health reports the receiver and later alerts may overtake the first. */
 const FAILURES_REPORTED = 3;
 /** A lost alert stays in the health report for at least this long, even if the receiver accepts the next one. */
 const REJECTION_REPORTED_MS = HOUR;
@@ -37,14 +38,14 @@ const REPORTED_BODY_BYTES_MAX = 200;
 export type SenderOptions = {
   readonly clock: Pick<Clock, "after" | "now">;
   readonly onDefect: (error: unknown) => void;
-  /** Time for one request. Default: 10 seconds. */
+  /** The timeout of one request. Default: 10 seconds. */
   readonly timeoutMs?: number;
 };
 
 export class Sender {
   readonly receiver: Receiver;
   readonly queue: AlertQueue;
-  /** Incidents of test alerts that are in flight. */
+  /** The incident IDs of the test alerts in flight. */
   readonly testing: Set<string> = new Set();
   readonly #store: AlertStore;
   readonly #options: SenderOptions;
@@ -55,7 +56,7 @@ export class Sender {
   #failures = 0;
   /** How often each alert has failed while overtaking. */
   readonly #overtakeFailures = new WeakMap<Alert, number>();
-  /** The latest attempt of the first alert. */
+  /** The latest attempt to deliver the first alert in the queue. */
   #last: Attempt | undefined;
   #rejection: { readonly attempt: Attempt; readonly incident: string; readonly at: number } | undefined;
 
@@ -105,7 +106,7 @@ export class Sender {
     return [{ code: "webhook-fails", message: `Alert receiver "${name}": ${reason}`, receiver: name }];
   }
 
-  /** A request in flight gets a moment to complete, so that it is not repeated after the restart. */
+  /** Stops the sender. A request in flight gets a grace period to complete, so that it is not repeated after the restart. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#stopWaiting();
@@ -130,7 +131,10 @@ export class Sender {
     else this.#failures = 0;
   }
 
-  /** Returns the attempt that failed, if any. Alerts with the fewest failures go first, so several that fail cannot block a new one. */
+  /**
+   * Sends later alerts ahead of `first`, and returns the attempt that failed, if any. Alerts with the fewest failures go
+   * first, so that several failing alerts cannot block a new one.
+   */
   async #overtake(first: Alert): Promise<Attempt | undefined> {
     const failuresOf = (alert: Alert): number => this.#overtakeFailures.get(alert) ?? 0;
     while (!this.#isClosed && this.queue.first() === first) {
@@ -147,7 +151,10 @@ export class Sender {
     return undefined;
   }
 
-  /** Makes one attempt, and removes the alert from the queue unless it has to be retried. Undefined if it may not be sent now. */
+  /**
+   * Makes one attempt, and removes the alert from the queue unless it must be retried. Returns undefined if the alert may
+   * not be sent now.
+   */
   async #send(alert: Alert): Promise<Attempt | undefined> {
     const { queue } = this;
     queue.inFlight = alert;
@@ -164,7 +171,10 @@ export class Sender {
     return attempt;
   }
 
-  /** The thread is stored first, so that the test alert is resolved even if the server crashes after the trigger. */
+  /**
+   * Triggers and resolves a PagerDuty test alert. The thread is stored first, so that the alert is resolved even if the
+   * server crashes after the trigger.
+   */
   async #triggerAndResolve(alert: Alert): Promise<AlertTestResponse[]> {
     const { incident } = alert;
     this.testing.add(incident);

@@ -1,4 +1,7 @@
-/** The stored documents of alerts. They contain no URL, key or secret of a receiver, so a restored backup cannot reach one. */
+/**
+ * The documents that store alerts. They contain no receiver URL, key or secret, so a restored backup cannot contact a
+ * receiver.
+ */
 
 import { ALERT_FORMATS, INCIDENT_SEVERITIES, type AlertFormat } from "@holdfast/protocol";
 
@@ -9,7 +12,10 @@ import { ALERT_EVENTS, type Alert } from "./alert.ts";
 export const THREAD_PREFIX = "alerts/";
 export const LEGACY_KEY = "webhook/incidents";
 
-/** The alerts of one incident for one receiver. It exists from the first alert until the receiver has responded to the resolution. */
+/**
+ * The alerts of one incident for one receiver. A thread exists from the first alert until the receiver has responded to the
+ * resolution.
+ */
 export type Thread = {
   readonly receiver: string;
   readonly format: AlertFormat;
@@ -19,13 +25,13 @@ export type Thread = {
   readonly isDelivered: boolean;
   /** `order` increases across all threads of the receiver. */
   readonly pending: Array<{ readonly order: number; readonly alert: Alert }>;
-  /** When a server first started without this receiver. */
+  /** The time at which a server first started without this receiver. */
   readonly removedAt?: number | undefined;
 };
 
 /** Release 0.1.0 had one receiver, stored only its queue, and did not record which alerts it had delivered. */
 export type LegacyState = {
-  /** Alerts of that release that no receiver has taken over yet. */
+  /** Alerts queued by release 0.1.0 that no receiver has taken over yet. */
   readonly queue: Alert[];
   /** False until the incidents that were open at the upgrade have threads. */
   readonly isMigrated: boolean;

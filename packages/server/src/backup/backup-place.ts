@@ -1,4 +1,4 @@
-/** Where backups are kept: a directory, or a prefix in an S3-compatible store. */
+/** Storage locations for backups: a directory, or a prefix in an S3-compatible store. */
 
 import { createReadStream, existsSync, readdirSync } from "node:fs";
 import { open, readdir, rename, rm, stat } from "node:fs/promises";
@@ -15,24 +15,24 @@ import type { S3Bucket } from "./s3.ts";
 const NAME = /^holdfast-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.tar$/;
 const PARTIAL = ".partial";
 const FILE_MODE = 0o600;
-/** A backup that nobody has written to for so long was left by a process that was killed, ms. */
+/** A partial backup that has not been modified for this long was left behind by a killed process, in ms. */
 const ABANDONED_MS = 60 * 60_000;
 
 export interface BackupPlace {
-  /** Names of the backups in it, the oldest first. */
+  /** Returns the names of the stored backups, oldest first. */
   list(): Promise<readonly string[]>;
-  /** The backup gets its name when it is complete. */
+  /** Writes a backup. It appears under `name` only when it is complete. */
   write(name: string, backup: PackedBackup): Promise<void>;
   read(name: string): Promise<AsyncIterable<Uint8Array>>;
   remove(name: string): Promise<void>;
 }
 
-/** Name of a backup that is made now. */
+/** Returns the file name for a backup created at `now`. */
 export function backupName(now: number): string {
   return `holdfast-${new Date(now).toISOString().replaceAll(/[:-]|\.\d+/g, "")}.tar`;
 }
 
-/** When the backup with this name was begun, ms since the epoch. Undefined for other files. */
+/** Returns the start time encoded in a backup's name, in epoch milliseconds. Returns undefined for other files. */
 export function timeOfBackup(name: string): number | undefined {
   const parts = NAME.exec(name);
   if (parts === null) return undefined;
@@ -70,8 +70,8 @@ export class BackupDirectory implements BackupPlace {
 }
 
 /**
- * Writes a backup beside `path`, and gives it that name when it is complete and synced. Refuses one for which there is no space: a server
- * whose data is on the same disk could write no more either.
+ * Writes a backup to a temporary file next to `path`, and renames it once it is complete and synced. Throws if there is not
+ * enough free space, because filling the disk would also block the writes of a server that keeps its data there.
  */
 export async function writeBackupFile(path: string, { contents, bytes }: PackedBackup): Promise<void> {
   const directory = dirname(path);
@@ -89,7 +89,7 @@ export async function writeBackupFile(path: string, { contents, bytes }: PackedB
       await file.datasync();
       unsynced = 0;
     }
-    // `bytes` may be an estimate, so only empty contents are certainly wrong.
+    // `bytes` may be an estimate, so only an empty file is definitely wrong.
     if ((await file.stat()).size === 0)
       throw new TypeError(
         "The backup is empty. Its contents can be read only once, so request a new backup.",
@@ -116,7 +116,7 @@ async function removeAbandoned(directory: string): Promise<void> {
 
 class BackupBucket implements BackupPlace {
   readonly #bucket: S3Bucket;
-  /** Empty, or with a slash at its end. */
+  /** The key prefix. It is either empty or ends with a slash. */
   readonly #prefix: string;
 
   constructor(bucket: S3Bucket, prefix: string) {
@@ -149,7 +149,10 @@ export function isS3Address(text: string): boolean {
   return text.startsWith("s3://");
 }
 
-/** `address`: a directory, or "s3://bucket/prefix". Throws `config-invalid` for other addresses: they would become a directory here. */
+/**
+ * Opens a backup location. `address` is a directory or "s3://bucket/prefix". Throws `config-invalid` for other URLs, which
+ * would otherwise be treated as a local directory.
+ */
 export function backupPlace(address: string, options: S3Options): BackupPlace {
   if (isS3Address(address)) return backupBucket(address, options);
   if (/^[a-z][\w+.-]*:\/\//i.test(address))
@@ -160,13 +163,13 @@ export function backupPlace(address: string, options: S3Options): BackupPlace {
   return new BackupDirectory(address);
 }
 
-/** `address`: "s3://bucket/prefix". Throws `config-invalid` if something is missing. */
+/** Opens a backup location of the form "s3://bucket/prefix". Throws `config-invalid` if a required setting is missing. */
 export function backupBucket(address: string, options: S3Options): BackupPlace {
   const { bucket, prefix } = openBucket(address, options);
   return new BackupBucket(bucket, prefix);
 }
 
-/** The same place for the checkpoints of a cluster. */
+/** Opens an S3 location as the shared storage for a cluster's checkpoints. */
 export function backupFiles(address: string, options: S3Options): SharedFiles {
   if (!isS3Address(address))
     throw invalid(

@@ -1,4 +1,7 @@
-/** Backs up and restores a data directory that no engine has open. These are the public forms of the storage package's functions. */
+/**
+ * Backs up and restores a data directory that no engine has open. These are the public wrappers of the storage package's
+ * functions.
+ */
 
 import {
   backUpStopped,

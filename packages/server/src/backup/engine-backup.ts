@@ -1,6 +1,6 @@
 /**
- * Makes backups of a running engine. A backup is the checkpoint store as of one commit, and the engine's key. It needs no log: a checkpoint is
- * taken first, so that the store has everything that was acknowledged until then.
+ * Creates backups of a running engine. A backup consists of the checkpoint store as of one commit, and the engine's key. It
+ * does not need the log: a checkpoint is taken first, so the store contains everything acknowledged up to that point.
  */
 
 import { existsSync, readFileSync } from "node:fs";
@@ -12,15 +12,18 @@ import { packBackup, type PackedBackup } from "@holdfast/storage/backup";
 import packageJson from "../../package.json" with { type: "json" };
 
 export type BackupOptions = {
-  /** The engine's key, if it belongs to the data directory. */
+  /** The path of the engine's key, if the key is part of the data directory. */
   readonly keyPath?: string | undefined;
-  /** Bytes that are read from the store in a second. The rest of the disk and the processor is for the engine. */
+  /** The maximum rate of reading from the store, in bytes per second. The limit leaves disk and CPU capacity for the engine. */
   readonly rateMax: number;
 };
 
 export type BackedUp = { readonly store: CheckpointStore; checkpoint(): Promise<void> };
 
-/** Returns a backup that is made while it is read, and the position of the log that it reflects. One at a time: dispose of it. */
+/**
+ * Returns a backup that is generated as it is read, and the log position that it reflects. Only one backup can be open at a
+ * time, so dispose of it when done.
+ */
 export async function backUp(
   engine: BackedUp,
   { keyPath, rateMax }: BackupOptions,
@@ -30,7 +33,7 @@ export async function backUp(
     throw new HoldfastError("backup-unavailable", { reason: "this engine keeps its data in memory only" });
   }
   const key = keyPath !== undefined && existsSync(keyPath) ? readFileSync(keyPath) : undefined;
-  // Before the checkpoint, which then has everything that was acknowledged until now.
+  // Take the timestamp before the checkpoint, so that the backup contains everything acknowledged up to that time.
   const time = new Date().toISOString();
   await engine.checkpoint();
   const copy = await store.copy().catch((cause: unknown) => {
@@ -52,7 +55,7 @@ async function* paced(
   let free = performance.now();
   for await (const piece of pieces) {
     yield piece;
-    // A slow reader gets no arrears.
+    // A slow reader does not accumulate credit for a later burst.
     free = Math.max(free, performance.now() - 100) + (piece.length / rateMax) * 1_000;
     const waitMs = free - performance.now();
     if (waitMs > 1) await new Promise((resolve) => setTimeout(resolve, waitMs));

@@ -2,7 +2,7 @@ import { request as plainRequest, type IncomingMessage } from "node:http";
 import { request as secureRequest } from "node:https";
 import { Readable } from "node:stream";
 
-/** A connection on which nothing moves for so long is given up. */
+/** A connection that is idle for this long is aborted. */
 const SILENCE_MS_MAX = 5 * 60_000;
 const WITHOUT_BODY = new Set([204, 205, 304]);
 
@@ -14,8 +14,9 @@ export type Sent = {
 };
 
 /**
- * Like `fetch`, and follows no redirect, which would need another signature. The `fetch` of Node 24 ends the process with a failed assertion when a server closes the
- * connection behind its answer while the reader lags, as one does who writes a large object to a disk.
+ * Like `fetch`, but does not follow redirects, which would need a new signature. Node 24's `fetch` crashes the process with
+ * a failed assertion if the server closes the connection after its response while the reader is lagging. That happens when a
+ * large object is written to disk.
  */
 export function exchange(url: URL, { method, headers, body, signal }: Sent): Promise<Response> {
   const request = url.protocol === "https:" ? secureRequest : plainRequest;
@@ -24,7 +25,7 @@ export function exchange(url: URL, { method, headers, body, signal }: Sent): Pro
       try {
         resolve(responseOf(answer, method));
       } catch (error) {
-        sent.destroy(error as Error); // Its status is none of HTTP.
+        sent.destroy(error as Error); // The status is not a valid HTTP status.
       }
     });
     sent.setTimeout(SILENCE_MS_MAX, () => sent.destroy(new Error(`nothing for ${SILENCE_MS_MAX} ms`)));

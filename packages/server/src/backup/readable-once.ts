@@ -1,6 +1,9 @@
 import type { PackedBackup } from "@holdfast/storage/backup";
 
-/** Makes a second read of `contents` throw. Two readers would share the pieces, and store damaged backups without an error. */
+/**
+ * Makes a second read of `contents` throw. Two readers would each get some of the chunks, and silently store corrupt
+ * backups.
+ */
 export function readableOnce(backup: PackedBackup): PackedBackup {
   let isRead = false;
   const read = (): AsyncIterator<Uint8Array> => {

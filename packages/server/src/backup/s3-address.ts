@@ -1,4 +1,4 @@
-/** Finds the bucket of an address, with its store and its credentials, by the names that the tools of AWS read. */
+/** Resolves an `s3://` address to a bucket, endpoint and credentials, using the same environment variables as the AWS tools. */
 
 import { readFileSync } from "node:fs";
 
@@ -9,18 +9,24 @@ import { S3Bucket, S3Error, type S3Credentials, type S3Settings } from "./s3.ts"
 const HINT = "Set the environment variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.";
 
 export type S3Options = Pick<S3Settings, "firstRetryMs" | "attemptsMax" | "responseMsMax"> & {
-  /** Empty: from the environment, or AWS. */
+  /** The endpoint of the store. If empty, it is read from the environment, and defaults to AWS. */
   readonly endpoint?: string;
   readonly region?: string;
-  /** Has the credentials, by the names that the tools of AWS read. Default: `process.env`. */
+  /** The environment that supplies the credentials, under the standard AWS variable names. Default: `process.env`. */
   readonly environment?: Readonly<Record<string, string | undefined>>;
-  /** Has them instead, in the form of `~/.aws/credentials`. It is read for every request, so another program can renew them. */
+  /**
+   * A file in the format of `~/.aws/credentials` to use instead. It is read for every request, so another program can
+   * refresh the credentials.
+   */
   readonly credentialsFile?: string;
-  /** Gives up what is under way. */
+  /** Aborts the requests in flight. */
   readonly signal?: AbortSignal;
 };
 
-/** `address`: "s3://bucket/prefix". `prefix`: empty, or with a slash at its end. Throws `config-invalid` if something is missing. */
+/**
+ * Opens the bucket of an address of the form "s3://bucket/prefix". The returned `prefix` is either empty or ends with a
+ * slash. Throws `config-invalid` if a required setting is missing.
+ */
 export function openBucket(
   address: string,
   { environment = process.env, credentialsFile, ...given }: S3Options = {},
@@ -34,7 +40,7 @@ export function openBucket(
     .filter((part) => part !== "");
   const value = (...names: readonly string[]): string | undefined =>
     names.map((name) => environment[name]?.trim()).find((text) => text !== undefined && text !== "");
-  // They would be sent as the name of the bucket, and be in every message.
+  // Credentials in the address would be sent as the bucket name and appear in every error message.
   if (/[:@]/.test(bucket) && address.includes("@"))
     throw invalid("The address of a bucket takes no credentials", HINT);
   if (bucket === "") throw invalid(`"${address}" names no bucket`, "Write it like s3://bucket/prefix.");
@@ -62,7 +68,10 @@ function credentialsOf(value: (name: string) => string | undefined): S3Credentia
   return { accessKeyId, secretAccessKey, sessionToken: value("AWS_SESSION_TOKEN") };
 }
 
-/** No message has the path: somebody may have given a key in its place. */
+/**
+ * Reads a profile from a credentials file. Error messages omit the path, because the user may have passed a key there by
+ * mistake.
+ */
 function credentialsIn(file: string, profile: string): S3Credentials {
   let text: string;
   try {

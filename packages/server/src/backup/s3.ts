@@ -8,16 +8,25 @@ import { AwsV4Signer } from "aws4fetch";
 
 import { exchange } from "./exchange.ts";
 
-/** Every part of an object but the last has at least 5 MiB, and an object has at most 10,000. Some stores want all of one size. */
+/**
+ * S3 requires at least 5 MiB for every part except the last, and allows at most 10,000 parts. Some stores require parts of
+ * equal size.
+ */
 const PART_BYTES_MIN = 16 * 1024 * 1024;
 const PARTS_MAX = 10_000;
 const ATTEMPTS = 5;
-/** In the middle of an upload or a download, which may have taken hours. Together with their pauses, about ten minutes. */
+/**
+ * The attempt limit in the middle of an upload or download, which may already have taken hours. With backoff, the attempts
+ * span about ten minutes.
+ */
 const ATTEMPTS_UNDER_WAY = 26;
 const FIRST_RETRY_MS = 500;
-/** Pauses double so many times. */
+/** The number of times that the retry delay doubles. */
 const DOUBLINGS_MAX = 6;
-/** Refusals with a status below 500 that say nothing about the next attempt: a connection has stood still, or damaged something. */
+/**
+ * Error codes that are transient even with a status below 500, for example after a stalled connection or corruption in
+ * transit.
+ */
 const PASSING = new Set([
   "RequestTimeout",
   "RequestTimeTooSkewed",
@@ -31,9 +40,9 @@ const PASSING = new Set([
   "ServiceUnavailable",
 ]);
 const PASSING_STATUSES = new Set([408, 429]);
-/** What is hashed before the server's other work gets its turn: about half a millisecond. */
+/** The number of bytes hashed before yielding to the event loop. This takes about half a millisecond. */
 const HASHED_BYTES = 256 * 1024;
-/** A part that takes longer is sent again. */
+/** The request timeout. A part that takes longer is retried. */
 const REQUEST_MS_MAX = 5 * 60_000;
 const ERROR_BYTES_SHOWN = 300;
 
@@ -43,22 +52,22 @@ export type S3Credentials = {
   readonly sessionToken?: string | undefined;
 };
 
-/** `credentials` is asked for every request, and throws `S3Error` if it has none. */
+/** `credentials` is called for every request, and throws `S3Error` if no credentials are available. */
 export type S3Settings = (S3Credentials | { readonly credentials: () => S3Credentials }) & {
   /** E.g. "https://minio.example.com:9000". */
   readonly endpoint: string;
   readonly region: string;
-  /** Gives up all requests. */
+  /** Aborts all requests. */
   readonly signal?: AbortSignal | undefined;
-  /** Pause before the second attempt of a request, ms. */
+  /** The delay before the first retry of a request, in ms. */
   readonly firstRetryMs?: number;
   /** Maximum number of attempts for each request. */
   readonly attemptsMax?: number;
-  /** Time limit until the response to a request without a body begins, ms. */
+  /** For a request without a body, the maximum wait for the response to start, in ms. */
   readonly responseMsMax?: number;
 };
 
-/** Both bytes are included. */
+/** A byte range. Both bounds are inclusive. */
 export type S3Range = { readonly first: number; readonly last?: number };
 
 type S3Request = {
@@ -67,19 +76,19 @@ type S3Request = {
   readonly query?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array<ArrayBuffer>;
   readonly headers?: Readonly<Record<string, string>>;
-  /** The answer may take as long as it needs, and the caller reads it. */
+  /** If true, the caller reads the response body, and no overall timeout applies. */
   readonly isStream?: boolean;
-  /** It continues an upload or a download. */
+  /** True if the request continues an upload or a download. */
   readonly isUnderWay?: boolean;
 };
 
-/** `text`: empty for a stream. */
+/** `text` is empty for a streamed response. */
 type S3Answer = { readonly response: Response; readonly text: string };
 
-/** The store refused a request, or could not be reached. */
+/** The store rejected a request or could not be reached. */
 export class S3Error extends Error {
   override readonly name = "S3Error";
-  /** The store's word for its refusal. */
+  /** The store's error code. */
   code: string | undefined;
 }
 
@@ -116,9 +125,9 @@ export class S3Bucket {
       const body = Buffer.from(`<CompleteMultipartUpload>${list}</CompleteMultipartUpload>`);
       await this.#send({ method: "POST", key, query: { uploadId }, body, isUnderWay: true });
     } catch (error) {
-      // An attempt whose answer got lost has completed it.
+      // An earlier attempt completed the upload, but its response was lost.
       if (error instanceof S3Error && error.code === "NoSuchUpload" && (await this.#has(key, bytes))) return;
-      // Parts that are left cost money. If this fails as well, the first error says why.
+      // Abort the upload, because orphaned parts are billed. If that fails too, report the original error.
       await this.#send({ method: "DELETE", key, query: { uploadId } }).catch(() => undefined);
       throw error;
     }
@@ -129,11 +138,12 @@ export class S3Bucket {
     return found?.response.headers.get("content-length") === String(bytes);
   }
 
-  /** In bytes. Undefined if the bucket is there, and has no such object. */
+  /** Returns the size of an object in bytes, or undefined if the bucket exists but the object does not. */
   async sizeOf(key: string): Promise<number | undefined> {
     try {
       const { response } = await this.#send({ method: "HEAD", key }).catch((error: unknown) => {
-        // A refusal of HEAD has no body, which would say whether key, bucket or credentials are at fault.
+        // An error response to HEAD has no body. Repeat the request as a GET to find out whether the key, bucket or
+        // credentials are at fault.
         if (!(error instanceof S3Error) || error.code?.startsWith("status 4") !== true) throw error;
         return this.#send({ method: "GET", key, isStream: true });
       });
@@ -159,7 +169,10 @@ export class S3Bucket {
     return (await signer.sign()).url.href;
   }
 
-  /** Goes on where it was when a connection breaks, as long as each one brings something. */
+  /**
+   * Streams an object. Resumes at the current offset when a connection breaks, as long as the download keeps making
+   * progress.
+   */
   async *#contents(
     key: string,
     first: Response,
@@ -187,7 +200,7 @@ export class S3Bucket {
     }
   }
 
-  /** Keys that begin with `prefix`, in their order. */
+  /** Returns the keys that start with `prefix`, in key order. */
   async list(prefix: string): Promise<readonly string[]> {
     const keys: string[] = [];
     for (let more = ""; ;) {
@@ -208,7 +221,7 @@ export class S3Bucket {
     }
   }
 
-  /** Repeats what may succeed the next time: a failed connection, a store that is busy. */
+  /** Sends a request, and retries transient failures such as a failed connection or a busy store. */
   async #send(request: S3Request): Promise<S3Answer> {
     const { signal, firstRetryMs = FIRST_RETRY_MS, attemptsMax } = this.#settings;
     for (let attempt = 1; ; attempt++) {
@@ -217,7 +230,7 @@ export class S3Bucket {
         const response = await this.#attempt(request);
         const { ok, status } = response;
         const text = ok && request.isStream === true ? "" : await response.text();
-        // The last request of an upload can fail with the status of a success.
+        // The request that completes an upload can return an error in a response with a success status.
         if (ok && (request.method !== "POST" || element(text, "Code") === undefined))
           return { response, text };
         failure = this.#refusal(text, status);
@@ -245,7 +258,7 @@ export class S3Bucket {
       .map((part) => encodeURIComponent(part))
       .join("/");
     const url = new URL(`${settings.endpoint.replace(/\/+$/, "")}/${path}`);
-    // Not every store takes "+" for a space.
+    // Not every store decodes "+" as a space.
     url.search = new URLSearchParams(query).toString().replaceAll("+", "%20");
     return {
       region: settings.region,
@@ -264,7 +277,7 @@ export class S3Bucket {
     const signals = [signal ?? [], isStream === true ? [] : AbortSignal.timeout(REQUEST_MS_MAX)].flat();
     const signed = await new AwsV4Signer({
       ...this.#toSign(request),
-      // The store compares these with what it receives. A bucket with Object Lock takes nothing without the second.
+      // The store verifies both checksums. A bucket with Object Lock requires `content-md5`.
       headers: {
         ...headers,
         "x-amz-content-sha256": await sha256(body ?? new Uint8Array(0)),
@@ -310,7 +323,7 @@ async function sha256(bytes: Uint8Array<ArrayBuffer>): Promise<string> {
   return Buffer.from(await crypto.subtle.digest("SHA-256", bytes)).toString("hex");
 }
 
-/** Text of the first XML element with this name. */
+/** Returns the text of the first XML element with this name. */
 function element(xml: string, name: string): string | undefined {
   const text = new RegExp(`<${name}>([^<]*)</${name}>`).exec(xml)?.[1];
   return text === undefined ? undefined : unescaped(text);
@@ -325,7 +338,10 @@ function unescaped(text: string): string {
   });
 }
 
-/** A request that was given up has the reason as its cause. Attempts at several addresses fail with a code alone. */
+/**
+ * Describes a network error. An aborted request carries the reason in `cause`. A failure to connect to several addresses has
+ * only a code.
+ */
 function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const reason = error.cause instanceof Error ? error.cause : error;

@@ -1,4 +1,4 @@
-/** Alerts on a virtual clock, with documents in memory that survive a restart. */
+/** Runs `Alerts` on a virtual clock, with in-memory documents that survive a restart. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 
@@ -37,7 +37,7 @@ export function receiversOf(...entries: string[]): Receiver[] {
 
 export class AlertsHarness {
   readonly clock = new VirtualClock(Date.parse("2030-01-07T09:00:00Z"));
-  /** By the key of their row. */
+  /** The stored documents, by row key. */
   readonly documents = new Map<string, string>();
   /** The open incidents, by id. */
   readonly open = new Map<string, Alert>();
@@ -62,7 +62,7 @@ export class AlertsHarness {
     return this;
   }
 
-  /** Like `start`, but the writes of the shutdown are lost. */
+  /** Like `start`, but discards the writes made during shutdown. */
   async crashAndStart(...entries: string[]): Promise<void> {
     const stored = new Map(this.documents);
     await this.alerts.close();

@@ -19,7 +19,7 @@ function hasLength(text: unknown, max: number): void {
   assert.ok(text.length > 0 && text.length <= max, `length ${text.length} is not within 1 and ${max}`);
 }
 
-/** Each throws if the product would reject the body. */
+/** One validator per format. Each throws if the product would reject the body. */
 export const RULES: Record<AlertFormat, (body) => void> = {
   webhook: (body) => hasLength(body.id, Infinity),
   mattermost: (body) => hasLength(body.text, 16_383),
