@@ -6,7 +6,7 @@ import { FrameWriter, MessageType, type SdkMessage } from "@holdfast/protocol";
 import { fakeConnection } from "./testing/fake-connection.ts";
 import { START } from "./testing/scripted-endpoint.ts";
 
-it("a recorded message keeps at most twice its size in memory, whatever it was received with", () => {
+it("a recorded message retains at most twice its size in memory, regardless of the chunk it arrived in", () => {
   const { socket, connection } = fakeConnection();
   const bodies: Uint8Array[] = [];
   const sizes = [100, 50_000, 200, 150_000, 7];

@@ -1,6 +1,6 @@
 /**
- * The engine's end of a connection of the native wire. Frames of all sessions are gathered and written once per turn. Credits
- * that the receiver grants limit the bytes under way in each session.
+ * The engine's end of a native transport connection. Frames from all sessions are buffered and written once per tick. The
+ * receiver grants credits, which limit the bytes in flight in each session.
  */
 
 import type { JournalEntry } from "@holdfast/engine";
@@ -30,50 +30,53 @@ import { sendableStart } from "./sendable-start.ts";
 import { lossCodeOf, type Session, type SessionListener } from "./wire.ts";
 
 const PING_INTERVAL_MS = 10_000;
-/** Silence after which the peer counts as dead, ms: three unanswered pings. */
+/** The time without incoming data after which the peer is considered dead. This equals three unanswered pings. */
 const SILENCE_MS_MAX = 30_000;
-/** Credit is returned when this part of it is used, not with every message. */
+/** Credit is returned once this fraction of it has been used, instead of after every message. */
 const CREDIT_PORTION = 1 / 2;
 
 export type NativeConnectionOptions = {
   readonly clock: Clock;
   readonly socket: ByteSocket;
   readonly messageBytesMax: number;
-  /** Authenticates what is written, if the endpoint requires it. */
+  /** Authenticates outgoing bytes, if the endpoint requires it. */
   readonly seal?: (bytes: Uint8Array) => Uint8Array;
-  /** Number of sessions after which a connection is replaced. Default: all possible numbers. */
+  /** The number of sessions after which a connection is replaced. Defaults to the highest session number. */
   readonly sessionNumberMax?: number;
-  /** Bytes that a session may have under way in each direction. Must be equal at both ends. Tests set a small value. */
+  /** The bytes that a session may have in flight in each direction. Both ends must agree. Tests set a small value. */
   readonly creditBytes?: number;
   readonly onGoAway: () => void;
-  /** The process reports invocations whose steps it is executing. `goesOn`: the list continues in the next call. */
+  /**
+   * Called when the process reports the invocations whose steps it is executing. `goesOn` is true if the list continues in
+   * the next call.
+   */
   readonly onAtWork: (invocationIds: readonly string[], goesOn: boolean) => void;
-  /** The attempt was lost or aborted. The process may still be executing its steps. */
+  /** Called when an attempt is lost or aborted. The process may still be executing the attempt's steps. */
   readonly onBrokenOff: (invocationId: string) => void;
-  /** Called after `onBrokenOff` of all sessions on the connection, and before the sessions' own listeners. */
+  /** Called after `onBrokenOff` has run for every session on the connection, and before the sessions' own listeners. */
   readonly onClosed: () => void;
 };
 
-/** Session numbers have 32 bits, and are not reused on a connection. */
+/** Session numbers are 32 bits wide and are never reused on a connection. */
 const SESSION_NUMBER_MAX: number = 2 ** 32 - 1;
-/** Frame types from here on concern the connection. Unknown ones belong to a later version, and are ignored. */
+/** Frame types from this value up are connection-level frames. Unknown ones come from a later version and are ignored. */
 const FIRST_CONNECTION_TYPE = 0xfc00;
 
 type OpenSession = {
   readonly number: number;
   readonly invocationId: string;
   readonly listener: SessionListener;
-  /** Bytes that may still be sent. One message may make it negative. */
+  /** The bytes that the engine may still send. A single message may take it below zero. */
   credit: number;
-  /** Frames that wait for credit. */
+  /** Frames that are waiting for credit. */
   readonly queue: Array<{ readonly type: number; readonly body: Uint8Array }>;
-  /** Bytes that the peer may still send. One message may make it negative. */
+  /** The bytes that the peer may still send. A single message may take it below zero. */
   allowance: number;
-  /** Bytes that were processed, but not returned as credit yet. */
+  /** The bytes that have been processed but not yet returned as credit. */
   consumed: number;
-  /** The peer has sent a message in this session. */
+  /** True if the peer has sent a message in this session. */
   hasAnswered: boolean;
-  /** The peer may be executing steps of the invocation, from this attempt or an earlier one. */
+  /** True if the peer may be executing steps of the invocation, from this attempt or an earlier one. */
   mayBeAtWork: boolean;
   isOver: boolean;
 };
@@ -88,13 +91,13 @@ export class NativeConnection {
   readonly #creditBytes: number;
   readonly #sessions = new BusyMap<number, OpenSession>();
   #nextSession = 1;
-  /** Payload of the newest unanswered ping. Only one is kept, so that pings cannot use up memory. */
+  /** The payload of the latest unanswered ping. Only one is kept, so a ping flood cannot exhaust memory. */
   #owedPong: Uint8Array | undefined;
   #isWriteScheduled = false;
   #isBlocked = false;
   #isClosed = false;
   #closesWhenIdle = false;
-  /** Time of the last frame, by the steady clock, so that a jump of the wall clock does not end the connection. */
+  /** When data last arrived. Uses the monotonic clock, so that a wall-clock jump does not close the connection. */
   #lastHeard: number;
   #stopPinging: () => void;
 
@@ -111,12 +114,12 @@ export class NativeConnection {
       this.#isBlocked = false;
       this.#scheduleWrite();
     });
-    socket.on("error", () => {}); // "close" follows.
+    socket.on("error", () => {}); // A "close" event follows.
     socket.on("close", () => this.#lost("The connection to the handler's process was lost"));
     this.#stopPinging = options.clock.after(PING_INTERVAL_MS, () => this.#ping());
   }
 
-  /** `mayBeAtWork`: the process may still be executing steps of an earlier attempt. */
+  /** Opens a session. Set `mayBeAtWork` if the process may still be executing steps of an earlier attempt. */
   open(
     start: StartMessage,
     journal: readonly JournalEntry[],
@@ -171,7 +174,7 @@ export class NativeConnection {
 
   #send(session: OpenSession, type: number, body: Uint8Array): void {
     if (session.isOver || this.#isClosed) return;
-    // Frames stay in order, because notifications must arrive in the order of the journal.
+    // Keep frames in order, because notifications must arrive in journal order.
     if (session.credit <= 0 || session.queue.length > 0) session.queue.push({ type, body });
     else this.#write(session, type, body);
   }
@@ -186,8 +189,8 @@ export class NativeConnection {
   }
 
   /**
-   * Ends a session with a frame that cannot be sent. A journal may hold entries above the present limits. A further attempt would
-   * fail, too.
+   * Ends a session because one of its frames cannot be sent. This happens when a journal contains entries that exceed the
+   * current limits, so a retry would also fail.
    */
   #refuse(session: OpenSession, error: unknown): void {
     const reason = messageOf(error);
@@ -248,7 +251,7 @@ export class NativeConnection {
     try {
       frames = this.#decoder.push(chunk);
     } catch (error) {
-      // The position in the stream is lost, so all sessions on this connection are.
+      // The stream is out of sync, so every session on this connection is lost.
       this.#lost(messageOf(error));
       return;
     }
@@ -268,11 +271,12 @@ export class NativeConnection {
       return;
     }
     const session = this.#sessions.get(frame.session);
-    // The session has ended. These frames were sent before the peer knew.
+    // The session has ended, but the peer sent these frames before it learned that.
     if (session === undefined) return;
     switch (frame.type) {
       case FrameType.CloseSession:
-        // A session without any answer was refused: the process has too many attempts, or is shutting down.
+        // If the peer closes a session without responding, it rejected the session because it has too many attempts or is
+        // shutting down.
         if (session.mayBeAtWork) this.#options.onBrokenOff(session.invocationId);
         this.#end(session);
         session.listener.onLost("connection-lost", this.#reason(frame.body), session.hasAnswered);
@@ -290,7 +294,7 @@ export class NativeConnection {
     try {
       told = decodeAtWork(body);
     } catch {
-      // An unreadable list counts as empty.
+      // Treat a malformed list as empty.
       told = { invocationIds: [], goesOn: false };
     }
     this.#options.onAtWork(told.invocationIds, told.goesOn);
@@ -300,7 +304,7 @@ export class NativeConnection {
     try {
       return decodeReason(body) || "The handler's side closed the session";
     } catch {
-      // An unreadable reason counts as none.
+      // Treat a malformed reason as missing.
       return "The handler's side closed the session";
     }
   }
@@ -373,12 +377,12 @@ export class NativeConnection {
     return this.#sessions.size;
   }
 
-  /** All session numbers are used. */
+  /** True if the connection has run out of session numbers. */
   get isUsedUp(): boolean {
     return this.#nextSession > (this.#options.sessionNumberMax ?? SESSION_NUMBER_MAX);
   }
 
-  /** Closes the connection when its last session has ended. No more are opened. */
+  /** Closes the connection after its last session ends. No further sessions are opened on it. */
   closeWhenIdle(): void {
     this.#closesWhenIdle = true;
     this.#closeIfIdle();
@@ -404,7 +408,7 @@ export class NativeConnection {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#stopPinging();
-    // Data that was written before may still be sent.
+    // Allow data that has already been written to be flushed.
     this.#options.socket.destroySoon();
     const sessions = [...this.#sessions.values()];
     this.#sessions.clear();
@@ -425,7 +429,10 @@ export class NativeConnection {
   }
 }
 
-/** A journal entry keeps the buffer of its bytes in memory, so a small part of a received chunk is copied. */
+/**
+ * Copies `bytes` if they are a small part of a received chunk. A journal entry would otherwise keep the whole chunk in
+ * memory.
+ */
 function ownBytes(bytes: Uint8Array): Uint8Array {
   return bytes.length * 2 < bytes.buffer.byteLength ? bytes.slice() : bytes;
 }

@@ -7,7 +7,7 @@ import { serve, service } from "@holdfast/sdk";
 import { dialOverHttp } from "./native-dial.ts";
 import { anyAddress } from "./testing/session-harness.ts";
 
-it("a leader that handlers refuse is told what to do if its log was restored", async () => {
+it("the error for a leader that handlers reject explains what to do if its log was restored", async () => {
   const endpoint = await serve({
     services: [service("greeter", { greet: async () => "Hi" })],
     port: 0,

@@ -1,4 +1,4 @@
-/** Opens connections of the native wire with an HTTP upgrade request. */
+/** Opens native transport connections with an HTTP upgrade request. */
 
 import { randomBytes } from "node:crypto";
 import { request as httpRequest, type ClientRequest, type IncomingMessage } from "node:http";
@@ -27,37 +27,37 @@ const INSTANCE = /^[A-Za-z0-9_-]{1,64}$/;
 
 export type DialTarget = {
   readonly url: string;
-  /** Sent with the upgrade request. */
+  /** The headers to send with the upgrade request. */
   readonly headers: Readonly<Record<string, string>>;
 };
 
 export type DialAnswer = {
   /** Bytes that arrived with the response. */
   readonly head: Uint8Array;
-  /** Id of the process that answered. Undefined if its SDK sends none. */
+  /** The id of the process that responded. Undefined if its SDK sends none. */
   readonly instance?: string | undefined;
-  /** Authenticates what is sent, if the endpoint requires it. */
+  /** Authenticates outgoing bytes, if the endpoint requires it. */
   readonly sealer?: ChannelSealer | undefined;
 };
 
 export type DialListener = {
   readonly opened: (socket: ByteSocket, answer: DialAnswer) => void;
-  /** `isRefusal`: the handlers run, and will not serve this engine. */
+  /** `isRefusal` is true if the handler process is running but rejects this engine. */
   readonly failed: (reason: string, isRefusal?: boolean) => void;
 };
 
 /**
- * Calls one of the listener's functions, always asynchronously. The returned function cancels the attempt; the listener may still
- * be called after that.
+ * Opens a connection and calls one of the listener's functions, always asynchronously. The returned function cancels the
+ * connection attempt, but the listener may still be called afterwards.
  */
 export type Dial = (target: DialTarget, listener: DialListener) => () => void;
 
-/** Signer of the requests, and the deployment that they are for. */
+/** The request signer and the deployment that the requests are for. */
 export type DialIdentity = { readonly signer: RequestSigner; readonly deployment: string };
 
 /**
- * The address is checked for every connection, because a name's address can change after the registration. With an `identity` the
- * upgrade request is signed.
+ * Returns a `Dial` that checks the address on every connection, because a name can resolve to another address after
+ * registration. If `identity` is given, the upgrade request is signed.
  */
 export function dialOverHttp(addresses: EndpointAddresses, identity?: DialIdentity): Dial {
   return (target, listener) => {
@@ -68,7 +68,7 @@ export function dialOverHttp(addresses: EndpointAddresses, identity?: DialIdenti
       signed = identity === undefined ? undefined : sign(target, identity);
       request = upgradeRequest(target, addresses, signed?.headers ?? {});
     } catch (error) {
-      // A header or an address that cannot be sent.
+      // A header or the address is invalid.
       queueMicrotask(() => listener.failed(`${url} cannot be reached: ${messageOf(error)}`));
       return () => {};
     }

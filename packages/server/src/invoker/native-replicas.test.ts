@@ -1,4 +1,4 @@
-/** Several processes behind the address of one deployment. */
+/** Tests a deployment that has several processes behind its address. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -13,7 +13,7 @@ function openMany(world: ReplicaWorld, first: number, count: number, attempt = 1
   for (let number = first; number < first + count; number++) world.open(idOf(number), attempt);
 }
 
-/** A world in which all replicas are connected, and have no sessions. */
+/** Returns a world in which all replicas are connected and have no sessions. */
 async function connectedTo(...replicas: readonly Replica[]): Promise<ReplicaWorld> {
   const world = new ReplicaWorld(inTurns(replicas));
   world.open(idOf(999));
@@ -27,7 +27,7 @@ async function connectedTo(...replicas: readonly Replica[]): Promise<ReplicaWorl
 }
 
 describe("the processes behind one address", () => {
-  it("are noticed when they are back, also if no attempt needs them then", async () => {
+  it("are detected when they come back, even if no attempt needs them yet", async () => {
     const world = new ReplicaWorld(() => "refused");
     world.open(idOf(1));
     await world.settle();
@@ -48,7 +48,7 @@ describe("the processes behind one address", () => {
     assert.deepEqual([replica.served, world.dials], [[idOf(2)], dials], "they are connected already");
   });
 
-  it("share a burst of sessions, the first of which made the connections", async () => {
+  it("share a burst of sessions, including the burst that opened the connections", async () => {
     const replicas = [new Replica("a"), new Replica("b"), new Replica("c")];
     const world = new ReplicaWorld(inTurns(replicas));
     openMany(world, 0, 300);
@@ -63,7 +63,7 @@ describe("the processes behind one address", () => {
     );
   });
 
-  it("take turns when there is one session at a time", async () => {
+  it("are chosen round-robin when only one session is open at a time", async () => {
     const [a, b] = [new Replica("a"), new Replica("b")];
     const world = await connectedTo(a, b);
     for (let number = 0; number < 10; number++) {
@@ -74,7 +74,7 @@ describe("the processes behind one address", () => {
     assert.deepEqual([a.served.length, b.served.length], [5, 5]);
   });
 
-  it("get the more sessions the fewer they have", async () => {
+  it("receive more new sessions if they have fewer open ones", async () => {
     const [a, b] = [new Replica("a"), new Replica("b")];
     const world = await connectedTo(a, b);
     openMany(world, 0, 20);
@@ -85,7 +85,7 @@ describe("the processes behind one address", () => {
     assert.deepEqual([a.served.length, b.served.length], [20, 10]);
   });
 
-  it("that came later get their share while there is work, and those that left are replaced", async () => {
+  it("receive their share if they join while there is work, and are replaced if they leave", async () => {
     const [a, b, c] = [new Replica("a"), new Replica("b"), new Replica("c")];
     const world = new ReplicaWorld(inTurns([a]));
     world.open(idOf(0));
@@ -105,7 +105,7 @@ describe("the processes behind one address", () => {
     assert.ok(c.served.length >= 10, `${c.served.length} of 30`);
   });
 
-  it("are left alone while there is no work", async () => {
+  it("are not probed while there is no work", async () => {
     const world = new ReplicaWorld(inTurns([new Replica("a"), new Replica("b")]));
     world.open(idOf(0));
     await world.pass(MINUTE);
@@ -118,8 +118,8 @@ describe("the processes behind one address", () => {
   });
 });
 
-describe("one process alone", () => {
-  it("keeps one connection, on which all sessions are", async () => {
+describe("a single process", () => {
+  it("keeps one connection that carries all sessions", async () => {
     const alone = new Replica("a");
     const world = new ReplicaWorld(inTurns([alone]));
     for (let number = 0; number < 100; number++) {
@@ -131,7 +131,7 @@ describe("one process alone", () => {
     assert.ok(world.dials < 40, `${world.dials} dials in 100 s`);
   });
 
-  it("is dialled once where its SDK tells no id", async () => {
+  it("is dialed only once if its SDK sends no id", async () => {
     const alone = new Replica();
     const world = new ReplicaWorld(inTurns([alone]));
     openMany(world, 0, 50);
@@ -149,7 +149,7 @@ describe("one process alone", () => {
     assert.deepEqual([alone.served.length, world.dials], [151, 2]);
   });
 
-  it("gets no more connections when it tells another id each time than any deployment may have", async () => {
+  it("cannot exceed the deployment's connection limit by sending a new id each time", async () => {
     const seen: Replica[] = [];
     const world = new ReplicaWorld((dial) => (seen[dial] = new Replica(`id-${dial}`)));
     for (let number = 0; number < 3; number++) {
@@ -160,8 +160,8 @@ describe("one process alone", () => {
   });
 });
 
-describe("a process that is gone", () => {
-  it("costs its own sessions; new ones go to the others at once", async () => {
+describe("a process that goes away", () => {
+  it("loses only its own sessions, and new sessions go to the other processes immediately", async () => {
     const [a, b] = [new Replica("a"), new Replica("b")];
     const world = await connectedTo(a, b);
     openMany(world, 0, 10);
@@ -179,7 +179,7 @@ describe("a process that is gone", () => {
     assert.equal(b.served.length, 15);
   });
 
-  it("or all of them: sessions are given back as never begun, until there is one again", async () => {
+  it("and was the last one causes sessions to be reported as never started until a process is back", async () => {
     const [a, b] = [new Replica("a"), new Replica("b")];
     const world = new ReplicaWorld(inTurns([a]));
     world.open(idOf(0));
@@ -200,7 +200,7 @@ describe("a process that is gone", () => {
     assert.equal(world.wire.isReachable, true);
   });
 
-  it("and does not answer the first dial costs a moment, not a session", async () => {
+  it("and does not respond to the first dial causes a short delay but no lost session", async () => {
     const a = new Replica("a");
     const world = new ReplicaWorld((dial) => (dial === 0 ? "hangs" : a));
     openMany(world, 0, 30);
@@ -208,12 +208,12 @@ describe("a process that is gone", () => {
     assert.equal(a.served.length, 0);
     await world.pass(300);
     assert.equal(a.served.length, 10);
-    // The rest waited for others that might answer.
+    // The remaining sessions were waiting in case other processes responded.
     await world.pass(1_000);
     assert.equal(a.served.length, 30);
   });
 
-  it("and says so gets no more sessions, and ends those that it has", async () => {
+  it("gracefully receives no new sessions and keeps its open ones", async () => {
     const [a, b] = [new Replica("a"), new Replica("b")];
     const world = await connectedTo(a, b);
     openMany(world, 0, 10);
@@ -225,8 +225,8 @@ describe("a process that is gone", () => {
   });
 });
 
-describe("the attempt behind one that was broken off", () => {
-  it("goes to the process of that one, however busy it is", async () => {
+describe("the attempt after a lost or aborted attempt", () => {
+  it("goes to the same process, however busy that process is", async () => {
     const [a, b] = [new Replica("a"), new Replica("b")];
     const world = await connectedTo(a, b);
     const session = world.open(idOf(0));
@@ -240,7 +240,7 @@ describe("the attempt behind one that was broken off", () => {
     assert.deepEqual([home.served.at(-1), home.served.length, other.served.length], [idOf(0), 11, 10]);
   });
 
-  it("does so when the process gave it up, but not when that turned it away at the door", async () => {
+  it("goes to the same process if that process abandoned the session, but not if it rejected the session", async () => {
     const [a, b] = [new Replica("a"), new Replica("b")];
     const world = await connectedTo(a, b);
     openMany(world, 0, 10);
@@ -255,7 +255,7 @@ describe("the attempt behind one that was broken off", () => {
     assert.deepEqual([a.served.at(-1), b.served.at(-1)], [begun, turnedAway]);
   });
 
-  it("stays with the process that executes its steps, however often that turns an attempt away", async () => {
+  it("stays with the process that is executing its steps, however often that process rejects an attempt", async () => {
     const [a, b] = [new Replica("a"), new Replica("b")];
     const world = await connectedTo(a, b);
     const session = world.open(idOf(0));
@@ -271,13 +271,13 @@ describe("the attempt behind one that was broken off", () => {
     assert.deepEqual([home.served.length, other.served.length], [4, 0]);
   });
 
-  it("waits until a broken connection to that process is there again", async () => {
+  it("waits until the broken connection to that process is restored", async () => {
     const [a, b] = [new Replica("a"), new Replica("b")];
     const world = await connectedTo(a, b);
     openMany(world, 0, 20);
     await world.settle();
     const ofA = [...a.served];
-    // By chance the balancer chooses the other one several times.
+    // The load balancer happens to pick the other process several times.
     const { dials } = world;
     world.choose = (dial) => (dial < dials + 5 ? b : a);
     a.cut();
@@ -287,7 +287,7 @@ describe("the attempt behind one that was broken off", () => {
     assert.deepEqual(a.served, [...ofA, ...ofA]);
   });
 
-  it("goes elsewhere when that process is not found, and waits two seconds at most for it", async () => {
+  it("goes to another process if the original is not found within two seconds", async () => {
     for (const way of ["refused", "hangs"] as const) {
       const [a, b] = [new Replica("a"), new Replica("b")];
       const world = await connectedTo(a, b);
@@ -308,8 +308,8 @@ describe("the attempt behind one that was broken off", () => {
   });
 });
 
-describe("an engine that begins while handlers are at work", () => {
-  it("sends the next attempts to the processes that say so, and first attempts anywhere at once", async () => {
+describe("an engine that starts while handlers are executing steps", () => {
+  it("routes retries to the processes that report those steps, and first attempts to any process immediately", async () => {
     const [a, b, c] = [new Replica("a"), new Replica("b"), new Replica("c")];
     const ids = Array.from({ length: 100 }, (_, number) => idOf(number));
     b.atWork = ids.slice(0, 70);
@@ -321,7 +321,7 @@ describe("an engine that begins while handlers are at work", () => {
     assert.deepEqual([a.served, b.served, c.served], [[idOf(100)], b.atWork, c.atWork]);
   });
 
-  it("does not wait for ever for a process that does not say it", async () => {
+  it("does not wait indefinitely for a process that sends no report", async () => {
     const a = new Replica("a");
     a.atWork = undefined;
     const world = new ReplicaWorld(inTurns([a]));
@@ -336,7 +336,7 @@ describe("an engine that begins while handlers are at work", () => {
     assert.equal(a.served.length, 15);
   });
 
-  it("believes a process that says it later, before an attempt fails", async () => {
+  it("honors a later report that arrives before the attempt fails", async () => {
     const [a, b] = [new Replica("a"), new Replica("b")];
     const world = await connectedTo(a, b);
     openMany(world, 0, 10);
@@ -351,8 +351,8 @@ describe("an engine that begins while handlers are at work", () => {
   });
 });
 
-describe("a wire that is closed", () => {
-  it("leaves no connection, no dial and no timer, and gives back what waited", async () => {
+describe("a closed transport", () => {
+  it("leaves no connections, dials or timers, and reports pending sessions as lost", async () => {
     const [a, b] = [new Replica("a"), new Replica("b")];
     const world = new ReplicaWorld((dial) => [a, b][dial] ?? "hangs");
     openMany(world, 0, 4);
@@ -366,7 +366,7 @@ describe("a wire that is closed", () => {
   });
 });
 
-it("a connection whose session numbers are used up is replaced, and ends with its last session", async () => {
+it("a connection that runs out of session numbers is replaced, and closes after its last session", async () => {
   const a = new Replica("a");
   const world = new ReplicaWorld(inTurns([a]), { sessionNumberMax: 3 });
   openMany(world, 0, 7);

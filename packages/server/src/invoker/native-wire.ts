@@ -1,10 +1,10 @@
 /**
- * The native wire to one deployment. There may be several processes (replicas) behind its address, which send their ids. Each
- * gets one connection, and sessions are spread over them.
+ * The native transport to one deployment. Several processes (replicas) may run behind the deployment's address, and each
+ * identifies itself with an id. The transport opens one connection per process and spreads sessions across them.
  *
- * A step's function may still be running after its attempt has ended for the engine. The next attempt then goes to the process
- * that is executing it, which first waits for its end. If the engine has lost the connection to that process, attempts wait for a
- * moment until it is connected again or was not found.
+ * A step's function may still be running after the engine considers its attempt ended. The next attempt is then routed to
+ * the same process, which waits for the function to finish first. If the engine has lost the connection to that process, the
+ * attempt waits briefly until the process is reconnected or the search fails to find it.
  */
 
 import type { JournalEntry } from "@holdfast/engine";
@@ -17,36 +17,36 @@ import { NativeConnection } from "./native-connection.ts";
 import type { Dial, DialAnswer } from "./native-dial.ts";
 import type { Session, SessionListener, WhenLeading, Wire } from "./wire.ts";
 
-/** Time between two searches for further processes while there is work, ms. */
+/** The interval between searches for new processes while there is work. */
 const SEARCH_AGAIN_MS = 10_000;
 /**
- * Most sessions per process until the first search is over, or `SPREAD_MS` have passed since the first answer. The rest of a
- * burst then goes to processes that answer a moment later.
+ * The maximum number of sessions per process until the first search ends or `SPREAD_MS` have passed since the first
+ * response. This leaves the rest of a burst for processes that respond slightly later.
  */
 const UNSPREAD_SESSIONS_MAX = 10;
 const SPREAD_MS = 1_000;
-/** How long an attempt waits for the process of the previous attempt, ms. */
+/** How long an attempt waits for the process that ran the previous attempt. */
 const HOME_WAIT_MS = 2_000;
-/** Most connections to one deployment. Further replicas get no work. */
+/** The maximum number of connections to one deployment. Additional replicas get no work. */
 const INSTANCES_MAX = 100;
-/** Most invocations whose process is remembered. Beyond this, the next attempts of the oldest go to any process. */
+/** The maximum number of entries in `#homes`. Beyond this, the oldest are dropped and their next attempts go to any process. */
 const HOMES_MAX = 10_000;
-/** Id for a process whose SDK sends none. */
+/** The id used for a process whose SDK sends none. */
 const UNNAMED = "";
 
 export type NativeWireOptions = {
   readonly clock: Clock;
   readonly url: string;
-  /** Sent with the upgrade request. */
+  /** The headers to send with the upgrade request. */
   readonly headers: Readonly<Record<string, string>>;
   readonly messageBytesMax: number;
-  /** Number of sessions after which a connection is replaced. */
+  /** The number of sessions after which a connection is replaced. */
   readonly sessionNumberMax?: number;
   /** See `NativeConnectionOptions`. */
   readonly creditBytes?: number;
   /** Opens connections. */
   readonly dial: Dial;
-  /** Default: no other server can take over. */
+  /** If omitted, the transport assumes that no other server can take over. */
   readonly whenLeading?: WhenLeading | undefined;
 };
 
@@ -55,34 +55,34 @@ type PendingSession = {
   readonly journal: readonly JournalEntry[];
   readonly listener: SessionListener;
   session: Session | undefined;
-  /** Calls that were made before there was a connection. */
+  /** Calls that were made before a connection was available. */
   readonly backlog: Array<(session: Session) => void>;
 };
 
 export class NativeWire implements Wire {
   readonly handsOver = true;
   readonly #options: NativeWireOptions;
-  /** By process id, the most recently chosen last. */
+  /** The connections by process id, with the most recently chosen last. */
   readonly #connections = new Map<string, NativeConnection>();
-  /** Connections that only finish their sessions. */
+  /** Connections that accept no new sessions and are finishing their open ones. */
   readonly #draining = new Set<NativeConnection>();
-  /** Connections whose process has not reported yet which steps it is executing. */
+  /** Connections whose process has not yet reported which steps it is executing. */
   readonly #unreported = new Set<NativeConnection>();
   /** Sessions without a connection, oldest first. */
   readonly #pending = new Set<PendingSession>();
-  /** The process that may still be executing steps of an invocation, by invocation. */
+  /** Maps an invocation id to the process that may still be executing its steps. */
   readonly #homes = new Map<string, string>();
   readonly #search: InstanceSearch;
-  /** Cancels the timer after which sessions no longer wait for a certain process. Set while sessions wait. */
+  /** Cancels the timer that limits how long sessions wait for a specific process. Set while sessions are waiting. */
   #stopHomeWait: (() => void) | undefined;
-  /** Processes from before the engine's start have had time to answer. */
+  /** True once processes that were running before the engine started have had time to respond. */
   #isSurveyed = false;
   #sessionsMax = UNSPREAD_SESSIONS_MAX;
   #stopSpreading: () => void = () => {};
   #stopLooking: () => void = () => {};
-  /** A session was opened since the last search began. */
+  /** True if a session has been opened since the last search started. */
   #isUsed = false;
-  /** No search runs until the next session is opened. */
+  /** True if searching is suspended until the next session is opened. */
   #isResting = false;
   #isReachable = true;
   #isClosed = false;
@@ -130,7 +130,7 @@ export class NativeWire implements Wire {
     return deferred(pending, () => this.#pending.delete(pending));
   }
 
-  /** Returns undefined if there is no connection, or if other processes must be found first. */
+  /** Picks a connection for an attempt. Returns undefined if there is none, or if other processes must be found first. */
   #connectionFor({ invocationId, attempt }: StartMessage): NativeConnection | undefined {
     const home = this.#homes.size === 0 ? undefined : this.#homes.get(invocationId);
     if (home !== undefined) return this.#connections.get(home);
@@ -139,7 +139,7 @@ export class NativeWire implements Wire {
     return least === undefined || least.sessionCount < this.#sessionsMax ? least : undefined;
   }
 
-  /** Returns the connection with the fewest sessions. Of equal ones, the least recently chosen. */
+  /** Returns the connection with the fewest sessions. Ties go to the least recently chosen. */
   #leastUsed(): NativeConnection | undefined {
     let least: NativeConnection | undefined;
     let chosen = UNNAMED;
@@ -166,7 +166,10 @@ export class NativeWire implements Wire {
     return session;
   }
 
-  /** A process refuses an earlier leader only if the new one has connected to it. One that has started since knows of neither. */
+  /**
+   * Assigns pending sessions to connections after confirming leadership. A handler process rejects a former leader only
+   * after the new leader has connected to it, and a newly started process has seen neither.
+   */
   #place(): void {
     const { whenLeading } = this.#options;
     if (whenLeading === undefined || this.#pending.size === 0) this.#placePending();
@@ -186,14 +189,14 @@ export class NativeWire implements Wire {
     if (this.#pending.size > 0) this.#seek();
   }
 
-  /** Call when sessions wait: starts a search and the timer. */
+  /** Starts a search and the wait timer. Call this when sessions are waiting. */
   #seek(): void {
     if (this.#stopHomeWait !== undefined) return;
     this.#stopHomeWait = this.#options.clock.after(HOME_WAIT_MS, () => this.#endHomeWait());
     this.#search.begin(true);
   }
 
-  /** Processes that are not connected by now count as gone. */
+  /** Stops waiting for specific processes. Any process that is not connected by now is considered gone. */
   #endHomeWait(): void {
     if (this.#connections.size > 0) {
       this.#isSurveyed = true;
@@ -235,7 +238,7 @@ export class NativeWire implements Wire {
     this.#stopLooking = this.#options.clock.after(SEARCH_AGAIN_MS, () => this.#look());
   }
 
-  /** Searches for processes that started later, as long as there is work. */
+  /** Searches for newly started processes, as long as there is work. */
   #look(): void {
     this.#isResting = !this.#isUsed;
     this.#isUsed = false;
@@ -338,7 +341,7 @@ export class NativeWire implements Wire {
   }
 }
 
-/** A session that waits for a connection. `giveUp`: called if it ends before that. */
+/** Returns a session that buffers calls until it has a connection. Calls `giveUp` if the session is aborted before then. */
 function deferred(pending: PendingSession, giveUp: () => void): Session {
   const call = (action: (session: Session) => void): void => {
     if (pending.session !== undefined) action(pending.session);

@@ -1,7 +1,7 @@
 /**
- * Rules for the addresses of deployments. Registering a deployment makes the server open connections to any address, from its
- * place in the network. Without rules, a client of the admin API could reach a cloud's metadata service, or internal services
- * without authentication (SSRF). The rules apply to the address that is dialled, not to names.
+ * Rules for deployment addresses. Registering a deployment makes the server connect to an arbitrary address from inside its
+ * own network. Without rules, an admin API client could reach a cloud metadata service or unauthenticated internal services
+ * (SSRF). The rules apply to the IP address that is dialed, not to host names.
  */
 
 import { BlockList, isIP, isIPv4 } from "node:net";
@@ -14,21 +14,24 @@ export type NetworkRules = {
 };
 
 export type NetworkSettings = {
-  /** If not empty, an address must be in one of these. "loopback", "private", an address, or a CIDR block. */
+  /** If not empty, an address must match one of these. Each entry is "loopback", "private", an address or a CIDR block. */
   readonly allowed: readonly string[];
-  /** An address must not be in any of these. */
+  /** An address must not match any of these. */
   readonly denied: readonly string[];
 };
 
 type Family = "ipv4" | "ipv6";
 
-/** Never allowed, whatever the configuration: no handler can be there, and the services that are give away credentials. */
+/**
+ * Ranges that are denied regardless of the configuration. No handler can run there, and the services that do run there
+ * expose credentials.
+ */
 const NEVER: ReadonlyArray<readonly [what: string, blocks: readonly string[]]> = [
   ["an unspecified address", ["0.0.0.0/8", "::/128"]],
   ["a link-local address", ["169.254.0.0/16", "fe80::/10"]],
   ["a multicast address", ["224.0.0.0/4", "ff00::/8"]],
   ["a reserved or broadcast address", ["240.0.0.0/4"]],
-  // AWS (IPv6), Alibaba, Oracle and Azure. The others have link-local addresses.
+  // AWS (IPv6), Alibaba, Oracle and Azure. Other providers use link-local addresses.
   [
     "a cloud's metadata service",
     ["fd00:ec2::254/128", "100.100.100.200/32", "192.0.0.192/32", "168.63.129.16/32"],
@@ -42,7 +45,7 @@ const NAMED: Readonly<Record<string, readonly string[]>> = {
   private: ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"],
 };
 
-/** IPv6 ranges whose addresses contain the IPv4 address that is reached: translated (NAT64) and mapped ones. */
+/** IPv6 ranges whose addresses embed the IPv4 destination: translated (NAT64) and IPv4-mapped addresses. */
 const EMBEDDING = blockList(["64:ff9b::/96", "64:ff9b:1::/48", "::ffff:0:0/96", "::/96"]);
 const IPV6_GROUPS = 8;
 
@@ -52,7 +55,7 @@ export function networkRules(settings: NetworkSettings): NetworkRules {
   const denied = blockList(expand(settings.denied, "deployments.deniedNetworks"));
   const allowed = blockList(expand(settings.allowed, "deployments.allowedNetworks"));
   const refusalOf = (address: string): string | undefined => {
-    // A zone ("fe80::1%eth0") chooses the interface, not the address.
+    // A zone ("fe80::1%eth0") selects the interface and is not part of the address.
     const plain = address.split("%", 1)[0] ?? "";
     if (isIP(plain) === 0) return "which is no address";
     const embedded = embeddedIpv4(plain);
@@ -67,7 +70,10 @@ export function networkRules(settings: NetworkSettings): NetworkRules {
   return { refusalOf };
 }
 
-/** Returns a check for addresses in `networks`, which are written as in `NetworkSettings`. Throws `config-invalid`. */
+/**
+ * Returns a predicate that tests whether an address is in `networks`, which use the `NetworkSettings` syntax. Throws
+ * `config-invalid` for an invalid network.
+ */
 export function networkCheck(networks: readonly string[], key: string): (address: string) => boolean {
   const list = blockList(expand(networks, key));
   return (address) => {
@@ -77,7 +83,7 @@ export function networkCheck(networks: readonly string[], key: string): (address
   };
 }
 
-/** The IPv4 address in an IPv6 address, if there is one. `::` and `::1` contain none. */
+/** Returns the IPv4 address embedded in an IPv6 address, if any. `::` and `::1` contain none. */
 function embeddedIpv4(address: string): string | undefined {
   if (isIPv4(address) || !EMBEDDING.check(address, "ipv6")) return undefined;
   const groups = groupsOf(address);
@@ -87,7 +93,7 @@ function embeddedIpv4(address: string): string | undefined {
   return [high >> 8, high & 0xff, low >> 8, low & 0xff].join(".");
 }
 
-/** The eight 16-bit groups of a valid IPv6 address. */
+/** Returns the eight 16-bit groups of a valid IPv6 address. */
 function groupsOf(address: string): number[] {
   const read = (text: string): number[] =>
     text === ""

@@ -12,7 +12,10 @@ import {
 
 import type { FailureLogOptions } from "./failure-log.ts";
 
-/** Name of the one endpoint with all definitions. It must not change, so that invocations find their handlers after a restart. */
+/**
+ * The name of the single endpoint that holds all definitions. It must not change, or invocations would not find their
+ * handlers after a restart.
+ */
 const EMBEDDED = "embedded";
 
 export function endpointsOf(
@@ -30,7 +33,10 @@ export function endpointsOf(
   return new Map([[EMBEDDED, first[endpointOf](services, host)]]);
 }
 
-/** Logs failures that the engine causes where the SDK logs those of the handlers. `log`: the user's sink. Default: the console. */
+/**
+ * Returns options that log engine-caused failures to the same place where the SDK logs handler failures. `log` is the user's
+ * sink and defaults to the console.
+ */
 export function embeddedFailures(log: LogSink | undefined): FailureLogOptions {
   return {
     log: log ?? ((entry) => console[entry.level](shownLine(logLine(entry)))),

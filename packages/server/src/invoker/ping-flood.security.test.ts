@@ -8,7 +8,7 @@ import { fakeConnection } from "./testing/fake-connection.ts";
 const PINGS = 300;
 const PING_BYTES = 4_000;
 
-it("a handler's process that pings without reading is owed one pong, for its newest ping", async () => {
+it("a handler process that sends pings without reading gets a single pong, for its latest ping", async () => {
   const written: Uint8Array[] = [];
   let isReading = false;
   const { socket, connection } = fakeConnection((bytes) => {

@@ -1,4 +1,4 @@
-/** A proxy in the environment would dial for the server, past every check of addresses. */
+/** A proxy configured in the environment would connect on the server's behalf and bypass all address checks. */
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -14,7 +14,7 @@ import { scriptedManifest } from "./testing/scripted-endpoint.ts";
 
 const PROGRAM = fileURLToPath(new URL("testing/proxy-environment.ts", import.meta.url));
 
-/** A server that notes the targets of its requests and answers all of them with a manifest. */
+/** Starts a server that records the URL of each request and always responds with a manifest. */
 async function noting() {
   const seen: string[] = [];
   const server = createServer((request, response) => {
@@ -25,7 +25,7 @@ async function noting() {
   return { ...(await listen(server)), seen };
 }
 
-test("discovery goes to the deployment itself although a proxy is in the environment", async () => {
+test("discovery connects directly to the deployment even if a proxy is configured in the environment", async () => {
   await using endpoint = await noting();
   await using proxy = await noting();
   const env = {

@@ -1,4 +1,4 @@
-/** One attempt as one HTTP request. Entries appended to the journal meanwhile are sent with the next attempt. */
+/** Runs one attempt as one HTTP request. Entries appended to the journal during the request are sent with the next attempt. */
 
 import type { IncomingHttpHeaders } from "node:http";
 
@@ -19,15 +19,18 @@ import type { Exchange, ExchangeListener, ExchangeRequest, Transport } from "./r
 import { refusalOf } from "./restate/refused-attempt.ts";
 import type { LossCode, NextTry, Session, SessionListener } from "./wire.ts";
 
-/** Most bytes of messages that wait to be recorded. Beyond this, the response is not read further. */
+/** The maximum size of the messages that are waiting to be recorded. Above this, reading the response is paused. */
 const UNCONSUMED_BYTES_MAX: number = 1024 * 1024;
-/** Bytes that each message counts as besides its body, which may be empty. */
+/** The overhead counted for each message in addition to its body, which may be empty. */
 const MESSAGE_BYTES = 512;
-/** Time limit for the end of a response after its last message, ms. */
+/** How long to wait for a response to end after its last message. */
 const END_TIMEOUT_MS = 5_000;
-/** Silence after which the process counts as dead, ms, once a ping has arrived. The endpoint sends one every 5 seconds. */
+/**
+ * The time without data after which the process is considered dead. Applies once a ping has arrived. The endpoint sends a
+ * ping every 5 seconds.
+ */
 const SILENCE_MS_MAX = 60_000;
-/** The same for a response without pings, ms. A proxy may hold it back until it is complete. */
+/** The corresponding timeout for a response without pings, which a proxy may be buffering until it is complete. */
 const WITHHELD_MS_MAX = 11 * 60_000;
 
 export type RequestSessionOptions = {
@@ -48,7 +51,7 @@ export class RequestSession implements Session, ExchangeListener {
   #hasHead = false;
   #unconsumed = 0;
   #isPaused = false;
-  /** The session has ended, and the listener is not called any more. The response may still be open. */
+  /** True once the session has ended and the listener is no longer called. The response may still be open. */
   #isOver = false;
   #stopWaiting: () => void;
   #heardAt: number;
@@ -76,13 +79,13 @@ export class RequestSession implements Session, ExchangeListener {
     this.#stopWaiting = clock.after(limitMs - silentMs, () => this.#checkSilence());
   }
 
-  // -- from the engine, which can only close the request --
+  // -- Calls from the engine, which can only close the request --
 
   deliver(): void {}
 
   /**
-   * A cancel closes the request, so that it need not wait for a long step. This aborts the step's signal, and the next attempt
-   * has the cancel in its journal.
+   * Closes the request so that a cancel does not have to wait for a long step. This aborts the step's signal, and the next
+   * attempt finds the cancel in its journal.
    */
   interrupt(): void {
     if (this.#isOver) return;
@@ -119,7 +122,7 @@ export class RequestSession implements Session, ExchangeListener {
     this.#exchange.resume();
   }
 
-  // -- from the endpoint --
+  // -- Events from the endpoint --
 
   onWritable(): void {
     const body = this.#body;
@@ -135,7 +138,7 @@ export class RequestSession implements Session, ExchangeListener {
     if (refusal === undefined) return;
     const { code, reason, next } = refusal;
     if (status === 413) {
-      // The next request would be as large.
+      // A retry would be just as large.
       const size = `The request of ${this.#options.body.length} bytes, which holds the journal, is larger than the endpoint takes`;
       this.#lose(
         code,
@@ -172,7 +175,7 @@ export class RequestSession implements Session, ExchangeListener {
       this.#lose("message-too-large", `A message of ${skippedBytes} bytes is larger than the limit ${limit}`);
       return;
     }
-    // A copy: otherwise the journal entry would keep the whole chunk in memory.
+    // Copy the body. Otherwise the journal entry would keep the whole chunk in memory.
     const body = view.slice();
     const message = decodeMessage(type, body) as SdkMessage;
     const bytes = MESSAGE_BYTES + body.length;
@@ -210,7 +213,7 @@ export class RequestSession implements Session, ExchangeListener {
     this.#listener.onLost("connection-lost", `${what}: ${reason}`, isReached);
   }
 
-  /** Names the duration of the request, because many platforms end requests after a fixed time. */
+  /** Formats the request's duration for error messages, because many platforms terminate requests after a fixed time. */
   #after(): string {
     const seconds = Math.round((this.#options.clock.elapsed() - this.#begunAt) / 1_000);
     return seconds === 0 ? "" : ` after ${seconds} s`;

@@ -37,12 +37,12 @@ export type SignedHeaders = Readonly<Record<string, string>>;
 /** A signed upgrade request. Its response completes the key exchange. */
 export type SignedUpgrade = {
   readonly headers: SignedHeaders;
-  /** Creates the sealer for what is sent after the response. Throws if the endpoint's key share is invalid. */
+  /** Creates the sealer for the data sent after the response. Throws if the endpoint's key share is invalid. */
   readonly sealer: (endpointShare: string) => ChannelSealer;
 };
 
 export class RequestSigner {
-  /** Public key with which endpoints verify this engine. */
+  /** The public key that endpoints use to verify this engine. */
   readonly publicKey: string;
   readonly #privateKey: KeyObject;
   readonly #now: () => number;
@@ -53,7 +53,7 @@ export class RequestSigner {
     this.publicKey = formatPublicKey(rawPublicKey(createPublicKey(privateKey)));
   }
 
-  /** Signs a request that does not open a channel. Discovery has neither a deployment nor a body. */
+  /** Signs a request that does not open a channel. Discovery requests have neither a deployment nor a body. */
   sign(request: SignedRequest, deployment = "", body?: Uint8Array): SignedHeaders {
     return this.#sign(request, { deployment, channel: "", bodyHash: hashOf(body) }).headers;
   }
@@ -90,13 +90,13 @@ function hashOf(body: Uint8Array | undefined): string {
   return body === undefined ? EMPTY_BODY_HASH : encodeBase64Url(createHash("sha256").update(body).digest());
 }
 
-/** The Host header of a request to `base`. The operator may have set another one. */
+/** Returns the Host header for a request to `base`. The operator may override it in `headers`. */
 export function authorityOf(base: URL, headers: Readonly<Record<string, string>>): string {
   const own = Object.entries(headers).find(([name]) => name.toLowerCase() === "host");
   return own === undefined ? base.host : trimmed(own[1]);
 }
 
-/** Derives the key of a channel from the signed request and both key shares. */
+/** Derives the channel key from the signed request and both key shares. */
 function channelKey(own: KeyObject, endpointShare: string, text: string): Uint8Array {
   const share = decodeBase64Url(endpointShare);
   if (share?.length !== SHARE_BYTES) throw new Error("the endpoint's share for the channel is malformed");

@@ -13,7 +13,7 @@ import { overRequests, quickRetries, SessionWorld, type Reach } from "./testing/
 sessionContract("by requests over HTTP/1.1", overRequests("1.1"), { endsAtWaits: true });
 sessionContract("by requests over HTTP/2", overRequests("2"), { endsAtWaits: true });
 
-/** An app with something between it and the engine, which sees each attempt first. True: it has answered. */
+/** Starts an app behind an interceptor. `between` sees each attempt first and returns true if it has sent the response. */
 async function behind(
   services: readonly Servable[],
   between: (response: ServerResponse, attempt: number) => boolean,
@@ -28,7 +28,7 @@ async function behind(
   );
 }
 
-test("what a handler did before its response was cut off is not done again", async () => {
+test("work that a handler completed before its response was cut off is not repeated", async () => {
   const ran: string[] = [];
   let cut = (): void => {};
   const flow = service("flow", {
@@ -74,7 +74,7 @@ test("a cancel does not close the request of an undo", async () => {
   assert.equal(gate.arrivals, 1);
 });
 
-test("a journal that the endpoint refuses for its size pauses the invocation, and says what to change", async () => {
+test("a journal that the endpoint rejects as too large pauses the invocation, and the reason names the setting", async () => {
   const flow = service("flow", { go: (ctx) => ctx.run("step", () => 1) });
   const reach = await behind([flow], (response, attempt) => {
     if (attempt === 2) response.writeHead(413).end();
@@ -86,7 +86,7 @@ test("a journal that the endpoint refuses for its size pauses the invocation, an
   assert.match(world.reason(invocationId), /^endpoint-refused: The request of \d+ bytes.*bodyBytesMax/);
 });
 
-test("an attempt that something repeated is made again, and does not count as a failure", async () => {
+test("an attempt that the endpoint rejects as a duplicate is retried and does not count as a failure", async () => {
   const flow = service("flow", { go: (ctx) => ctx.run("step", () => 1) });
   const reach = await behind([flow], (response, attempt) => {
     if (attempt === 1) response.writeHead(409).end();
@@ -96,7 +96,7 @@ test("an attempt that something repeated is made again, and does not count as a 
   assert.equal(await world.client.call(flow.go), 1);
 });
 
-test("the deployment is known by its wire, and by the version of HTTP that it was found to speak", async () => {
+test("the deployment records its transport and the HTTP version that discovery detected", async () => {
   const flow = service("flow", { go: async () => 1 });
   for (const [http, found] of [
     ["1.1", undefined],

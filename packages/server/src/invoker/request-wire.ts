@@ -1,6 +1,6 @@
 /**
- * The wire to handlers in a user's app (`fetchHandler`). Each attempt is one HTTP request, which ends when the handler waits.
- * Protocol's manifest.ts describes the format (`FRAMES_MEDIA_TYPE`).
+ * The transport for handlers that run inside a user's app (`fetchHandler`). Each attempt is one HTTP request, which ends
+ * when the handler waits. See `FRAMES_MEDIA_TYPE` in the protocol package's manifest.ts for the format.
  */
 
 import type { JournalEntry } from "@holdfast/engine";
@@ -33,13 +33,13 @@ export type RequestWireOptions = {
   readonly http: "1.1" | "2";
   readonly addresses: EndpointAddresses;
   readonly messageBytesMax: number;
-  /** Default: requests are not signed. */
+  /** If omitted, requests are not signed. */
   readonly identity?: DialIdentity | undefined;
-  /** Default: no other server can take over. */
+  /** If omitted, the transport assumes that no other server can take over. */
   readonly whenLeading?: WhenLeading | undefined;
 };
 
-/** A request has one session. */
+/** Each request carries a single session. */
 const SESSION = 1;
 
 export class RequestWire implements Wire {
@@ -58,7 +58,7 @@ export class RequestWire implements Wire {
     return this.#transport.isReachable;
   }
 
-  /** Requests are sent at once. */
+  /** Does nothing, because requests are sent immediately. */
   send(): void {}
 
   open(
@@ -72,7 +72,7 @@ export class RequestWire implements Wire {
     try {
       body = this.#bodyOf(start, journal);
     } catch (error) {
-      // An entry is larger than today's limits allow.
+      // A journal entry exceeds the current size limits.
       return unsendableSession(listener, lossCodeOf(error), messageOf(error));
     }
     const request = this.#request(start, body, trace());

@@ -1,4 +1,4 @@
-/** What an attempt of a handler of Restate's says beside its messages: which cluster asks, and which trace it belongs to. */
+/** Tests the headers of an attempt sent to a Restate SDK handler: the cluster name and the trace context. */
 
 import assert from "node:assert/strict";
 import { describe, test, type TestContext } from "node:test";
@@ -56,7 +56,7 @@ const callOther = (headers: readonly Header[] = []): Message => ({
 const sendOther: Message = { ...call, type: MessageType.OneWayCall, headers: [], invokeAt: 0 };
 const sendToThing: Message = { ...sendOther, service: "thing", handler: "go", key: "k" };
 
-test("every request over HTTP/2 names the cluster, and its host in :authority and nowhere else", async (t) => {
+test("every HTTP/2 request includes the cluster name and sends the host only in :authority", async (t) => {
   const [endpoint, world] = await openWorld(t);
   const { host } = new URL(endpoint.url);
   endpoint.onAttempt = (attempt) => {
@@ -84,7 +84,7 @@ test("every request over HTTP/2 names the cluster, and its host in :authority an
 });
 
 describe("the trace context of a request", () => {
-  test("goes with every attempt of its invocation, as it came", async (t) => {
+  test("is passed unchanged to every attempt of its invocation", async (t) => {
     const [endpoint, world] = await openWorld(t);
     await world.client.send(script.go, undefined, { headers: { traceparent, tracestate } });
     const first = await attemptOf(endpoint, "go");
@@ -105,7 +105,7 @@ describe("the trace context of a request", () => {
     }
   });
 
-  test("goes with what its handler calls and sends, whose request headers stay what they are", async (t) => {
+  test("propagates to the handler's calls and sends without changing their request headers", async (t) => {
     const [endpoint, world] = await openWorld(t);
     await world.client.send(script.go, undefined, { headers: { traceparent, tracestate } });
     (await attemptOf(endpoint, "go")).send(callOther());
@@ -119,7 +119,7 @@ describe("the trace context of a request", () => {
     assert.equal(below.headers[":path"], "/invoke/thing/go");
   });
 
-  test("is found again after a crash, also by a callee that waits for nobody", async (t) => {
+  test("is recovered after a crash, including for the callee of a one-way call", async (t) => {
     const [endpoint, world] = await openWorld(t);
     await world.client.send(script.go, undefined, { headers: { traceparent } });
     const caller = await attemptOf(endpoint, "go");
@@ -131,14 +131,14 @@ describe("the trace context of a request", () => {
     assert.deepEqual(traceOf(await attemptOf(endpoint, "other", 2)), [traceparent, undefined]);
   });
 
-  test("gives way to one that the call itself names, however its name is written", async (t) => {
+  test("is overridden by a trace header on the call itself, regardless of the header name's case", async (t) => {
     const [endpoint, world] = await openWorld(t);
     await world.client.send(script.go, undefined, { headers: { traceparent, tracestate } });
     (await attemptOf(endpoint, "go")).send(callOther([["TraceParent", another]]));
     assert.deepEqual(traceOf(await attemptOf(endpoint, "other")), [another, undefined]);
   });
 
-  test("is nothing without one, and does not come from other callers", async (t) => {
+  test("is absent if the request has none, and does not leak from other callers", async (t) => {
     const [endpoint, world] = await openWorld(t);
     await world.client.send(script.go, undefined, { headers: { traceparent } });
     await attemptOf(endpoint, "go");
@@ -150,7 +150,7 @@ describe("the trace context of a request", () => {
   });
 });
 
-describe("where the server tells of spans itself", () => {
+describe("when the server emits its own spans", () => {
   async function openTraced(t: TestContext): Promise<[ScriptedRestate, SessionWorld, Span[]]> {
     const spans: Span[] = [];
     return [...(await openWorld(t, { spans: { add: (span) => spans.push(span) } })), spans];
@@ -160,7 +160,7 @@ describe("where the server tells of spans itself", () => {
     return spans.find((span) => span.name === name) as Span;
   };
 
-  test("an attempt is told its own span, in the trace of the request", async (t) => {
+  test("an attempt receives its own span id within the request's trace", async (t) => {
     const [endpoint, world, spans] = await openTraced(t);
     await world.client.send(script.go, undefined, { headers: { traceparent, tracestate } });
     const attempt = await attemptOf(endpoint, "go");
@@ -170,7 +170,7 @@ describe("where the server tells of spans itself", () => {
     assert.equal(traceId, traceparent.split("-")[1]);
   });
 
-  test("whom it calls is in the same trace, also without one of the request", async (t) => {
+  test("a callee joins the caller's trace, even if the request had no trace context", async (t) => {
     const [endpoint, world, spans] = await openTraced(t);
     await world.client.send(script.go);
     const caller = await attemptOf(endpoint, "go");
@@ -181,7 +181,7 @@ describe("where the server tells of spans itself", () => {
     assert.equal(String(callee.headers["traceparent"]).split("-")[1], traceId);
   });
 
-  test("an attempt is told that nobody looks, where the request says so", async (t) => {
+  test("an attempt is marked as not sampled if the request is not sampled", async (t) => {
     const [endpoint, world, spans] = await openTraced(t);
     await world.client.send(script.go, undefined, { headers: { traceparent: another } });
     const attempt = await attemptOf(endpoint, "go");
@@ -192,7 +192,7 @@ describe("where the server tells of spans itself", () => {
   });
 });
 
-test("a trace context that is not valid is passed over", async (t) => {
+test("an invalid trace context is ignored", async (t) => {
   const [endpoint, world] = await openWorld(t);
   const [, trace = "", span = ""] = traceparent.split("-");
   const invalid = [

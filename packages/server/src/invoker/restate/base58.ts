@@ -1,8 +1,8 @@
-/** Base 58 as in Bitcoin: big-endian, without characters that look alike. */
+/** Base58 encoding as used by Bitcoin: big-endian, without look-alike characters. */
 
 const ALPHABET = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz";
 
-/** For short inputs such as keys: takes quadratic time. */
+/** Takes quadratic time, so use it only for short inputs such as keys. */
 export function encodeBase58(bytes: Uint8Array): string {
   /** Little-endian. */
   const digits: number[] = [];

@@ -1,5 +1,5 @@
-/** Name of the cluster, which endpoints and clients of the admin API see. One process is the whole cluster. */
+/** The cluster name that endpoints and admin API clients see. The cluster consists of a single process. */
 export const CLUSTER_NAME = "holdfast";
 
-/** Headers of every request to an endpoint with Restate's SDK. The headers of a registration cannot override them. */
+/** Headers sent with every request to a Restate SDK endpoint. A registration's headers cannot override them. */
 export const CLUSTER_HEADERS: Readonly<Record<string, string>> = { "x-restate-cluster-name": CLUSTER_NAME };

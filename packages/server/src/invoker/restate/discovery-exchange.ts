@@ -1,4 +1,4 @@
-/** Sends `GET /discover` with the transports for attempts: over HTTP/2, and to functions. */
+/** Sends `GET /discover` over the HTTP/2 and Lambda transports that attempts also use. */
 
 import { systemClock } from "../../base/clock.ts";
 import { unreachable } from "../discovery-errors.ts";
@@ -16,7 +16,7 @@ import { Http2Transport } from "./http2-transport.ts";
 import { LambdaTransport } from "./lambda-transport.ts";
 import { askWhole, NoAnswer } from "./whole-answer.ts";
 
-/** Rejects with a HoldfastError if there is no response. Closes its connection. */
+/** Rejects with a `HoldfastError` if the endpoint does not respond. Closes the connection afterwards. */
 export function askOverHttp2(asked: DiscoveryRequest): Promise<DiscoveryAnswer> {
   const { base, addresses, headers } = asked;
   const transport = new Http2Transport({ clock: systemClock, base, addresses });
@@ -28,7 +28,7 @@ export function askOverHttp2(asked: DiscoveryRequest): Promise<DiscoveryAnswer> 
   return askOver(transport, request, asked.url, "2");
 }
 
-/** Like `askOverHttp2`, for a function behind the URL. */
+/** Like `askOverHttp2`, but for a Lambda function at the URL. */
 export function askLambda({ url, base, addresses, headers }: DiscoveryRequest): Promise<DiscoveryAnswer> {
   const transport = new LambdaTransport({
     clock: systemClock,
@@ -40,7 +40,7 @@ export function askLambda({ url, base, addresses, headers }: DiscoveryRequest): 
   return askOver(transport, { method: "GET", path: "/discover", headers }, url, "1.1");
 }
 
-/** Sends the request, and closes the transport afterwards. */
+/** Sends the request and then closes the transport. */
 async function askOver(
   transport: Transport,
   request: ExchangeRequest,

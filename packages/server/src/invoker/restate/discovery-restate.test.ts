@@ -1,4 +1,4 @@
-/** Endpoints of the Restate protocol as they are found: over which HTTP, after which other answer, and when not at all. */
+/** Tests discovery of Restate protocol endpoints: HTTP version selection, fallbacks and failures. */
 
 import assert from "node:assert/strict";
 import { createServer, type IncomingHttpHeaders, type ServerResponse } from "node:http";
@@ -26,8 +26,8 @@ function answerManifest(response: ServerResponse, changes: object = {}): void {
   response.end(JSON.stringify({ ...scriptedRestateManifest, ...changes }));
 }
 
-describe("discovery of an endpoint of Restate's", { concurrency: true }, () => {
-  it("that speaks both, and hangs up once when it is asked over HTTP/2", async () => {
+describe("discovery of a Restate endpoint", { concurrency: true }, () => {
+  it("selects HTTP/2 if both versions are supported, even if the first HTTP/2 connection is dropped", async () => {
     await using over1 = await overHttp1(answerManifest);
     await using over2 = await ScriptedRestate.listen();
     let hangsUp = true;
@@ -50,7 +50,7 @@ describe("discovery of an endpoint of Restate's", { concurrency: true }, () => {
     assert.deepEqual([restate?.http, restate?.mode], ["2", "bidirectional"]);
   });
 
-  it("that speaks HTTP/2 alone, and leaves no connection behind", async () => {
+  it("succeeds if only HTTP/2 is supported, and leaves no connection open", async () => {
     await using endpoint = await ScriptedRestate.listen();
     const { sdk, wires, restate } = await find(endpoint.url);
     await until(() => endpoint.sessions.size === 0);
@@ -63,7 +63,7 @@ describe("discovery of an endpoint of Restate's", { concurrency: true }, () => {
     });
   });
 
-  it("sends what we say ourselves once, however a deployment's header of that name is written", async () => {
+  it("overrides deployment headers that clash with the engine's own, regardless of case", async () => {
     const theirs = { "X-Restate-Cluster-Name": "evil", Accept: "text/evil", "X-Own": "kept" };
     await using endpoint = await ScriptedRestate.listen();
     await discover(endpoint.url, theirs, anyAddress());
@@ -81,7 +81,7 @@ describe("discovery of an endpoint of Restate's", { concurrency: true }, () => {
     }
   });
 
-  it("that speaks HTTP/1.1 alone, and compares the media types one by one, without weights", async () => {
+  it("succeeds if the endpoint supports only HTTP/1.1 and compares media types literally", async () => {
     await using server = await overHttp1((response) => {
       const types = String(response.req.headers.accept)
         .split(",")
@@ -93,7 +93,7 @@ describe("discovery of an endpoint of Restate's", { concurrency: true }, () => {
     assert.deepEqual([restate?.mode, restate?.http], ["bidirectional", "1.1"]);
   });
 
-  it("does not speak HTTP/2 where that was asked for", async () => {
+  it("does not use HTTP/2 if http11Only is set", async () => {
     let asked = 0;
     let spoke = "";
     await using server = await overTcp((socket) => {
@@ -108,7 +108,7 @@ describe("discovery of an endpoint of Restate's", { concurrency: true }, () => {
     assert.equal(asked, 4, "a connection that breaks is tried again, in the same way");
   });
 
-  it("of somebody who speaks neither says both", async () => {
+  it("reports both errors if the server speaks neither HTTP version", async () => {
     await using server = await overTcp((socket) => socket.end("* OK IMAP4 ready\r\n"));
     await assert.rejects(find(server.url), (error: Error) => {
       assert.match(error.message, /over HTTP\/1.1: HPE_\w+; over HTTP\/2: /);
@@ -117,12 +117,12 @@ describe("discovery of an endpoint of Restate's", { concurrency: true }, () => {
     });
   });
 
-  it("that refuses HTTP/1.1 by a status, and speaks nothing else, tells the status", async () => {
+  it("reports the status if the server rejects HTTP/1.1 with a status and supports nothing else", async () => {
     await using server = await overHttp1((response) => response.writeHead(505).end());
     await assert.rejects(find(server.url), /answered 505/);
   });
 
-  it("refuses a manifest of ours that claims to be one of theirs", async () => {
+  it("rejects a Holdfast manifest that claims to be a Restate manifest", async () => {
     await using server = await overHttp1((response) => {
       response.writeHead(200, { "content-type": "application/vnd.holdfast.manifest.v1+json" });
       const services = [{ name: "a", kind: "service", handlers: [{ name: "b", kind: "plain" }] }];

@@ -1,4 +1,4 @@
-/** The part of HTTP that a session needs, independent of its version: one request and its response as streams of bytes. */
+/** The version-independent subset of HTTP that a session needs: one request and its response, both as byte streams. */
 
 import type { IncomingHttpHeaders } from "node:http";
 
@@ -12,12 +12,12 @@ export type ExchangeRequest = {
 export interface Exchange {
   /** Call only after `onWritable`. If it returns false, wait for the next `onWritable`. */
   write(bytes: Uint8Array): boolean;
-  /** Ends the request's body. */
+  /** Ends the request body. */
   end(): void;
-  /** Stops reading until `resume`. Bytes under way may still arrive. */
+  /** Stops reading until `resume` is called. Bytes in flight may still arrive. */
   pause(): void;
   resume(): void;
-  /** Ends request and response. The listener is not called any more. */
+  /** Aborts the request and the response. The listener is not called again. */
   cancel(): void;
 }
 
@@ -25,16 +25,19 @@ export interface ExchangeListener {
   onWritable(): void;
   onHead(status: number, headers: IncomingHttpHeaders): void;
   onData(chunk: Uint8Array): void;
-  /** The response is complete. This is the last call. */
+  /** Called when the response is complete. No further calls follow. */
   onEnd(): void;
-  /** The exchange failed. `isReached`: the endpoint may have acted on the request. This is the last call. */
+  /**
+   * Called when the exchange fails. `isReached` is true if the endpoint may have acted on the request. No further calls
+   * follow.
+   */
   onBroken(reason: string, isReached: boolean): void;
 }
 
 /** Opens exchanges with one endpoint. */
 export interface Transport {
   open(request: ExchangeRequest, listener: ExchangeListener): Exchange;
-  /** False while the endpoint does not answer. */
+  /** False while the endpoint is not responding. */
   readonly isReachable: boolean;
   /** Ends all open exchanges. */
   close(): void;

@@ -1,4 +1,7 @@
-/** An endpoint of the Restate protocol that lies, rambles, breaks off or is none. Only its own invocation may suffer. */
+/**
+ * Tests a Restate protocol endpoint that sends invalid or excessive messages, disconnects, or does not speak the protocol at
+ * all. Only the offending invocation may be affected.
+ */
 
 import assert from "node:assert/strict";
 import { constants } from "node:http2";
@@ -26,7 +29,10 @@ function freshForEachTest(more: Partial<FoldSettings> = {}): void {
   afterEach(() => world.close());
 }
 
-/** Runs `misbehave` in every attempt of `go`, with one of `other` beside it. Returns the invocation of `go`, at rest. */
+/**
+ * Runs `misbehave` in every attempt of `go` while an attempt of `other` is also running. Returns the invocation id of `go`
+ * once it has settled.
+ */
 async function besideAnother(misbehave: (attempt: ScriptedAttempt) => void): Promise<string> {
   let beside: ScriptedAttempt | undefined;
   endpoint.onAttempt = (attempt) => {
@@ -53,7 +59,7 @@ const NOTHING = new Uint8Array(0);
 const run = (completionId: number): Message => ({ type: MessageType.Run, completionId });
 const END = frameOf(MessageType.End, NOTHING);
 
-/** Answers as a session begins, and goes on with these bytes. */
+/** Returns a script that responds with a valid session head followed by the given bytes. */
 const says =
   (...parts: readonly Uint8Array[]) =>
   (attempt: ScriptedAttempt): void => {
@@ -74,7 +80,7 @@ const header = (type: number, flags: number, length: number): Uint8Array => {
   return bytes;
 };
 
-describe("what is no session uses up the attempts of the retry policy, and then pauses with a reason:", () => {
+describe("an invalid response exhausts the retry policy and then pauses the invocation with a reason:", () => {
   freshForEachTest();
 
   const refused = (text: string) => new RegExp(`^endpoint-refused: .*${text}`);
@@ -88,7 +94,7 @@ describe("what is no session uses up the attempts of the retry policy, and then 
     { type: MessageType.RunCompletion, completionId: 1, result },
     { type: MessageType.Signal, index: 17, result },
     { type: MessageType.RunAck, completionId: 1 },
-    // Only our own SDK sends these.
+    // Only Holdfast's SDK sends these.
     { type: MessageType.RunAttemptFailed, completionId: 1, failure, failures: 1, nextDelayMs: 1 },
     { type: MessageType.Reschedule, target: "inv_1", invokeAt: 1, completionId: 1 },
   ];
@@ -150,10 +156,10 @@ describe("what is no session uses up the attempts of the retry policy, and then 
   }
 });
 
-describe("what no other attempt would mend pauses at once:", () => {
+describe("an error that a retry cannot fix pauses the invocation immediately:", () => {
   freshForEachTest();
 
-  it("a message that is larger than the limit, before it has come", async () => {
+  it("a message that exceeds the size limit, before its body arrives", async () => {
     const id = await besideAnother(says(header(MessageType.Output, 0, 100_001)));
     assert.equal(world.row(id).attempt, 1);
     assert.equal(
@@ -162,7 +168,7 @@ describe("what no other attempt would mend pauses at once:", () => {
     );
   });
 
-  it("a completion id that is in use", async () => {
+  it("a completion id that is already in use", async () => {
     const step = frameOf(MessageType.Run, encodeMessage(run(1)));
     const id = await besideAnother(says(step, step));
     assert.match(world.reason(id), /^protocol-violation: Completion id 1 is not free/);
@@ -172,7 +178,7 @@ describe("what no other attempt would mend pauses at once:", () => {
 describe("an attempt of a Restate SDK", () => {
   freshForEachTest();
 
-  it("that is cut off after any byte is tried again, and counts what it had said", async () => {
+  it("is retried if it is cut off after any byte, and keeps the messages that it already sent", async () => {
     const step = frameOf(MessageType.Run, encodeMessage({ ...run(1), name: "step" } as Message));
     const result = frameOf(
       MessageType.ProposeRunCompletion,
@@ -214,7 +220,7 @@ describe("an attempt of a Restate SDK", () => {
     "that the endpoint asks to try again later": answers(503, { "retry-after": "0" }),
   };
   for (const [what, refuse] of Object.entries(uncounted)) {
-    it(`${what} does not use up the policy's attempts`, async () => {
+    it(`${what} does not count toward the retry policy's attempts`, async () => {
       endpoint.onAttempt = (attempt) => {
         if (endpoint.attempts.length <= ATTEMPTS_MAX) return refuse(attempt);
         attempt.answer();
@@ -224,7 +230,7 @@ describe("an attempt of a Restate SDK", () => {
     });
   }
 
-  it("ends in its last message, whatever the endpoint says behind it", async () => {
+  it("ends with its last message, regardless of what the endpoint sends afterwards", async () => {
     endpoint.onAttempt = (attempt) => {
       attempt.answer();
       attempt.finish("over");
@@ -235,7 +241,7 @@ describe("an attempt of a Restate SDK", () => {
     assert.equal(endpoint.attempts[0]?.hasEnded, true);
   });
 
-  it("hears the end of the request at once when it has ended", async () => {
+  it("has its request stream closed as soon as it ends", async () => {
     endpoint.onAttempt = (attempt) => {
       attempt.answer();
       attempt.send({
@@ -263,7 +269,7 @@ describe("an attempt of a Restate SDK", () => {
     await until(() => endpoint.attempts[0]?.closedWith === constants.NGHTTP2_CANCEL, "the reset");
   });
 
-  it("gets its steps confirmed by their completions, in their place among the notifications", async () => {
+  it("has its steps acknowledged by completions, in order with the other notifications", async () => {
     endpoint.onAttempt = (attempt) => {
       attempt.answer();
       attempt.send(run(1), { type: MessageType.Sleep, completionId: 2, wakeUpAt: 1 });
@@ -283,7 +289,7 @@ describe("an attempt of a Restate SDK", () => {
   });
 });
 
-/** Runs an invocation whose attempts fail and ask for `behavior`, until it is at rest. */
+/** Runs an invocation whose attempts fail with the error behavior `behavior`, and waits until it settles. */
 async function failAskingFor(behavior: ErrorBehavior): Promise<Readonly<Invocation>> {
   endpoint.onAttempt = (attempt) => {
     attempt.answer();
@@ -294,25 +300,25 @@ async function failAskingFor(behavior: ErrorBehavior): Promise<Readonly<Invocati
   return world.row(invocationId);
 }
 
-describe("an attempt of a Restate SDK that fails decides what becomes of its invocation:", () => {
+describe("a failed attempt of a Restate SDK determines the outcome of its invocation:", () => {
   freshForEachTest();
 
-  it("it is paused at once", async () => {
+  it("the invocation is paused immediately", async () => {
     const { status, attempt } = await failAskingFor(ErrorBehavior.Pause);
     assert.deepEqual([status, attempt], ["paused", 1]);
   });
 
-  it("it fails at once", async () => {
+  it("the invocation fails immediately", async () => {
     const { status, attempt, result } = await failAskingFor(ErrorBehavior.Fail);
     assert.deepEqual([status, attempt], ["completed", 1]);
     assert.deepEqual(result, { kind: "failure", failure: { code: 500, message: "no" } });
   });
 });
 
-describe("an attempt of a Restate SDK that fails, before version 7,", () => {
+describe("before protocol version 7, a failed attempt of a Restate SDK", () => {
   freshForEachTest({ restateVersionMax: 6 });
 
-  it("does not decide what becomes of its invocation", async () => {
+  it("does not determine the outcome of its invocation", async () => {
     const { status, attempt } = await failAskingFor(ErrorBehavior.Fail);
     assert.deepEqual([status, attempt], ["paused", ATTEMPTS_MAX]);
   });
