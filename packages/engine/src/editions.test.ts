@@ -6,7 +6,7 @@ import type { ScheduleChange } from "./schedule-rows.ts";
 import { object, RESTATE, service, workflow } from "./testing/handlers.ts";
 import { World } from "./testing/world.ts";
 
-test("records of a server of the first edition have the same effect as there, until a newer server starts", () => {
+test("first-edition records are applied by first-edition rules until a newer server starts", () => {
   const w = new World({ settings: { edition: undefined } as unknown as Partial<FoldSettings> });
   w.register([service("theirs", ["go"]), workflow("deploy", ["approve"])], { restate: RESTATE });
   const later = { idempotencyKey: "later", delayMs: 1_000 };
@@ -30,7 +30,7 @@ test("records of a server of the first edition have the same effect as there, un
   assert.equal(statusOfNext(), "scheduled");
 });
 
-test("a schedule of the fifth edition keeps no replaced timing and no record of its runs", () => {
+test("a fifth-edition schedule stores neither its replaced timing nor a record of its runs", () => {
   const w = new World({ settings: { edition: 5 } });
   w.register([service("mail", ["send"])]);
   const change = (what: ScheduleChange): unknown =>
@@ -54,7 +54,7 @@ test("a schedule of the fifth edition keeps no replaced timing and no record of 
   assert.deepEqual(w.tables.schedules.get("job").covered, [{ from: 0, until: w.now + 1, isLegacy: true }]);
 });
 
-test("on a server of the second edition a cancel reaches the callees of a caller whose deployment was removed", () => {
+test("in the second edition, a cancel reaches the callees of a caller whose deployment was removed", () => {
   const w = new World({ settings: { edition: 2 } });
   w.register([service("theirs", ["go"])], { id: "gone", restate: RESTATE });
   w.register([service("mail", ["send"])]);
@@ -65,7 +65,7 @@ test("on a server of the second edition a cancel reaches the callees of a caller
   assert.match(w.journal(callee).at(-1), /^Signal index=1/);
 });
 
-test("promises that a server of the second edition kept for ever get their time when a newer one starts", () => {
+test("promises that the second edition kept forever get an expiry time when a newer server starts", () => {
   const w = new World({ settings: { edition: 2, workflowRetentionMs: 1_000 } });
   w.register([workflow("deploy", ["approve"]), workflow("ship", ["approve"]), object("cart", ["add"])]);
   const result = { kind: "void" } as const;
@@ -96,7 +96,7 @@ test("promises that a server of the second edition kept for ever get their time 
   assert.deepEqual(services().toSorted(), ["cart\u0000ada", "ship"]);
 });
 
-test("servers of the third edition restarted neither workflows nor behind what had no result", () => {
+test("the third edition rejects restarting a workflow, or restarting after a command without a result", () => {
   const w = new World({
     settings: { edition: 3 },
     services: [workflow("deploy", []), service("mail", ["send"])],
@@ -114,14 +114,14 @@ test("servers of the third edition restarted neither workflows nor behind what h
   assert.deepEqual(refusals, ["restart-unsupported", "restart-point-invalid"]);
 });
 
-test("a deployment that served new calls was removed without force by servers of the second edition", () => {
+test("the second edition removes a deployment that serves new calls without requiring force", () => {
   const w = new World({ settings: { edition: 2 } });
   w.register([service("mail", ["send"])], { id: "only" });
   w.must({ kind: "remove-deployment", id: "only", force: false });
   assert.equal(w.tables.service("mail"), undefined);
 });
 
-test("a key of the fourth edition knows the bytes of its input, also later, and one of the fifth the JSON", () => {
+test("a fourth-edition idempotency key always compares input bytes, and a fifth-edition key compares JSON", () => {
   const w = new World({ settings: { edition: 4 }, services: [service("mail", ["send"])] });
   const [input, respelt] = ['{"to": "ada", "copies": 2}', '{"copies":2,"to":"ada"}'];
   const isAccepted = (idempotencyKey, text) => w.tryInvoke("mail/send", { idempotencyKey, input: text }).ok;
@@ -140,7 +140,7 @@ test("a key of the fourth edition knows the bytes of its input, also later, and 
   assert.match(w.journal(next.id).at(-1), /CallCompletion .*"sent"/);
 });
 
-test("input that a Restate SDK cannot decode frees the workflow's key from the fifth edition on", () => {
+test("from the fifth edition, input that a Restate SDK cannot decode frees the workflow's key", () => {
   for (const [edition, status] of [
     [4, "completed"],
     [5, "running"],

@@ -1,18 +1,18 @@
 /**
- * The effects: everything that the fold asks the server to do. They are performed in order, after the batch that caused them is
- * durable, and only by the process that proposed it. A replay of the log drops them.
+ * Effects are the actions that the state machine asks the server to perform. They are performed in order, after the batch
+ * that caused them is durable, and only by the process that proposed it. Log replay discards them.
  *
- * Losing them in a crash is harmless, because each can be derived from the tables:
- * | effect        | performed by      | may be repeated                                | after a crash
- * |---------------|-------------------|------------------------------------------------|----------------------------------------
- * | start-attempt | invoker           | no: a second one is a new attempt (new number) | every running invocation gets a new attempt
- * | deliver       | invoker           | no: the session keeps order                    | the new attempt replays the journal
- * | ack-run       | invoker           | no                                             | the result is replayed as a completion
- * | abort-attempt | invoker           | yes                                            | the session ended with the process
- * | set-timer     | timer service     | yes: by key                                    | reloaded from the table `timers`
- * | clear-timer   | timer service     | yes                                            | the row is gone; firing it does nothing
- * | completed     | ingress           | yes: each waiting caller is answered once      | callers attach to the stored result
- * | deployments-changed | invoker     | yes                                            | read from the table at start
+ * Losing effects in a crash is harmless, because each one can be derived from the tables:
+ * | effect              | performed by  | safe to repeat               | after a crash
+ * |---------------------|---------------|------------------------------|--------------------------------------------
+ * | start-attempt       | invoker       | no: it starts a new attempt  | every running invocation gets a new attempt
+ * | deliver             | invoker       | no: the session is ordered   | the new attempt replays the journal
+ * | ack-run             | invoker       | no                           | the result is replayed as a completion
+ * | abort-attempt       | invoker       | yes                          | the session ended with the process
+ * | set-timer           | timer service | yes: timers are keyed        | reloaded from the `timers` table
+ * | clear-timer         | timer service | yes                          | the row is gone; firing it does nothing
+ * | completed           | ingress       | yes: one response per caller | callers attach to the stored result
+ * | deployments-changed | invoker       | yes                          | read from the table at startup
  */
 import type { Result, StartMessage } from "@holdfast/protocol";
 
@@ -24,7 +24,7 @@ export type StartAttemptEffect = {
   readonly attempt: number;
   /** Undefined if no deployment serves the handler. */
   readonly deployment: string | undefined;
-  /** Complete as of this record, with `knownEntries`. Entries of later records are delivered separately. */
+  /** The start message as of this record, including `knownEntries`. Entries from later records are delivered separately. */
   readonly start: StartMessage;
 };
 export type DeliverEffect = {
@@ -38,9 +38,9 @@ export type AckRunEffect = {
   readonly id: string;
   readonly attempt: number;
   readonly completionId: number;
-  /** The recorded completion. It confirms the result on wires without acknowledgements. */
+  /** The recorded completion. It confirms the result on transports that have no acknowledgements. */
   readonly entry: JournalEntry;
-  /** The journal is full: the attempt should begin no further step. */
+  /** Set if the journal is full. The attempt should not start any more steps. */
   readonly drains?: true;
 };
 export type AbortAttemptEffect = {
@@ -48,7 +48,7 @@ export type AbortAttemptEffect = {
   readonly id: string;
   readonly attempt: number;
   readonly reason: string;
-  /** Error code, if the attempt failed because what its handler sent was refused. */
+  /** The error code, if the attempt failed because a message from its handler was rejected. */
   readonly refusal?: string;
 };
 export type SetTimerEffect = { readonly kind: "set-timer"; readonly key: string; readonly due: number };
@@ -66,19 +66,19 @@ export type Effect =
   | CompletedEffect
   | DeploymentsChangedEffect;
 
-/** The result of a record, for its proposer. It is reported after the record is durable. */
+/** The result of applying a record. It is reported to the proposer once the record is durable. */
 export type Outcome =
   | { readonly ok: true; readonly detail?: OutcomeDetail }
   | { readonly ok: false; readonly code: string; readonly message: string };
 
 /** Details of an accepted record. */
 export type OutcomeDetail = {
-  /** invoke, restart: id of the invocation, which may have existed before. */
+  /** invoke, restart: the id of the invocation, which may have existed already. */
   readonly id?: string;
   readonly existed?: boolean;
   /** invoke: the outcome, if the invocation existed and has completed. */
   readonly result?: Result;
-  /** expire: number of removed invocations. */
+  /** expire: the number of invocations removed. */
   readonly removed?: number;
   /**
    * `pending`: a cancel was sent to a running handler, and takes effect later. `unchanged`: there was nothing to do.
@@ -87,8 +87,8 @@ export type OutcomeDetail = {
   readonly unchanged?: boolean;
   readonly notes?: readonly string[];
   readonly version?: number;
-  /** change-schedule: the occurrences that a backfill left out. */
+  /** change-schedule: the occurrences that a backfill omitted. */
   readonly leftOut?: readonly number[];
-  /** change-limit-rules: the new rule of each change, or the removed one. */
+  /** change-limit-rules: for each change, the new rule or the removed one. */
   readonly rules?: readonly LimitRule[];
 };

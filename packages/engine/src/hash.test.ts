@@ -8,7 +8,7 @@ function bytesOf(length: number): Uint8Array {
 }
 
 describe("the hash of bytes", () => {
-  it("is the same wherever the bytes lie", () => {
+  it("does not depend on the offset of the bytes in their buffer", () => {
     for (let length = 0; length < 40; length++) {
       const bytes = bytesOf(length);
       const elsewhere = new Uint8Array(length + 8);
@@ -19,7 +19,7 @@ describe("the hash of bytes", () => {
     }
   });
 
-  it("differs for any other byte and any other length", () => {
+  it("changes when any byte or the length changes", () => {
     const seen = new Set<number>();
     let count = 0;
     for (let length = 0; length < 40; length++) {

@@ -1,6 +1,6 @@
 /**
- * Hashes for the fold: pure functions with the same result on every machine. They are not cryptographic: an attacker who controls
- * the input can create collisions.
+ * Hashes for the state machine: pure functions that return the same result on every machine. They are not cryptographic, so
+ * an attacker who controls the input can create collisions.
  */
 
 export const SEED_LOW = 0x9e3779b1;
@@ -13,12 +13,12 @@ export function mix(hash: number): number {
   return (h ^ (h >>> 16)) >>> 0;
 }
 
-/** Makes a non-negative 53-bit integer of two 32-bit lanes, finalised as in MurmurHash3. */
+/** Combines two 32-bit lanes into a non-negative 53-bit integer, using the MurmurHash3 finalizer. */
 export function finishHash(low: number, high: number): number {
   return (mix(high) & 0x1fffff) * 0x1_0000_0000 + mix(low);
 }
 
-/** 53-bit hash of bytes. */
+/** Returns a 53-bit hash of the bytes. */
 export function hashBytes(bytes: Uint8Array): number {
   let low = SEED_LOW ^ bytes.length;
   let high = SEED_HIGH ^ bytes.length;
@@ -44,7 +44,7 @@ export function hashText(text: string): number {
   return finishHash(low, high);
 }
 
-/** A 64-bit seed for a handler's random numbers, always the same for one invocation id. */
+/** Derives the 64-bit seed for a handler's random numbers from the invocation id. */
 export function randomSeedOf(invocationId: string): bigint {
   const a = hashText(invocationId);
   const b = hashText(invocationId + "#seed");

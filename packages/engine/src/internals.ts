@@ -1,4 +1,4 @@
-/** The decoders of the engine, one at a time, for the fuzzer. Not for users: these names change without notice. */
+/** Exports the engine's individual codecs for the fuzzer. This is not a public API: the names can change without notice. */
 export { decodeInvocation, encodeInvocation } from "./codec/invocation-codec.ts";
 export { decodeChunk, encodeChunk } from "./codec/journal-codec.ts";
 export {

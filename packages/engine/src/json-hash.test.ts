@@ -9,7 +9,7 @@ import { hashJson } from "./json-hash.ts";
 const bytesOf = (text) => new TextEncoder().encode(text);
 const hashOf = (text) => hashJson(bytesOf(text));
 
-/** Each row has spellings of one value. */
+/** Each row lists different serializations of one value. */
 const VALUES = [
   ['{"a":1,"b":[2,3]}', ' {\r\n\t"b" : [ 2 , 3 ] , "\\u0061" : 1 } '],
   ['{"a":7,"b":[2,3],"a":1}'],
@@ -51,12 +51,12 @@ const VALUES = [
   ]),
 ];
 
-test("spellings of one value have one hash, which no other value has", () => {
+test("all serializations of a value have the same hash, and different values have different hashes", () => {
   for (const spellings of VALUES) assert.equal(new Set(spellings.map(hashOf)).size, 1, spellings[0]);
   assert.equal(new Set(VALUES.map(([text]) => hashOf(text))).size, VALUES.length);
 });
 
-test("any value keeps its hash with other spaces, escapes and order of keys", () => {
+test("the hash of a value does not depend on whitespace, escapes or key order", () => {
   const reversed = (_, value) =>
     value?.constructor === Object ? Object.fromEntries(Object.entries(value).toReversed()) : value;
   const escape = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
@@ -76,7 +76,7 @@ test("similar values have different hashes", () => {
   assert.equal(hashes.size, 2 * 300 * 300);
 });
 
-test("what is not JSON, or is too deep, is hashed as bytes", () => {
+test("input that is not JSON or is nested too deeply is hashed as bytes", () => {
   const deep = "[".repeat(100_000) + "]".repeat(100_000);
   const broken = [
     "",

@@ -1,17 +1,17 @@
 /**
- * The hash by which an idempotency key recognizes its input. A caller who repeats a request may write the same JSON in another way,
- * so spaces, the order of keys, escapes and the notation of numbers do not count. Every digit does: no number becomes a double.
- * The hashes are stored, so they must never change.
+ * The hash that is used to compare the inputs of calls with the same idempotency key. A caller that retries a request may
+ * serialize the same JSON differently, so whitespace, key order, escapes and number notation are ignored. Numbers are never
+ * converted to doubles, so every digit is significant. The hashes are stored, so they must never change.
  */
 import { asFirstStored } from "@holdfast/protocol";
 
 import { finishHash, hashBytes, mix, SEED_HIGH, SEED_LOW } from "./hash.ts";
 
-/** What is nested deeper is hashed as bytes, so that the stack cannot overflow. */
+/** More deeply nested input is hashed as bytes, so that the stack cannot overflow. */
 const DEPTH_MAX = 256;
-/** A longer exponent could not be added to exactly. */
+/** Arithmetic on a longer exponent would not be exact. */
 const EXPONENT_DIGITS_MAX = 9;
-/** Among so few keys a search is quicker than a Set. */
+/** Up to this many keys, a linear search is faster than a Set. */
 const KEYS_SEARCHED_MAX = 32;
 const NOT_JSON = -1;
 const END = -1;
@@ -22,25 +22,28 @@ const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 
 const [PLUS, MINUS, POINT, ZERO, NINE, LETTER_E, LETTER_U] = [0x2b, 0x2d, 0x2e, 0x30, 0x39, 0x65, 0x75];
 const LOWER_CASE = 0x20;
 const WORDS = ["true", "false", "null"];
-/** The letters after a backslash, and at the same places what they stand for. */
+/** The characters that can follow a backslash, and the characters that they denote, at matching indexes. */
 const [ESCAPES, ESCAPED] = ['"\\/bfnrt', '"\\/\b\f\n\r\t'];
 
-/** 53-bit hash of a JSON value. Anything else, such as an encrypted value, is hashed as bytes. */
+/** Returns a 53-bit hash of a JSON value. Anything else, such as an encrypted value, is hashed as bytes. */
 export function hashJson(bytes: Uint8Array): number {
   const hash = new JsonHasher(bytes).whole();
   return hash === NOT_JSON ? hashBytes(bytes) : hash;
 }
 
-/** True if the hash belongs to the value. Up to the fourth edition it was that of the bytes, as they are stored now or were at first. */
+/**
+ * Returns true if `hash` is a hash of the value. Up to the fourth edition, the raw bytes were hashed, in either the current
+ * or the original storage encoding.
+ */
 export function isHashOf(hash: number, value: Uint8Array): boolean {
   return hash === hashJson(value) || hash === hashBytes(value) || hash === hashBytes(asFirstStored(value));
 }
 
-/** Reads the text once. The method for each kind of value returns its hash, or NOT_JSON. */
+/** Hashes the input in a single pass. The method for each kind of value returns its hash, or `NOT_JSON`. */
 class JsonHasher {
   readonly #bytes: Uint8Array;
   #at = 0;
-  /** The two lanes of the string or number that is being read. */
+  /** The two hash lanes of the string or number being read. */
   #low = 0;
   #high = 0;
 
@@ -74,7 +77,10 @@ class JsonHasher {
     return this.#takes(CLOSE_ARRAY) ? hash : NOT_JSON;
   }
 
-  /** The hashes of the members are added up, so their order does not count. It does if a key is repeated: that is hashed as bytes. */
+  /**
+   * Sums the hashes of the members, so their order is ignored. Order matters if a key is repeated, so such input is hashed
+   * as bytes.
+   */
   #object(depth: number): number {
     this.#at += 1;
     if (this.#takes(CLOSE_OBJECT)) return OPEN_OBJECT;
@@ -104,7 +110,7 @@ class JsonHasher {
     return NOT_JSON;
   }
 
-  /** Hashes the UTF-8 of the characters, whether they are escaped or not. */
+  /** Hashes the UTF-8 bytes of the characters, whether or not they are escaped. */
   #string(): number {
     this.#begin(QUOTE);
     for (this.#at += 1; ;) {
@@ -138,7 +144,7 @@ class JsonHasher {
     return true;
   }
 
-  /** The code unit of the `\uXXXX` that begins there. */
+  /** Returns the code unit of the `\uXXXX` escape that starts at `at`. */
   #unitAt(at: number): number {
     if (this.#bytes[at] !== BACKSLASH || this.#bytes[at + 1] !== LETTER_U) return NOT_JSON;
     let unit = 0;
@@ -151,7 +157,7 @@ class JsonHasher {
     return unit;
   }
 
-  /** Hashes the sign, the digits without zeros at either end, and the power of ten of the last of them. */
+  /** Hashes the sign, the digits without leading or trailing zeros, and the power of ten of the last digit. */
   #number(): number {
     const bytes = this.#bytes;
     const isNegative = bytes[this.#at] === MINUS;
@@ -195,7 +201,7 @@ class JsonHasher {
     return true;
   }
 
-  /** Skips spaces, and returns the next byte without taking it. */
+  /** Skips whitespace, and returns the next byte without consuming it. */
   #afterSpaces(): number {
     for (; this.#at < this.#bytes.length; this.#at++) {
       const byte = this.#bytes[this.#at] as number;
@@ -228,7 +234,7 @@ function upperBits(hash: number): number {
   return (hash / 0x1_0000_0000) | 0;
 }
 
-/** The hash of two hashes in this order. */
+/** Combines two hashes. The result depends on their order. */
 function hashPair(first: number, second: number): number {
   const low = mix(first ^ SEED_LOW) + (second | 0);
   const high = mix(upperBits(first) ^ SEED_HIGH) + upperBits(second);

@@ -1,91 +1,104 @@
 /**
- * The settings that the fold depends on. Everything that influences a state change must be in the log. So the record
- * "engine-started" carries these values, and they are kept with the tables: a replay uses the values of the first application,
- * whatever the configuration is today.
+ * The settings that the state machine depends on. Everything that influences a state change must be in the log, so the
+ * "engine-started" record carries these values and they are stored with the tables. A replay uses the values that were in
+ * effect when a record was first applied, regardless of the current configuration.
  */
 import { eachDuration, type HandlerDurations, type RetryPolicy } from "@holdfast/protocol";
 
-/** The durations and the retry policy are used if neither the handler nor the service has its own. */
+/** The durations and the retry policy are defaults, used if neither the handler nor the service sets its own. */
 export type FoldSettings = HandlerDurations & {
   readonly retryPolicy: RetryPolicy;
-  /** Most entries in one journal. A longer one pauses the invocation, because replays would take longer and longer. */
+  /**
+   * The maximum number of entries in a journal. Exceeding it pauses the invocation, because replays would keep getting
+   * slower.
+   */
   readonly journalEntriesMax: number;
-  /** Largest journal, in bytes. */
+  /** The maximum size of a journal, in bytes. */
   readonly journalBytesMax: number;
-  /** Largest state value, and largest state of one key, in bytes. */
+  /** The maximum size of one state value, and of the whole state of one key, in bytes. */
   readonly stateValueBytesMax: number;
   readonly stateBytesMax: number;
-  /** Most invocations that wait for the lock of one object key. */
+  /** The maximum number of invocations that can wait for the lock of one object key. */
   readonly inboxMax: number;
   /**
-   * Newest version of Restate's service protocol that is used for new invocations. Absent in the records of servers that chose a
-   * version for each attempt: those records are applied as they were then, with no pinned version.
+   * The highest Restate service protocol version used for new invocations. Absent in records from servers that chose a
+   * version per attempt. Those records are applied as they were originally, with no pinned version.
    */
   readonly restateVersionMax: number;
   /**
-   * Raised whenever the fold's result for some record changes. Absent in the records of servers of the first edition. Their
-   * records are applied by the old rules, because the later records in their logs depend on the old result. The format of the store
-   * and the edition of shared logs are raised with it, so that older programs refuse the data before they touch it.
+   * Incremented whenever the state machine's result for some record changes. Absent in records from first-edition servers.
+   * Old records are applied by the old rules, because later records in their logs depend on the old result. The store format
+   * and the shared-log edition are incremented at the same time, so that older programs reject the data before they modify
+   * it.
    */
   readonly edition: number;
 };
 
 /**
- * Changes of the second edition: a call that ended before its first attempt frees its idempotency key; with Restate's SDKs an
- * idempotency key identifies the call whatever its input; a promise may be settled late; a forced registration of an older
- * deployment makes it the newest again.
+ * Changes in the second edition:
+ * - a call that completed before its first attempt frees its idempotency key;
+ * - with Restate's SDKs, an idempotency key identifies the call regardless of its input;
+ * - a promise may be settled late;
+ * - a forced registration of an older deployment makes it the newest again.
  */
 const SECOND_EDITION = 2;
 
 /**
- * Changes of the third edition: whether a cancel is passed on depends on the protocol of the invocation's attempts, not on its
- * present deployment; a promise may be settled before its workflow starts, and is not kept for ever if the workflow never does; a
- * registration that differs only in SDK or runtime is not a new deployment.
+ * Changes in the third edition:
+ * - whether a cancel propagates depends on the protocol of the invocation's attempts, not on its current deployment;
+ * - a promise may be settled before its workflow starts, and expires if the workflow never starts;
+ * - a registration that differs only in SDK or runtime is not a new deployment.
  */
 const THIRD_EDITION = 3;
 
 /**
- * Changes of the fourth edition: a workflow can be restarted; a restart also keeps commands without a result, and waits for them
- * again; a restarted caller joins the workflow that it had started before.
+ * Changes in the fourth edition:
+ * - a workflow can be restarted;
+ * - a restart also keeps commands that have no result, and waits for them again;
+ * - a restarted caller joins the workflow that it had started earlier.
  */
 const FOURTH_EDITION = 4;
 
 /**
- * Changes of the fifth edition:
- * - a full journal takes the steps under way, and has room for a clean-up;
- * - a handler's call with an empty key fails, and such a send pauses it;
- * - a registration that differs only in what its SDK can do is not a new deployment;
- * - the input's entry keeps a stamp of the handler's schemas; a call whose input was refused frees its key;
- * - a second cancel does not interrupt the clean-up after the first;
- * - an invocation with an idempotency key has a seed of its own; the restart of a delayed send that never began keeps its time;
- * - a handler's call with a key beyond `KEY_LENGTH_MAX` is refused;
- * - the fold finds the run that a handler attaches to by a workflow's key; the id of the next run can be reserved;
- * - a handler's call with an idempotency key stores the hash of its input as JSON, not as bytes.
+ * Changes in the fifth edition:
+ * - a full journal still accepts the steps in flight, and has room for cleanup;
+ * - a handler's call with an empty key fails, and a send with an empty key pauses the handler;
+ * - a registration that differs only in its SDK's capabilities is not a new deployment;
+ * - the input entry stores a stamp of the handler's schemas;
+ * - a call whose input was rejected frees its key;
+ * - a second cancel does not interrupt the cleanup after the first;
+ * - an invocation with an idempotency key has its own seed;
+ * - restarting a delayed send that never started keeps its start time;
+ * - a handler's call with a key longer than `KEY_LENGTH_MAX` is rejected;
+ * - the state machine looks up the run when a handler attaches to a workflow by key;
+ * - the id of a workflow's next run can be reserved;
+ * - a handler's call with an idempotency key hashes its input as JSON, not as bytes.
  */
 const FIFTH_EDITION = 5;
 
 /**
- * Changes of the sixth edition, by area.
+ * Changes in the sixth edition, by area.
  *
  * Admission:
  * - a delayed call that arrives after `debounceMax` starts a new series and does not supersede the waiting call;
  * - a replacement does not expire unless the call that it replaces could;
- * - new calls get a share of a queue that retries and resumptions fill;
- * - a call that leaves the queue of its scope without starting does not use up the scope's turn.
+ * - new calls get a share of a queue that is filled with retries and resumptions;
+ * - a call that leaves the queue of its scope without starting does not use up the scope's round-robin turn.
  *
  * Cancellation:
- * - an attempt that fails before it has seen a cancellation is followed by the next attempt immediately.
+ * - if an attempt fails before it has seen a cancellation, the next attempt starts immediately.
  *
  * Schedule occurrences:
- * - occurrences that are due when a schedule's timing changes, or when code stops declaring it, keep their claim to an outcome;
+ * - occurrences that are due when a schedule's timing changes, or when code stops declaring it, still get an outcome;
  * - a schedule records the periods in which it started runs or was undeclared, and leaves a profile when it is deleted;
  * - a backfill does not displace regular occurrences, and an outage does not make occurrences overlap;
  * - an occurrence that was due during a pause is skipped even if the schedule is resumed before it fires;
- * - `create` with `paused` pauses an existing schedule; a schedule that returns from `every` to `cron` gets its zone back.
+ * - `create` with `paused` pauses an existing schedule;
+ * - a schedule that switches from `every` back to `cron` gets its time zone back.
  *
  * Releases:
  * - each service has a release history, with the outcomes of invocations on each release;
- * - after a workflow has become an object, the removal of a run leaves the lock, the inbox and the state of its key.
+ * - after a workflow has become an object, removing a run preserves the lock, the inbox and the state of its key.
  */
 const SIXTH_EDITION = 6;
 
@@ -130,42 +143,57 @@ export const defaultFoldSettings: FoldSettings = {
   edition: SIXTH_EDITION,
 };
 
-/** How much longer an invocation is kept each time that its retention ends while its restart still takes its awakeables. */
+/**
+ * The retention extension for an expired invocation whose awakeables are still forwarded to its restart. It is granted each
+ * time the retention ends.
+ */
 export const KEPT_FOR_HEIR_MS = 24 * 3_600_000;
 
-/** Longest key and idempotency key in a handler's call, in characters. Keys are copied into every list, index and message. */
+/**
+ * The maximum length of the key and the idempotency key in a handler's call, in characters. Keys are copied into every list,
+ * index and message.
+ */
 export const KEY_LENGTH_MAX = 65_536;
 
-/** From this long after a cancel, a handler that only sleeps or waits for an answer is not taken to be cleaning up any more. */
+/**
+ * Once this much time has passed since a cancel, a handler that is only sleeping or waiting for a response no longer counts
+ * as cleaning up.
+ */
 export const CLEAN_UP_MS = 3_600_000;
 
-/** Number of events that are kept with an invocation, for operators. Older ones are dropped. */
+/** The number of events kept per invocation, for operators. Older events are dropped. */
 export const EVENTS_MAX = 20;
 
-/** Number of times without an attempt that are kept with an invocation. */
+/** The number of breaks (periods without an attempt) kept per invocation. */
 export const BREAKS_MAX = 40;
 
-/** Most consecutive retries and resumptions that a queue starts while a new call waits in it. Stored logs depend on this value. */
+/**
+ * The maximum number of consecutive retries and resumptions that a queue starts while a new call is waiting in it. Stored
+ * logs depend on this value.
+ */
 export const RESUME_STREAK_MAX = 4;
 
-/** Most limit rules. They are stored in one row, which is written whole with every change. */
+/** The maximum number of limit rules. They are stored in one row, which is rewritten in full on every change. */
 export const LIMIT_RULES_MAX = 10_000;
 
-/** Most invocations that the search for a deadlock visits. Beyond that it gives up, and the call waits. */
+/** The maximum number of invocations that deadlock detection visits. Beyond that, the search stops and the call waits. */
 export const DEADLOCK_SEARCH_MAX = 10_000;
-/** Most invocations that the message of a deadlock names. */
+/** The maximum number of invocations named in a deadlock message. */
 export const DEADLOCK_NAMES_MAX = 8;
 
-/** Most releases and most changes in the history of a service, and most handlers whose outcomes a release counts. */
+/** The maximum numbers of releases and changes in a service's history, and of handlers whose outcomes a release counts. */
 export const RELEASES_MAX = 50;
 export const RELEASE_CHANGES_MAX = 100;
 export const RELEASE_HANDLERS_MAX = 100;
-/** Successes of a handler after which its opening counts on a release are final. */
+/** The number of successes after which a handler's `opening` counts on a release are final. */
 export const OPENING_SUCCESSES = 100;
 
-/** Entries in the history of a schedule. The keys of their rows depend on it. */
+/** The number of entries in a schedule's history. The keys of their rows depend on this value. */
 export const SCHEDULE_ENTRIES_MAX = 100;
-/** Most periods in a schedule's record of the occurrences that ran. */
+/** The maximum number of periods in a schedule's record of the occurrences that ran. */
 export const SCHEDULE_PERIODS_MAX = 100;
-/** Most runs of one schedule in flight, and most that wait. Backfills have the same allowance again. The schedule's row lists them all. */
+/**
+ * The maximum number of in-flight runs per schedule, and also of waiting runs. Backfills have a separate allowance of the
+ * same size. The schedule's row lists all of these runs.
+ */
 export const SCHEDULE_RUNS_MAX = 1_000;

@@ -1,6 +1,6 @@
 /**
- * The records of a partition's log: everything that can change its state. Each carries the time at which it was proposed and
- * every id that it introduces. Applying it needs nothing else: no clock, no random numbers, no I/O.
+ * The records of a partition's log, which are the only way to change its state. Each record carries the time at which it was
+ * proposed and every id that it introduces. Applying it requires no clock, random numbers or I/O.
  */
 import type { EndpointManifest, InvocationAction, Message, Result } from "@holdfast/protocol";
 
@@ -16,8 +16,8 @@ import type {
 import type { ScheduleChange, ScheduleTick } from "./schedule-rows.ts";
 
 /**
- * A message of a session, as it is stored in a record. `message` is the decoded `body`, and is filled by the first code that
- * decodes it.
+ * A session message as stored in a record. `message` caches the decoded `body`, and is set by the first code that decodes
+ * it.
  */
 export type SessionMessage = {
   readonly type: number;
@@ -35,19 +35,19 @@ export type InvokeRecord = {
   readonly kind: "invoke";
   readonly id: string;
   readonly target: Target;
-  /** Encoded Input command, with headers and value. */
+  /** The encoded Input command, with headers and value. */
   readonly input: Uint8Array;
-  /** 0 without an idempotency key: it is only compared with those of other calls with the same key. */
+  /** 0 if there is no idempotency key, because the hash is only compared between calls with the same key. */
   readonly inputHash: number;
   readonly idempotencyKey: string | undefined;
-  /** 0: now. */
+  /** The start time, or 0 to start immediately. */
   readonly startAt: number;
   readonly source: InvocationSource;
-  /** Absent, not empty, if the call has none. */
+  /** Absent, rather than empty, if the call has no extras. */
   readonly extras?: CallExtras;
 };
 
-/** Messages of an attempt, in order: commands, proposals, and at most one of Suspension, Error, End as the last. */
+/** Messages from an attempt, in order: commands and proposals, optionally followed by one Suspension, Error or End. */
 export type AttemptMessagesRecord = {
   readonly kind: "attempt-messages";
   readonly id: string;
@@ -66,13 +66,13 @@ export type AttemptLostRecord = {
   readonly message: string;
   /** True if the failure counts against the retry policy. Failures that the handler did not cause do not count. */
   readonly counted: boolean;
-  /** True if a retry can never succeed: the invocation pauses. */
+  /** True if a retry can never succeed, in which case the invocation pauses. */
   readonly pause: boolean;
-  /** Delay before the next attempt, ms; -1: the policy decides. */
+  /** The delay before the next attempt in milliseconds, or -1 to use the retry policy. */
   readonly retryDelayMs: number;
 };
 
-/** These timers are due. Their keys are in the order of their times. */
+/** Fires timers that are due. The keys are ordered by due time. */
 export type TimersFiredRecord = { readonly kind: "timers-fired"; readonly keys: readonly string[] };
 
 /** A signal from outside the handlers: an awakeable's outcome (index), or a named signal. */
@@ -94,38 +94,38 @@ export type CompletePromiseRecord = {
   readonly result: Result;
 };
 
-/** The kinds of fields in the records of actions, each with its type. The codec, the audit and the tests know what to do with each. */
+/** The field kinds of action records, with their types. The codec, the audit log and the tests handle each kind. */
 export type ActionFieldTypes = {
   readonly text: string;
   readonly flag: boolean;
   readonly count: number;
-  /** By the engine's clock, ms. */
+  /** A time on the engine's clock, in epoch milliseconds. */
   readonly time: number;
   /** Milliseconds. */
   readonly duration: number;
-  /** `undefined` keeps the pinned one. */
+  /** `undefined` keeps the pinned deployment. */
   readonly deployment: string | undefined;
-  /** Completion id of a command of the invocation. */
+  /** The completion id of one of the invocation's commands. */
   readonly completion: number;
   readonly result: Result;
 };
 
 type ActionLayout = {
-  /** The action that proposes it. */
+  /** The action that proposes this record. */
   readonly action: InvocationAction;
-  /** On disk: the next number that no kind has, here or in `codec/record-codec.ts`. */
+  /** The on-disk code. Use the next number that is unused both here and in `codec/record-codec.ts`. */
   readonly code: number;
-  /** Stored in this order, behind the id of the invocation. */
+  /** The fields, stored in this order after the invocation id. */
   readonly fields: Readonly<Record<string, keyof ActionFieldTypes>>;
 };
 
-/** The records of operators' actions on an invocation, by their kind. A row never changes: logs hold what it describes. */
+/** The layouts of the records for operator actions on an invocation, by kind. Never change an entry: existing logs use it. */
 export const ACTION_RECORDS = {
   cancel: { action: "cancel", code: 7, fields: {} },
   kill: { action: "kill", code: 8, fields: {} },
   pause: { action: "pause", code: 9, fields: {} },
   resume: { action: "resume", code: 10, fields: { deployment: "deployment" } },
-  // It keeps the journal up to and including the command `fromCommand`; 0 keeps the input alone.
+  // Keeps the journal up to and including the command `fromCommand`. 0 keeps only the input.
   restart: {
     action: "restart",
     code: 11,
@@ -146,7 +146,7 @@ type Typed<Fields extends ActionLayout["fields"]> = {
   readonly [Name in keyof Fields]: ActionFieldTypes[Fields[Name]];
 };
 
-/** The type of each row's records. */
+/** The record type for each entry of `ACTION_RECORDS`. */
 export type ActionRecords = {
   readonly [Kind in keyof typeof ACTION_RECORDS]: { readonly kind: Kind; readonly id: string } & Typed<
     (typeof ACTION_RECORDS)[Kind]["fields"]
@@ -161,7 +161,7 @@ export function isActionRecord(body: RecordBody): body is ActionRecord {
   return Object.hasOwn(ACTION_RECORDS, body.kind);
 }
 
-/** The fields of a record of an action, in their order. */
+/** Returns the fields of an action record, in storage order. */
 export function actionFieldsOf(
   record: ActionRecord,
 ): ReadonlyArray<{ readonly type: keyof ActionFieldTypes; readonly name: string; readonly value: unknown }> {
@@ -170,7 +170,7 @@ export function actionFieldsOf(
   return Object.entries(fields).map(([name, type]) => ({ type, name, value: values[name] }));
 }
 
-/** A record of an action. `valueOf` is asked for each field, in their order. */
+/** Builds an action record by calling `valueOf` for each field, in storage order. */
 export function actionRecord(
   kind: ActionRecord["kind"],
   id: string,
@@ -183,20 +183,20 @@ export function actionRecord(
 
 export type RestartRecord = ActionRecords["restart"];
 
-/** What later formats have added to a restart. */
+/** The fields that later formats added to a restart record. */
 type RestartRest = {
-  /** Takes the place of the recorded result of the last kept command. */
+  /** Replaces the recorded result of the last kept command. */
   readonly result?: Result;
   readonly carryOver?: CarryOver;
-  /** Encoded Input command that takes the place of the recorded one. */
+  /** An encoded Input command that replaces the recorded one. */
   readonly input?: Uint8Array;
 };
 
-/** How a restart differs from a copy of the journal up to a command. The server works it out. */
+/** How a restart differs from a plain copy of the journal up to a command. Computed by the server. */
 export type CarryOver = {
-  /** Positions in the journal of results and cancels that are left out, so that their commands are carried out again. */
+  /** The journal positions of the results and cancels to omit, so that their commands are executed again. */
   readonly dropped: readonly number[];
-  /** Callees of kept calls that were restarted, each with the invocation that the call waits for now. */
+  /** The callees of kept calls that were themselves restarted, each paired with the invocation that the call now waits for. */
   readonly callees: ReadonlyArray<readonly [old: string, restarted: string]>;
   readonly inherited: Inheritance;
 };
@@ -217,17 +217,17 @@ export type RegisterDeploymentRecord = {
   readonly headers: Readonly<Record<string, string>>;
   /** Replace the deployment that is registered for this URL. */
   readonly force: boolean;
-  /** Allow handlers to disappear and a service to change its kind. */
+  /** Allow handlers to be removed and a service to change its kind. */
   readonly breaking: boolean;
   readonly dryRun: boolean;
   readonly release?: ReleaseRequest;
 };
-/** What a registration says about its release. Stored as one JSON object. */
+/** The release options of a registration. Stored as one JSON object. */
 export type ReleaseRequest = {
   readonly label?: string;
-  /** The request returns to code that is already registered. Without it, a forced registration is new code. */
+  /** Set if the request switches back to code that is already registered. Otherwise a forced registration counts as new code. */
   readonly intent?: "activation" | "rollback";
-  /** Only the new calls of these services go to the deployment. Default: all of its services. */
+  /** The services whose new calls are routed to the deployment. Defaults to all of its services. */
   readonly services?: readonly string[];
 };
 /** Changes the address or the headers of a deployment, and optionally its manifest. */
@@ -244,23 +244,23 @@ export type RemoveDeploymentRecord = {
   readonly force: boolean;
 };
 
-/** Options that an operator sets for the newest revision of a service and all its handlers. Absent options stay as they are. */
+/** Options that an operator sets for the newest revision of a service and all its handlers. Omitted options are unchanged. */
 export type ConfigureServiceRecord = {
   readonly kind: "configure-service";
   readonly service: string;
   readonly options: ServiceOverrides;
 };
 
-/** Changes where the tags of a service's invocations are found, or those of one handler's. */
+/** Changes the input paths from which tags are extracted, for a service or for one handler. */
 export type SetTagPathsRecord = {
   readonly kind: "set-tag-paths";
   readonly service: string;
   readonly handler: string | undefined;
-  /** JSON paths by name; null removes one. Other names stay as they are. */
+  /** JSON paths by tag name. `null` removes a tag. Tags that are not listed are unchanged. */
   readonly paths: Readonly<Record<string, string | null>>;
 };
 
-/** Applied as a whole: if one change is refused, none takes effect. */
+/** Applied atomically: if one change is rejected, none takes effect. */
 export type ChangeLimitRulesRecord = {
   readonly kind: "change-limit-rules";
   readonly changes: readonly LimitRuleChange[];
@@ -270,9 +270,12 @@ export type LimitRuleChange = {
   readonly pattern: string;
   /** The new rule; `undefined` removes it. */
   readonly rule: RuleContent | undefined;
-  /** The change is refused unless the rule has this version; 0: unless there is none; -1: never. */
+  /**
+   * The change is rejected unless the rule has this version. 0 requires that the rule does not exist, and -1 skips the
+   * check.
+   */
   readonly expectedVersion: number;
-  /** For the rule of a handler: the invocations of its service that have an attempt, which the fold cannot list. */
+  /** For a handler rule: the running invocations of its service. The state machine cannot list them itself. */
   readonly running?: readonly string[];
 };
 
@@ -281,25 +284,25 @@ export type PatchStateRecord = {
   readonly service: string;
   readonly key: string;
   readonly scope?: string;
-  /** The change is refused unless the state has this version; -1: any version. */
+  /** The change is rejected unless the state has this version. -1 skips the check. */
   readonly expectedVersion: number;
   /** Replaces the whole state. */
   readonly entries: ReadonlyArray<readonly [key: string, value: Uint8Array]>;
 };
 
-/** Binds an invocation to a deployment, if both are still as they were when that code judged its journal. */
+/** Pins an invocation to a deployment, provided that neither has changed since the replay check of its journal. */
 export type MoveRecord = {
   readonly kind: "move";
   readonly id: string;
   readonly deployment: string;
-  /** Revision of the service on that deployment, and length of the journal, at the verdict. */
+  /** The service's revision on that deployment, and the journal length, at the time of the replay check. */
   readonly revision: number;
   readonly journalLength: number;
-  /** A paused invocation goes on. */
+  /** Whether to resume the invocation if it is paused. */
   readonly resumes: boolean;
 };
 
-/** Changes nothing by itself: for documents that go with no other record. */
+/** A no-op record that carries documents that do not belong to any other record. */
 export type KeepDocumentsRecord = { readonly kind: "keep-documents" };
 
 export type ChangeScheduleRecord = {
@@ -334,16 +337,16 @@ type OtherRecord =
   | SchedulesDueRecord
   | KeepDocumentsRecord;
 
-/** A small text that the engine keeps for the server around it, by its key. `undefined` removes it. */
+/** A small string that the engine stores by key on behalf of the server. `undefined` removes it. */
 export type DocumentChange = { readonly key: string; readonly text: string | undefined };
 
 export type LogRecord = {
-  /** When it was proposed. Never earlier than the record before it. */
+  /** The time at which the record was proposed. Never earlier than that of the previous record. */
   readonly at: number;
   readonly body: RecordBody;
   /**
-   * Kept if the record is accepted and changes something. So what the server notes about a change is there exactly if the change is,
-   * whenever the process ends.
+   * Stored only if the record is accepted and changes something. The server's notes about a change are therefore atomic with
+   * the change itself, even if the process crashes.
    */
   readonly documents?: readonly DocumentChange[] | undefined;
 };

@@ -8,8 +8,7 @@
  * - 4: documents, followed by a record in another format.
  * - 5: a restart with carry-over data, followed by its result if it has one.
  * - 6: a registration with a release; a call with extras, which follow its scope as one JSON object; or a restart with an
- *   input,
- *   followed by a byte that gives the format of the remaining fields.
+ *   input, followed by a byte that gives the format of the remaining fields.
  *
  * An unknown format or kind stops recovery. A newer program wrote that record, and skipping it would change the history.
  */

@@ -1,5 +1,7 @@
-/** Encodes the smaller rows. Formats: 1 the first of each; 2 for a deployment with overrides of options, and for buckets and rules
- * with more than a concurrency, which follows as JSON. */
+/**
+ * Encodes the smaller rows. Format 1 is the original format of each row. Format 2 is used for a deployment with option
+ * overrides, and for buckets and rules that have more than a concurrency limit. It appends the extra fields as JSON.
+ */
 import type { EndpointManifest } from "@holdfast/protocol";
 
 import type { ReleaseHistoryRow } from "../release-rows.ts";
@@ -39,7 +41,7 @@ const TIMER_KINDS: ReadonlyArray<TimerRow["kind"]> = [
 
 const writer = new BinaryWriter();
 
-/** Starts a row, and removes what a failed write may have left. */
+/** Starts a row, discarding the remains of any failed write. */
 function begin(version = VERSION): void {
   writer.truncate(0);
   writer.byte(version);
@@ -132,7 +134,7 @@ export function decodeTimer(value: Uint8Array): TimerRow {
   return { kind: readWord(reader, TIMER_KINDS), id: reader.string(), completionId: reader.uint() };
 }
 
-/** Uses the first format if nothing is overridden, so that older programs can read the row. */
+/** Uses format 1 if nothing is overridden, so that older programs can read the row. */
 export function encodeDeployment(row: DeploymentRow): Uint8Array {
   const hasOverrides = Object.keys(row.overrides).length > 0;
   begin(hasOverrides ? DEPLOYMENT_VERSION : VERSION);
@@ -240,7 +242,7 @@ export function decodeGroup(value: Uint8Array): GroupRow {
   return { debounced: reader.string(), active: reader.string(), next: reader.string(), since: reader.uint() };
 }
 
-/** What the first format has no place for. */
+/** Returns the fields that format 1 cannot store, as JSON. */
 function restOf(rule: LimitRule): string {
   const {
     pattern: _p,
@@ -315,7 +317,7 @@ export function decodeTagPaths(value: Uint8Array): TagPathsRow {
   return { paths: open(value, "The paths of tags").json() as TagPathsRow["paths"] };
 }
 
-/** For the rows of schedules and of release histories. */
+/** Encodes a schedule or release history row. */
 export function encodeJsonRow(row: object): Uint8Array {
   begin();
   writer.string(JSON.stringify(row));

@@ -1,7 +1,7 @@
-/** The version byte at the beginning of every row. */
+/** The version byte at the start of every row. */
 import { DecodeError, type BinaryReader } from "./binary.ts";
 
-/** Reads the version, and refuses versions that are newer than `newest`. */
+/** Reads the version, and rejects versions newer than `newest`. */
 export function checkVersion(reader: BinaryReader, newest: number, what: string): number {
   const version = reader.byte();
   if (version >= 1 && version <= newest) return version;

@@ -5,7 +5,7 @@ import { AssertionFailedError } from "../assert.ts";
 import type { InvocationSource, Target } from "../rows.ts";
 import { DecodeError, type BinaryReader, type BinaryWriter } from "./binary.ts";
 
-/** Positions are codes on disk: append only. */
+/** Array indexes are stored on disk, so only append to these lists. */
 const HANDLER_KINDS: readonly HandlerKind[] = ["plain", "exclusive", "shared", "run"];
 const SOURCE_KINDS: ReadonlyArray<InvocationSource["kind"]> = [
   "ingress",
@@ -15,7 +15,7 @@ const SOURCE_KINDS: ReadonlyArray<InvocationSource["kind"]> = [
   "outbox",
 ];
 
-/** Writes a word as its position in a fixed, append-only list. */
+/** Writes a string as its index in a fixed, append-only list. */
 export function writeWord<T extends string>(writer: BinaryWriter, words: readonly T[], word: T): void {
   const code = words.indexOf(word);
   if (code < 0) throw new AssertionFailedError(`unknown word "${word}", expected one of ${words.join(", ")}`);

@@ -1,6 +1,6 @@
 /**
- * What the records of operators' actions do. `preview` tells the outcome without changing anything, for dry runs. `apply` makes the same
- * check before it changes something.
+ * Applies the records of operator actions. `preview` returns the outcome without changing anything, for dry runs. `apply`
+ * performs the same check before it makes a change.
  */
 import type { Outcome } from "../effect.ts";
 import type { ActionRecord, ActionRecords, MoveRecord } from "../record.ts";

@@ -19,8 +19,8 @@ import {
 import { run, sleep, output } from "./steps.ts";
 
 /**
- * Applies a command. The command's function calls `record` when it knows that the command can be applied, and before it appends
- * anything else. So a command's entry always precedes its completion, and a refused command leaves no trace.
+ * Applies a command. The command's function calls `record` once it knows that the command can be applied, and before it
+ * appends anything else. A command's entry therefore always precedes its completion, and a rejected command leaves no trace.
  */
 export function applyCommand(
   context: CommandContext,

@@ -8,7 +8,7 @@ function world(): World {
   return new World({ services: [service("mail", ["send"])] });
 }
 
-test("attaching waits for an outcome, and has it at once when it is there", () => {
+test("attaching waits for the outcome, or returns it immediately if there is one", () => {
   const w = world();
   const target = w.invoke("mail/send");
   const early = w.attempt(w.invoke("mail/send"));
@@ -21,7 +21,7 @@ test("attaching waits for an outcome, and has it at once when it is there", () =
   assert.match(w.journal(late.id).at(-1), /AttachInvocationCompletion completionId=1 result="sent"/);
 });
 
-test("many attach to one, each has its outcome", () => {
+test("every invocation that attaches to the same target receives its outcome", () => {
   const w = world();
   const target = w.invoke("mail/send");
   const waiters = [1, 2, 3].map(() => w.attempt(w.invoke("mail/send")));
@@ -32,7 +32,7 @@ test("many attach to one, each has its outcome", () => {
   for (const { id } of waiters) assert.match(w.journal(id).at(-1), /failure 409 "killed"/);
 });
 
-test("attaching to what does not exist says so", () => {
+test("attaching to an unknown invocation fails with a not-found error", () => {
   const w = world();
   const a = w.attempt(w.invoke("mail/send"));
   a.attach("nobody");
@@ -41,7 +41,7 @@ test("attaching to what does not exist says so", () => {
   assert.match(w.journal(a.id).at(-1), /GetInvocationOutputCompletion .*failure 404/);
 });
 
-test("the output of one that goes on is nothing yet, of one that is over its outcome", () => {
+test("the output is void while the invocation is in flight, and is its outcome once it has completed", () => {
   const w = world();
   const target = w.invoke("mail/send");
   const a = w.attempt(w.invoke("mail/send"));
@@ -52,7 +52,7 @@ test("the output of one that goes on is nothing yet, of one that is over its out
   assert.match(w.journal(a.id).at(-1), /failure 500 "no"/);
 });
 
-test("an idempotent call is attached to by what it was called with", () => {
+test("a handler can attach to a call by its target and idempotency key", () => {
   const w = world();
   const target = w.invoke("mail/send", { idempotencyKey: "k" });
   const a = w.attempt(w.invoke("mail/send"));

@@ -22,7 +22,10 @@ const NOT_FOUND: Failure = {
   metadata: [["holdfast.code", "invocation-not-found"]],
 };
 
-/** The proposer cannot know the run of a workflow that an earlier command of the same record starts. */
+/**
+ * Resolves the target's id. Workflow runs are looked up here, because the proposer cannot know about a run that an earlier
+ * command in the same record starts.
+ */
 function idOf(context: CommandContext, target: InvocationTarget): string {
   const { tables } = context.fold;
   const proposed = takeId(context);

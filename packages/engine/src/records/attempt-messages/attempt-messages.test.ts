@@ -8,20 +8,20 @@ import { describeMessage, describeResult } from "../../testing/describe.ts";
 import { service, workflow } from "../../testing/handlers.ts";
 import { World } from "../../testing/world.ts";
 
-test("an output that was recorded is the outcome, also when a later attempt ends the invocation", () => {
+test("a recorded output is the outcome, even if a later attempt completes the invocation", () => {
   const w = new World({ services: [service("mail", ["send"])] });
   const id = w.invoke("mail/send");
   w.attempt(id).outputValue("sent");
   w.lose(id);
   w.advance(10_000);
   assert.equal(w.attempt(id).number, 2);
-  // The handler's return is replayed from the journal, so all that is new is the end.
+  // The handler's return value is replayed from the journal, so only the End message is new.
   w.attempt(id).end();
   const { result } = w.tables.invocations.get(id) ?? assert.fail();
   assert.equal(describeResult(result ?? assert.fail()), '"sent"');
 });
 
-test("a result proposed for a command that is not a step pauses the invocation and changes no other", () => {
+test("a result proposed for a non-step command pauses that invocation and affects no others", () => {
   const w = new World({ services: [service("mail", ["send"])] });
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -32,7 +32,7 @@ test("a result proposed for a command that is not a step pauses the invocation a
   w.restart();
 });
 
-test("a failed execution of a command that is not a step pauses the invocation too", () => {
+test("a failed execution reported for a non-step command also pauses the invocation", () => {
   const w = new World({ services: [service("mail", ["send"])] });
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -43,7 +43,7 @@ test("a failed execution of a command that is not a step pauses the invocation t
   assert.deepEqual([row.status, row.events.at(-1)?.code], ["paused", "protocol-violation"]);
 });
 
-test("a suspension that waits for nothing pauses the invocation instead of putting it to sleep for ever", () => {
+test("a suspension that waits for nothing pauses the invocation instead of suspending it forever", () => {
   const w = new World({ services: [service("mail", ["send"])] });
   const id = w.invoke("mail/send");
   w.attempt(id).suspend([]);
@@ -51,7 +51,7 @@ test("a suspension that waits for nothing pauses the invocation instead of putti
   assert.deepEqual([row.status, row.events.at(-1)?.code], ["paused", "protocol-violation"]);
 });
 
-test("bytes that are no message pause the invocation, live and replayed", () => {
+test("an undecodable message pauses the invocation, both live and in replay", () => {
   const w = new World({ services: [service("mail", ["send"])] });
   const id = w.invoke("mail/send");
   const broken = { type: MessageType.Run, body: Uint8Array.of(0xff, 0xff), message: undefined };
@@ -62,7 +62,7 @@ test("bytes that are no message pause the invocation, live and replayed", () => 
   w.restart();
 });
 
-test("a completion id that is in use is refused to every command", () => {
+test("every command rejects a completion id that is already in use", () => {
   const reuses: ReadonlyArray<(completionId: number) => SdkMessage> = [
     (completionId) => ({ type: MessageType.Run, completionId }),
     (completionId) => ({ type: MessageType.Sleep, completionId, wakeUpAt: 0 }),
@@ -123,7 +123,7 @@ const CALL = {
   headers: [],
 } as const;
 
-test("a full journal takes no further command, but its handler can still end", () => {
+test("a full journal rejects further commands, but its handler can still complete", () => {
   const w = new World({ settings: { journalEntriesMax: 3 }, services: [service("mail", ["send"])] });
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -136,7 +136,7 @@ test("a full journal takes no further command, but its handler can still end", (
   assert.equal(w.tables.invocations.get(id)?.status, "completed");
 });
 
-test("a journal with too many bytes takes no further command", () => {
+test("a journal over the byte limit rejects further commands", () => {
   const w = new World({ settings: { journalBytesMax: 100 }, services: [service("mail", ["send"])] });
   const id = w.invoke("mail/send", { input: "x".repeat(60) });
   w.attempt(id).sendTo("mail/send", { input: "more than twenty bytes" });
@@ -145,7 +145,7 @@ test("a journal with too many bytes takes no further command", () => {
   assert.match(row.lastFailure?.message ?? "", /journalBytesMax is 100/);
 });
 
-test("steps that never end fill a journal only by a margin, and in an earlier edition not at all", () => {
+test("unfinished steps can exceed the journal limit only by a margin, and not at all in earlier editions", () => {
   for (const [edition, length] of [
     [4, 3],
     [5, 1_003],

@@ -1,8 +1,9 @@
 /**
- * Applies the messages of an attempt: commands, proposed results of steps, and the message that ends it.
+ * Applies the messages of an attempt: commands, proposed step results, and the message that ends the attempt.
  *
- * A record is refused as a whole unless it comes from the running attempt: an attempt that was given up cannot add to the
- * journal. A command that cannot be applied fails the attempt, and all messages after it are dropped; those before it stay.
+ * The whole record is rejected unless it comes from the running attempt, so an abandoned attempt cannot append to the
+ * journal. A command that cannot be applied fails the attempt. The messages after it are dropped, and those before it are
+ * kept.
  */
 import {
   completionIdOf,
@@ -46,7 +47,7 @@ const OK: Outcome = { ok: true };
 
 type RecordContext = CommandContext & {
   readonly messages: readonly SessionMessage[];
-  /** The record has added the result of a step to a journal beyond its limits. */
+  /** True if this record appended a step result to a journal that is over its limits. */
   hasOverfilled: boolean;
 };
 
@@ -64,7 +65,8 @@ export function applyAttemptMessages(fold: Fold, record: AttemptMessagesRecord):
       refuse(fold, row, refusal);
       return OK;
     }
-    // A command can end its own attempt: a cancel of the invocation itself, or a kill that reaches it through its calls.
+    // A command can end its own attempt, by cancelling its own invocation or through a kill that propagates to it along
+    // calls.
     if (row.status !== "running" || row.attempt !== record.attempt) return OK;
   }
   if (context.hasOverfilled && openSteps(row).length === 0)
@@ -127,14 +129,14 @@ function applyMessage(context: RecordContext, sent: SessionMessage): Refusal | u
   }
 }
 
-/** Without the message type, so that the row in memory equals the one that a checkpoint reads back. */
+/** Omits the message type, so that the row in memory equals the row read back from a checkpoint. */
 function awaitingOf({ completions, signals, namedSignals }: SuspensionMessage): AwaitingSet {
   return { completions, signals, namedSignals };
 }
 
 /**
- * Decodes a message. The proposer has already decoded it once. If it accepted an invalid one, every replay refuses that in the
- * same way.
+ * Decodes a message. The proposer has already decoded it once. If the proposer accepted an invalid message, every replay
+ * rejects it in the same way.
  */
 function decode({ type, body }: SessionMessage): Message | Refusal {
   try {
@@ -146,7 +148,8 @@ function decode({ type, body }: SessionMessage): Message | Refusal {
 }
 
 /**
- * Contains only the stable reason, because the text of an error can change, and what is stored must be the same in every replay.
+ * The message contains only the stable reason, because error text can change and stored data must be the same in every
+ * replay.
  */
 function unreadable(type: number, reason: ProtocolErrorReason): Refusal {
   return { code: "protocol-violation", message: `${messageTypeName(type)} cannot be read: ${reason}` };
@@ -155,11 +158,11 @@ function unreadable(type: number, reason: ProtocolErrorReason): Refusal {
 function suspendOn(fold: Fold, row: Invocation, awaiting: AwaitingSet): Refusal | undefined {
   const { completions, signals, namedSignals } = awaiting;
   if (completions.length + signals.length + namedSignals.length === 0) {
-    // The invocation would never wake. The codec refuses this too, but a replay must give the recorded result.
+    // The invocation would never wake. The codec rejects this too, but a replay must produce the recorded result.
     return unreadable(MessageType.Suspension, "field-missing");
   }
   if (hasArrived(row, awaiting) && !hasNewEntries(fold.tables, row)) {
-    // The next attempt would start with the same journal and suspend in the same way, in an endless fast loop.
+    // The next attempt would start with the same journal and suspend in the same way, in an endless busy loop.
     return {
       code: "protocol-violation",
       message:
@@ -188,14 +191,14 @@ function recordCommand(context: RecordContext, sent: SessionMessage, message: Me
     noteProgress(row);
     row.failuresSinceCommand = 0;
     countRecovery(fold, row);
-    // Empty if no deployment serves the handler any more.
+    // Empty if the handler is no longer served by any deployment.
     if (entry.deployment !== "") row.recordedOn = entry.deployment;
   });
   return refusal;
 }
 
 /**
- * Records the result of a step. A second proposal, from a session that did not see the acknowledgement of the first, changes
+ * Records the result of a step. A duplicate proposal, from a session that missed the acknowledgement of the first, changes
  * nothing.
  */
 function proposeRunResult(context: RecordContext, completionId: number, result: Result): Refusal | undefined {
@@ -222,7 +225,10 @@ function refuseUnknownStep(completionId: number, kind: string | undefined): Refu
   };
 }
 
-/** The recorded completion of a step, if there is one. It searches the journal, which is slow, but second proposals are rare. */
+/**
+ * Returns the recorded completion of a step, if there is one. Scanning the journal is slow, but duplicate proposals are
+ * rare.
+ */
 function runResult(fold: Fold, row: Invocation, completionId: number): JournalEntry | undefined {
   return fold.tables.journal(row).find((entry) => {
     if (entry.type !== MessageType.RunCompletion) return false;
@@ -230,7 +236,10 @@ function runResult(fold: Fold, row: Invocation, completionId: number): JournalEn
   });
 }
 
-/** Refuses further commands if the journal has reached its limits. The output is always accepted, so that the handler can end. */
+/**
+ * Rejects further commands if the journal has reached its limits. The output is always accepted, so that the handler can
+ * complete.
+ */
 function refuseLongJournal(
   { fold, row, messages }: RecordContext,
   { length }: Uint8Array,
@@ -245,7 +254,7 @@ function refuseLongJournal(
   return journalTooLong(settings, row, length);
 }
 
-/** Refusals that a retry cannot resolve: the same code would be refused again. */
+/** Rejections that a retry cannot resolve, because the same code would be rejected again. */
 const PERMANENT_REFUSALS = new Set([
   "journal-too-long",
   "message-too-large",

@@ -15,7 +15,7 @@ function status(w: World, id: string): string | undefined {
   return w.tables.invocations.get(id)?.status;
 }
 
-test("a call tells the callee's id at once and its outcome when there is one", () => {
+test("a call returns the callee's id immediately, and its outcome when the callee completes", () => {
   const w = world();
   const id = w.invoke("mail/send", { as: "caller" });
   const a = w.attempt(id);
@@ -28,7 +28,7 @@ test("a call tells the callee's id at once and its outcome when there is one", (
   assert.equal(status(w, id), "running");
 });
 
-test("a callee's failure is the call's, with everything it carries", () => {
+test("a callee's failure becomes the call's failure, including its metadata", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const { id: callee } = w.attempt(id).call("cart/ada/add");
@@ -36,7 +36,7 @@ test("a callee's failure is the call's, with everything it carries", () => {
   assert.match(w.journal(id).at(-1), /failure 418 "teapot" holdfast\.data=x/);
 });
 
-test("an empty outcome is a value and not nothing", () => {
+test("an empty outcome is delivered as an empty value, not as void", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const { id: callee } = w.attempt(id).call("cart/ada/add");
@@ -44,7 +44,7 @@ test("an empty outcome is a value and not nothing", () => {
   assert.match(w.journal(id).at(-1), /result="" /);
 });
 
-test("a send tells the id and nothing else, and starts when it was asked to", () => {
+test("a send returns only the callee's id, and the callee starts at the requested time", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const now = w.attempt(id).sendTo("cart/ada/add");
@@ -59,7 +59,7 @@ test("a send tells the id and nothing else, and starts when it was asked to", ()
   assert.equal(w.journal(id).length, 6, "input, two sends with their ids, output");
 });
 
-test("an idempotency key stands for one input, for handlers as for callers", () => {
+test("an idempotency key is bound to one input, for calls from handlers and from the ingress", () => {
   const w = world();
   const first = w.invoke("cart/ada/add", { idempotencyKey: "k", input: "shoe" });
   const again = w.tryInvoke("cart/ada/add", { idempotencyKey: "k", input: "shoe" });
@@ -84,7 +84,7 @@ test("an idempotency key stands for one input, for handlers as for callers", () 
   assert.equal(lateConflict.ok ? "" : lateConflict.code, "idempotency-conflict");
 });
 
-test("an input is the same that the first release stored without its marks", () => {
+test("an input matches the same input as the first release stored it, without type markers", () => {
   const w = world();
   const textOf = (value: unknown): string => new TextDecoder().decode(encodeValue(value));
   const stored = textOf(Uint8Array.of(104, 105));
@@ -98,7 +98,7 @@ test("an input is the same that the first release stored without its marks", () 
   assert.equal(other.ok ? "" : other.code, "idempotency-conflict");
 });
 
-test("with handlers of Restate's SDKs an idempotency key stands for the call, whatever its input", () => {
+test("for Restate SDK handlers, an idempotency key identifies the call regardless of its input", () => {
   const w = new World({ settings: { restateVersionMax: 6 }, services: [service("mail", ["send"])] });
   w.register([service("theirs", ["go"])], { restate: RESTATE });
   const first = w.invoke("theirs/go", { idempotencyKey: "k", input: "at noon" });
@@ -109,7 +109,7 @@ test("with handlers of Restate's SDKs an idempotency key stands for the call, wh
   assert.match(w.journal(caller).at(-1), /CallCompletion .*"gone"/);
 });
 
-test("the key of a call that was cancelled or killed before it began is free again", () => {
+test("a call that is cancelled or killed before it starts frees its idempotency key", () => {
   const w = world();
   for (const kind of ["cancel", "kill"] as const) {
     const later = { idempotencyKey: kind, delayMs: 1_000 };
@@ -127,7 +127,7 @@ test("the key of a call that was cancelled or killed before it began is free aga
   }
 });
 
-test("what cannot be called fails the attempt, which is tried again, and leaves no trace in the journal", () => {
+test("a call to an invalid target fails the attempt, which is retried, and leaves no trace in the journal", () => {
   const w = world();
   const codes = (["nothing/x", "mail/nothing", "mail/key/send"] as const).map((address) => {
     const a = w.attempt(w.invoke("mail/send"));
@@ -154,7 +154,7 @@ test("an empty key fails a call, and pauses a handler that sends", () => {
   }
 });
 
-test("what cannot be called from outside is refused with the same names", () => {
+test("an external call to an invalid target is rejected with the same error codes", () => {
   const w = world();
   const codes = ["nothing/x", "mail/nothing", "mail/key/send", "cart/add"].map((address) => {
     const outcome = w.tryInvoke(address);
@@ -163,7 +163,7 @@ test("what cannot be called from outside is refused with the same names", () => 
   assert.deepEqual(codes, ["service-not-found", "handler-not-found", "key-invalid", "key-missing"]);
 });
 
-test("a command that is refused takes everything behind it along, what came before it stays", () => {
+test("a rejected command drops the messages after it and keeps those before it", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -177,7 +177,7 @@ test("a command that is refused takes everything behind it along, what came befo
   assert.equal(status(w, id), "backing-off");
 });
 
-test("a caller that is over is told nothing", () => {
+test("a completed caller is not notified of its callee's outcome", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const { id: callee } = w.attempt(id).call("cart/ada/add");

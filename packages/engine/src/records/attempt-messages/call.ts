@@ -32,10 +32,10 @@ export function takeId(context: CommandContext): string {
   return id;
 }
 
-/** `inherited`: the invocation that this one continues made the same call, and this is its callee. */
+/** `inherited`: the invocation that this one was restarted from made the same call, and `row` is that call's callee. */
 type Called = Submitted | { readonly kind: "inherited"; readonly row: Readonly<Invocation> };
 
-/** Creates the called invocation, or finds the existing one. A refusal leaves no trace in the caller's row. */
+/** Creates the called invocation, or finds the existing one. A rejection leaves no trace in the caller's row. */
 function submitCallee(
   context: CommandContext,
   callee: CallCommand | OneWayCallCommand,
@@ -79,7 +79,7 @@ function submitCallee(
   return submitted;
 }
 
-/** Each call of the earlier invocation stands for one call of this one. */
+/** Consumes an inherited call. Each call of the earlier invocation matches only one call of this one. */
 function useUp(row: Invocation, call: InheritedCall | undefined): void {
   if (call === undefined || row.inherited === undefined) return;
   row.inherited = { ...row.inherited, calls: row.inherited.calls.filter((each) => each !== call) };
@@ -114,7 +114,7 @@ export function callHandler(
   return undefined;
 }
 
-/** Fails a call that no retry would make possible. The SDK waits for an id too: it gets one that no invocation has. */
+/** Fails a call that cannot succeed on retry. The SDK also waits for an invocation id, so it gets an unused one. */
 function failCall(
   { fold, row, ids, nextId }: CommandContext,
   command: CallCommand,
@@ -132,7 +132,7 @@ function failCall(
   return undefined;
 }
 
-/** Completes a call with the outcome of its callee: now if it has one, otherwise when it ends. */
+/** Completes a call with its callee's outcome, either immediately or when the callee completes. */
 export function waitForCallee(
   { fold, row }: Pick<CommandContext, "fold" | "row">,
   completionId: number,
@@ -147,8 +147,8 @@ export function waitForCallee(
 }
 
 /**
- * Why an existing invocation cannot be called: a workflow runs once for each key, an idempotency key belongs to one input, and an
- * invocation cannot wait for itself.
+ * Returns the reason why an existing invocation cannot be called, if any. A workflow runs once per key, an idempotency key
+ * is bound to one input, and an invocation cannot wait for itself.
  */
 function refuseExisting(
   context: CommandContext,
@@ -168,8 +168,8 @@ function refuseExisting(
 }
 
 /**
- * True if the caller was restarted, and had started this workflow before. Then the call is the same one, and gets the outcome of the
- * workflow's newest run.
+ * Returns true if the caller is a restart of the invocation that started this workflow. The call then counts as the same
+ * call, and gets the outcome of the workflow's latest run.
  */
 function repeatsCall({ fold: { tables }, row }: CommandContext, run: Readonly<Invocation>): boolean {
   if (!isFourthEdition(tables.settings)) return false;
@@ -184,8 +184,8 @@ function repeatsCall({ fold: { tables }, row }: CommandContext, run: Readonly<In
 }
 
 /**
- * Ends a new invocation that would wait for ever, because the holder of the lock that it needs waits for the caller. The caller
- * gets the failure, which names the chain, as the outcome of its call.
+ * Fails a new invocation that would wait forever because the holder of the lock it needs is waiting for the caller. The
+ * failure names the chain of invocations, and becomes the outcome of the call.
  */
 function breakDeadlock(context: CommandContext, child: Invocation): void {
   if (child.status !== "queued") return;
