@@ -1,8 +1,11 @@
-/** Types that tell which values a journal can hold. They exist at compile time only; `encodeValue` checks again at run time. */
+/**
+ * Types that describe which values a journal can store. They exist only at compile time. `encodeValue` checks values again
+ * at runtime.
+ */
 
 /**
- * Type of a value of type `T` after it was stored: `T` itself if it can be stored, else a type that no value has. Dates, maps,
- * sets, bigints, typed arrays, URLs and errors keep their type.
+ * The type of a `T` after it has been stored. This is `T` itself if it can be stored, and otherwise a type that no value
+ * satisfies. Dates, maps, sets, bigints, typed arrays, URLs and errors keep their type.
  */
 export type Durable<T> = T extends Atom
   ? T
@@ -27,19 +30,19 @@ type DurableList<T extends readonly unknown[]> = number extends T["length"]
   ? ReadonlyArray<Durable<T[number]>>
   : { readonly [Index in keyof T]: Durable<T[Index]> };
 
-/** Makes the compiler's message name the reason. */
+/** Makes the compiler's error message include the reason. */
 export interface NotDurable<Reason extends string> {
   readonly "~not durable": Reason;
 }
 
 /**
- * `unknown` if a result of type `T` can be stored; otherwise a shape that the step's function does not have. A type parameter
- * counts as storable: of a deferred condition, the compiler skips the first branch if not even `any` would make the condition
- * true.
+ * Resolves to `unknown` if a result of type `T` can be stored, and otherwise to a shape that the step's function does not
+ * have. A type parameter counts as storable, because the compiler skips the true branch of a deferred conditional type if
+ * not even `any` would satisfy the condition.
  */
 export type CheckDurable<T> = [Storable<T>] extends [never] ? { readonly result: Durable<T> } : unknown;
 
-/** `never` when it cannot be stored. */
+/** `never` if `T` cannot be stored. */
 type Storable<T> = [T] extends [Durable<T>] ? true : never;
 
 type Atom =

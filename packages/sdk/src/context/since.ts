@@ -7,9 +7,8 @@
  * makes the call would have recorded its note first. There are two kinds:
  *
  * - A recorded command that the handler has not issued yet, or a suspension after the call site.
- * - An attempt received the results that precede the call site, and the journal does not show that its code contained the
- *   name.
- *   When a handler starts, it records the names that appear in its own source.
+ * - An attempt received the results that precede the call site, and the journal does not show that its code contained
+ *   the name. When a handler starts, it records the names that appear in its own source.
  */
 import { sinceSubject, type SinceState } from "@holdfast/protocol";
 

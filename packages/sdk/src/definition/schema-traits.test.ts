@@ -14,7 +14,7 @@ const order = (itemsMin = 1) =>
     currency: z.string().default("EUR"),
   });
 
-it("a fingerprint changes with the structure, and neither with use nor with what defaults return", () => {
+it("a fingerprint depends on the structure, but not on usage or on generated defaults", () => {
   const used = order();
   used.parse({ items: ["pen"] });
   assert.equal(traitsOf(used).fingerprint, traitsOf(order()).fingerprint);
@@ -28,12 +28,12 @@ it("a fingerprint changes with the structure, and neither with use nor with what
   assert.equal(new Set(others.map((schema) => traitsOf(schema).fingerprint)).size, others.length);
 });
 
-it("a schema that makes itself anew without end has a fingerprint", () => {
+it("an infinitely recursive schema has a stable fingerprint", () => {
   const tree = (): z.ZodType => z.object({ left: z.lazy(tree), right: z.lazy(tree) });
   assert.equal(traitsOf(tree()).fingerprint, traitsOf(tree()).fingerprint);
 });
 
-it("every way into a function of the user's is seen", () => {
+it("every kind of user-defined function is detected", () => {
   assert.equal(traitsOf(z.object({ mail: z.email().max(80) })).callsUser, false);
   const text = z.string();
   for (const inner of [
@@ -46,7 +46,7 @@ it("every way into a function of the user's is seen", () => {
     assert.equal(traitsOf(z.object({ inner })).callsUser, true);
 });
 
-it("the JSON Schema has no default that was drawn by chance or from the clock", () => {
+it("the JSON Schema omits random and time-based defaults", () => {
   const { properties } = jsonSchemaOf(order(), "input");
   assert.deepEqual(
     [properties.id.default, properties.at.default, properties.currency.default],

@@ -1,30 +1,31 @@
 /**
- * Tells schemas apart without running them. Standard Schema has only `validate`, so this reads the structure that the common
- * libraries keep beside it. The text of functions is no part of a structure, because every bundler writes it differently.
+ * Distinguishes schemas without running them. Standard Schema exposes only `validate`, so this module reads the internal
+ * structure of the common libraries. Function source is excluded from the structure, because every bundler emits it
+ * differently.
  */
 import type { StandardIssue, StandardSchema } from "../standard-schema.ts";
 import { jsonSchemaOf } from "./json-schema.ts";
 
 export interface SchemaTraits {
-  /** Changes with the structure or, if that is not known, with the text of `validate`. */
+  /** A hash of the structure or, if the structure is unknown, of the source of `validate`. */
   readonly fingerprint: string;
-  /** False if the structure is not known. Then two different schemas can have one fingerprint. */
+  /** False if the structure is unknown. In that case two different schemas can have the same fingerprint. */
   readonly isDescribed: boolean;
-  /** False if it certainly calls no function of the user's, other than for a default. */
+  /** False if the schema definitely calls no user function, except to compute a default. */
   readonly callsUser: boolean;
-  /** True if it may fill in a default, which can be another one each time. */
+  /** True if the schema may fill in a default, which can differ each time. */
   readonly hasDefaults: boolean;
 }
 
-/** Most objects of one structure that are read. A schema that contains itself can make new ones without end. */
+/** The maximum number of objects to read from one structure. A recursive schema can create new objects indefinitely. */
 const OBJECTS_MAX = 10_000;
 const DEPTH_MAX = 100;
-/** Properties that hold the inner schemas behind a getter or a function. */
+/** Properties that expose inner schemas through a getter or a function. */
 const THUNKS: ReadonlySet<string> = new Set(["shape", "getter"]);
-/** Marks of zod 4 for refinements, conversions and codecs, and for defaults, as `textOf` writes them. */
+/** Patterns in the output of `textOf` that identify zod 4 refinements, transforms and codecs, and zod 4 defaults. */
 const CALLS_USER = /(?:type|check):"(?:custom|transform|pipe|overwrite|catch)"|[{,]fn:/;
 const HAS_DEFAULTS = /type:"(?:default|prefault)"/;
-/** What zod and arktype write as `code`, and valibot as `type`, if a function of the user's refused the value. */
+/** The issue `code` (zod, arktype) or `type` (valibot) that indicates that a user function rejected the value. */
 const OWN_CHECKS: ReadonlySet<unknown> = new Set([
   "custom",
   "predicate",
@@ -42,12 +43,12 @@ export function traitsOf(schema: StandardSchema): SchemaTraits {
   return traits;
 }
 
-/** True if the issue comes from a function such as `refine`, whose answer may depend on more than the value. */
+/** Returns true if the issue comes from a function such as `refine`, whose result may depend on more than the value. */
 export function isOwnCheck(issue: StandardIssue): boolean {
   const field = (name: string): unknown => Reflect.get(issue, name);
-  // The bound of a date is usually read from the clock when the process starts.
+  // A date bound is usually computed from the clock when the process starts.
   if (OWN_CHECKS.has(field("code") ?? field("type")) || field("origin") === "date") return true;
-  // A union has the issues of each branch. The form fits if it fits one of them.
+  // A union reports the issues of each branch. The shape is valid if it matches one branch.
   const branches = field("errors") ?? field("unionErrors") ?? field("issues");
   return (
     Array.isArray(branches) &&
@@ -78,16 +79,16 @@ function readTraits(schema: StandardSchema): SchemaTraits {
 
 function structureOf(schema: StandardSchema): string | undefined {
   const vendor: unknown = Reflect.get(schema["~standard"], "vendor");
-  // A schema that is written by hand around one of a library may name its vendor, and has none of its structure.
+  // A handwritten wrapper around a library schema may report the library as its vendor without having its structure.
   const hasStructure = "_zod" in schema || "_def" in schema || (vendor === "valibot" && "type" in schema);
   try {
     if (hasStructure) return textOf(schema, new Map(), 0);
     const described: unknown =
       vendor === "arktype" ? Reflect.get(schema, "json") : jsonSchemaOf(schema, "input");
-    // arktype numbers the user's functions in the order in which it meets them.
+    // arktype numbers user functions in the order in which it encounters them.
     return JSON.stringify(described)?.replaceAll(/\$ark\.[\w$]+/g, "function");
   } catch {
-    return undefined; // A getter of the user's threw, e.g. for a schema that is defined later.
+    return undefined; // A user-defined getter threw, e.g. for a schema that is defined later.
   }
 }
 
@@ -102,7 +103,7 @@ function textOf(value: unknown, seen: Map<object, number>, depth: number): strin
   const definition = node._zod?.def ?? node._def ?? value;
   const parts: string[] = [];
   for (const [key, { value: own }] of Object.entries(Object.getOwnPropertyDescriptors(definition))) {
-    // What libraries cache changes with use.
+    // Skip library caches, which change with use.
     if (key.startsWith("~") || (definition !== value && key.startsWith("_"))) continue;
     const inner: unknown = THUNKS.has(key) ? Reflect.get(definition, key) : own;
     const isThunk = THUNKS.has(key) && typeof inner === "function";

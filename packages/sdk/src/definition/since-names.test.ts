@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { sinceNamesIn } from "./since-names.ts";
 
-it("finds the names of ctx.since in a handler's text, and those of nothing else", () => {
+it("finds the names passed to ctx.since in a handler's source, and ignores other since calls", () => {
   const handler = async (c, order) => {
     // c.since("commented")
     order.date.since("2026-01-01");

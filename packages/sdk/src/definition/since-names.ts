@@ -1,10 +1,13 @@
-/** Finds the names that a handler passes to `ctx.since` in its own text. Those in functions that it calls are not found. */
+/**
+ * Finds the names that a handler passes to `ctx.since` in its own source. Names in functions that the handler calls are not
+ * found.
+ */
 
 const FIRST_PARAMETER = /^(?:async\s+)?([\w$]+)\s*=>|^[^(]*\(\s*([\w$]+)/;
 const CALL = /(?<![\w$.])([\w$]+)\.since\(\s*(["'`])([^"'`\\$\n]{1,200})\2\s*\)/g;
 const COMMENT = /^\s*\/\/.*$|^\s*\/\*[^]*?\*\//gm;
 
-/** Without the comments that begin a line. */
+/** Removes comments that start at the beginning of a line. */
 export function withoutComments(text: string): string {
   return text.replaceAll(COMMENT, "");
 }

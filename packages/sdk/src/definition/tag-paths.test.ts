@@ -14,7 +14,7 @@ const CASES = [
     ({ id, mail }) => ({ id, a: mail.split("@")[1], b: `x-${id}`, c: "same" }),
     { id: "$.id", a: null, b: null, c: null },
   ],
-  // Which field it is depends on the input, so none is certain.
+  // The selected field depends on the input, so no path is certain.
   [({ kind, a, b }) => ({ who: kind === "x" ? a : b }), { who: null }],
   [({ sum, a, b }) => ({ who: sum > 100 ? sum : (a ?? b), b }), { who: null, b: null }],
   [(order) => ({ who: order.mail.includes("@") ? order.a : order.b }), { who: null }],
@@ -23,11 +23,11 @@ const CASES = [
   [([first]) => ({ first }), {}],
 ];
 
-test("the paths that a function picks are found, and none is guessed", () => {
+test("finds the paths that a function selects, and never guesses", () => {
   for (const [tags, paths] of CASES) assert.deepEqual(tagPathsOf(tags, "it"), paths);
 });
 
-test("names that no tag can have are refused with the definition", () => {
+test("rejects invalid tag names at definition time", () => {
   assert.throws(() => tagPathsOf((id) => ({ "a b": id }), "it"), /"a b" cannot be the name of a tag of it/);
   const many = (id) => Object.fromEntries(Array.from({ length: 17 }, (_, index) => [`t${index}`, id]));
   assert.throws(() => tagPathsOf(many, "it"), /17 tags, and the limit is 16/);

@@ -1,17 +1,17 @@
 /**
- * Finds out which fields of the input a `tags` function picks, so that the engine can tag a call that has not had an attempt. The function
- * is called once with a stand-in for the input, which notes what is done with it.
+ * Determines which input fields a `tags` function selects, so that the engine can tag a call before its first attempt. The
+ * function is called once with a proxy for the input, which records how it is used.
  */
 import { formatJsonPath, parseJsonPath, TAG_NAME, TAG_NAME_RULE, TAGS_MAX } from "@holdfast/protocol";
 
 export type TagsFunction = (input: never) => unknown;
 
-/** Undefined for the result of a method. */
+/** Undefined for the result of a method call. */
 type Path = readonly string[] | undefined;
 
 /**
- * The path of each tag, or null if the function computes it. If it decides something by the input, no path is certain, and all are null.
- * Throws a TypeError for names that no tag can have.
+ * Returns the path of each tag, or null for a computed tag. If the function branches on the input, no path is certain, so
+ * all are null. Throws a TypeError for an invalid tag name.
  */
 export function tagPathsOf(tags: TagsFunction, what: string): Record<string, string | null> {
   const probe = new Probe();
@@ -19,7 +19,7 @@ export function tagPathsOf(tags: TagsFunction, what: string): Record<string, str
   try {
     entries = entriesOf(tags(probe.standIn([]) as never));
   } catch {
-    // It needs a real input.
+    // The function needs a real input.
     return {};
   }
   const invalid = entries.find(([name]) => !TAG_NAME.test(name));
@@ -31,26 +31,29 @@ export function tagPathsOf(tags: TagsFunction, what: string): Record<string, str
   return Object.fromEntries(paths.map(([name, path]) => [name, probe.hasDecided ? null : path]));
 }
 
-/** The entries of what a `tags` function has returned. Throws if that is no plain object. */
+/** Returns the entries of a `tags` function's result. Throws if the result is not a plain object. */
 export function entriesOf(returned: unknown): Array<[string, unknown]> {
-  // Nobody awaits it, and its rejection must not end the process.
+  // The promise is never awaited, and its rejection must not crash the process.
   if (returned instanceof Promise) returned.catch(() => {});
   else if (typeof returned === "object" && !Array.isArray(returned)) return Object.entries(returned ?? {});
   else if (returned === undefined) return [];
   throw new TypeError("it has to return an object at once, such as { customer: input.customer }");
 }
 
-/** Stands for a field that the function has made a text of. No real text has these characters. */
+/** A placeholder for a field that the function converted to a string. Real strings do not contain these characters. */
 const markOf = (number: number): string => `\uffff${number}\uffff`;
 
 class Probe {
-  /** By stand-in, and by its mark. */
+  /** Paths, keyed by both the proxy and its placeholder string. */
   readonly #paths = new Map<unknown, Path>();
-  /** Fields that were read, and have not gone into anything so far. */
+  /** Fields that were read but have not been used in any value yet. */
   readonly #unused = new Set<unknown>();
   #hasCompared = false;
 
-  /** True if a field has gone into no tag: the function has looked at it. Call after `pathOf` of all tags. */
+  /**
+   * True if the function may have branched on the input, because it compared a field or read one that ended up in no tag.
+   * Read this after calling `pathOf` for all tags.
+   */
   get hasDecided(): boolean {
     return this.#hasCompared || this.#unused.size > 0;
   }
@@ -75,7 +78,7 @@ class Probe {
     const standIn: unknown = new Proxy(() => {}, {
       get: (_, name) => {
         if (typeof name === "symbol") return name === Symbol.toPrimitive ? asPrimitive : undefined;
-        // Of a text or an array it is no field.
+        // The `length` of a string or an array is not a field.
         return used(this.standIn(path === undefined || name === "length" ? undefined : [...path, name]));
       },
       apply: () => used(this.standIn(undefined)),

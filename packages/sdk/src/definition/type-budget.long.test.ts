@@ -1,6 +1,6 @@
 /**
- * What the reference program costs the type checker. A library whose types are slow makes every editor that opens a
- * handler slow, so the cost has a limit like any other.
+ * Measures the type-checking cost of the reference program. Slow library types slow down every editor that opens a handler,
+ * so this cost has a budget.
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -16,13 +16,13 @@ const PROGRAM = join(ROOT, "examples/src/deploy-approval.ts");
 const INSTANTIATIONS_MAX = 3_000;
 const TIMEOUT_MS = 300_000;
 
-/** The same imports, and nothing done with them: what is left is the cost of checking the SDK's own sources. */
+/** A program with the same imports and no other code. It measures the baseline cost of checking the SDK's own sources. */
 const IMPORTS_ONLY = `
 export { handler, service, TerminalError, workflow } from "@holdfast/sdk";
 export { z } from "zod";
 `;
 
-/** A type that contains itself. */
+/** A program with a recursive type. */
 const JSON_STEP = `
 import { service } from "@holdfast/sdk";
 type Json = string | number | boolean | null | Json[] | { [key: string]: Json };

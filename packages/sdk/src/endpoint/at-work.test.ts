@@ -1,4 +1,4 @@
-/** What an engine is told about functions of steps that outlive their attempt. */
+/** Tests what the SDK reports to an engine about step functions that outlive their attempt. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -20,7 +20,7 @@ const failing = service("failing", {
   },
 });
 
-test("an engine hears before an attempt's failure that functions of its steps are still executing", async () => {
+test("reports step functions that are still executing before it reports the attempt's failure", async () => {
   const left = new LeftExecutions();
   const decoder = new FrameDecoder();
   const heard: Array<readonly [session: number, type: number, ids: readonly string[]]> = [];
@@ -60,7 +60,7 @@ test("an engine hears before an attempt's failure that functions of its steps ar
 });
 
 for (const ends of ["ends", "has had its time", "is cut off"]) {
-  test(`a process that stops keeps the failure of a step that timed out until its function ${ends}`, async () => {
+  test(`a stopping process delays the failure of a timed-out step until its function ${ends}`, async () => {
     const work = Promise.withResolvers();
     const slow = service("slow", { go: (ctx) => ctx.run("deaf", () => work.promise, { timeout: "1s" }) });
     const due = new Set();

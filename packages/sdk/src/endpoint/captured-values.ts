@@ -1,6 +1,6 @@
 /**
- * Hashes the primitive values behind the references in the text of a step's function. It follows local functions, methods and getters
- * through their text. The only code of the user that it runs is `toJSON` and the iterator of a collection.
+ * Hashes the primitive values that the source of a step function refers to. It follows local functions, methods and getters
+ * by reading their source. The only user code that it runs is `toJSON` and collection iterators.
  */
 import { HandlerContext } from "../context/handler-context.ts";
 import { HandlerLog } from "../context/log.ts";
@@ -10,25 +10,25 @@ import { hash32 } from "../replay/hash.ts";
 import { valueIn, type Scope, type ScopeReader } from "./closure-scopes.ts";
 import { referencesIn, textOf } from "./source-text.ts";
 
-/** These limits bound the time of a trial and the size of its verdict. */
+/** These limits bound the duration of a replay check and the size of its verdict. */
 const VALUES_MAX = 50;
 const VISITS_MAX = 500;
 const FUNCTIONS_MAX = 4;
 const METHODS_MAX = 20;
-/** Each instance costs a read of its private fields. */
+/** Each instance requires a read of its private fields. */
 const INSTANCES_MAX = 10;
 const PATH_LENGTH_MAX = 80;
 const TEXT_LENGTH_MAX = 10_000;
 
-/** Their fields are the state of a replay or of the runtime, not values of the handler. */
+/** The fields of these classes contain replay or runtime state, not the handler's values. */
 const OPAQUE_CLASSES = [HandlerContext, HandlerLog, StateOfKey, DurableNamedPromise, Promise, Error];
 const utf8 = new TextEncoder();
 
 export interface Sources {
   readonly reader: ScopeReader;
-  /** The scopes of a function that belong to the invocation. */
+  /** Returns the scopes of a function that belong to the invocation. */
   readonly localScopesOf: (fn: unknown) => readonly Scope[];
-  /** True for an instance that belongs to the process, such as a client. Its configuration differs from one process to the next. */
+  /** Returns true for a process-wide instance, such as a client, whose configuration differs between processes. */
   readonly isShared: (instance: object) => boolean;
 }
 
@@ -36,14 +36,17 @@ type Entry = readonly [path: string, value: unknown];
 type Use = { readonly hasKnownThis: boolean };
 
 export class CapturedValues {
-  /** By path, such as "item.sku". */
+  /** Hashes by path, such as "item.sku". */
   readonly hashes: Map<string, number> = new Map();
-  /** The `this` of a function could not be found, or instances may have displaced other values. */
+  /**
+   * True if the `this` of a function could not be found, or if instances may have used up the limits before other values
+   * were hashed.
+   */
   isPartial: boolean = false;
   readonly #sources: Sources;
   /** The step's function, and the local functions that it refers to. */
   readonly #functions = new Map<unknown, Use>();
-  /** The paths of the methods and getters whose text has been followed. `super.save` counts as the path "this.super.save". */
+  /** The paths of the methods and getters whose source has been followed. `super.save` counts as the path "this.super.save". */
   readonly #methods = new Set<string>();
   readonly #privateFields = new Map<object, ReadonlyMap<string, unknown>>();
   #visits = 0;
@@ -77,7 +80,7 @@ export class CapturedValues {
     return [...entries, ...this.#followThis("this", receiver, target)];
   }
 
-  /** The values that `fn` takes from its `this`. */
+  /** Returns the values that `fn` reads from its `this`. */
   #followThis(path: string, receiver: unknown, fn: unknown): Entry[] {
     if (!this.#isReadable(receiver)) return [];
     return referencesIn(fn).flatMap(([variable, ...fields]) => {
@@ -86,7 +89,7 @@ export class CapturedValues {
     });
   }
 
-  /** The text does not tell which class `super` is, so this follows each inherited method with the name. */
+  /** The source does not show which class `super` refers to, so this follows every inherited method with that name. */
   #followSuper(path: string, receiver: object, name: string): Entry[] {
     if (!this.#addMethod(`${path}.super.${name}`)) return [];
     return prototypesOf(receiver).flatMap((prototype) => {
@@ -95,7 +98,7 @@ export class CapturedValues {
     });
   }
 
-  /** False if the method has been followed already, or if the limit is reached. */
+  /** Returns false if the method has already been followed, or if the limit has been reached. */
   #addMethod(path: string): boolean {
     if (this.#methods.has(path) || this.#methods.size >= METHODS_MAX) return false;
     this.#methods.add(path);
@@ -111,27 +114,28 @@ export class CapturedValues {
       return this.#follow(inner, Object.getOwnPropertyDescriptor(value, field)?.value, rest);
     if (field.startsWith("#")) {
       const fields = this.#privateFieldsOf(value);
-      // The text of a private method or getter is not available. It may use all of the instance.
+      // The source of a private method or getter is not available, so assume that it uses the whole instance.
       return fields.has(field) ? this.#follow(inner, fields.get(field), rest) : [[path, value]];
     }
     const own = Object.getOwnPropertyDescriptor(value, field);
     const code = codeOf(own ?? inheritedOf(value, field));
     if (typeof code !== "function") return this.#follow(inner, own?.value, rest);
-    // A built-in method, as in `items.map(…)`, may use all of the value.
+    // A built-in method, as in `items.map(…)`, may use the whole value.
     if (isNative(code) || hasJson(value)) return [[path, value]];
     if (!this.#addMethod(inner)) return [];
-    // The variables of an injected function are the configuration of the process.
+    // The variables that an injected function captures are process configuration.
     const isInjected = path.startsWith("this.") && this.#sources.isShared(code);
-    // A function in a field may have captured variables of the invocation. Its `this` is taken to be the object, as for a method.
+    // A function stored in a field may have captured variables of the invocation. Assume that its `this` is the object, as
+    // for a method.
     if (own !== undefined && !isInjected) this.#addFunction(code, { hasKnownThis: true });
     return this.#followThis(path, value, code);
   }
 
-  /** Breadth first, so that one large object does not use up the limits. */
+  /** Traverses breadth first, so that one large object does not exhaust the limits. */
   #addBreadthFirst(queue: Entry[]): void {
     for (const [path, value] of queue) {
       if (this.hashes.size >= VALUES_MAX || (this.#visits += 1) > VISITS_MAX) {
-        // The first trial that meets a client cannot tell that it is shared, and spends the limits on it.
+        // The first replay check that encounters a client cannot know that it is shared, and may exhaust the limits on it.
         this.isPartial ||= this.#privateFields.size > 0;
         return;
       }
@@ -142,7 +146,7 @@ export class CapturedValues {
     }
   }
 
-  /** The first items or fields. */
+  /** Returns the first items or fields of the value. */
   #partsOf(path: string, value: object): Entry[] {
     const parts: Entry[] = [];
     if (ArrayBuffer.isView(value)) {
@@ -168,7 +172,7 @@ export class CapturedValues {
     return !OPAQUE_CLASSES.some((opaque) => value instanceof opaque) && !this.#sources.isShared(value);
   }
 
-  /** True if the value or one of its prototypes is a proxy. `instanceof` and the search for a method would run its traps. */
+  /** Returns true if the value or one of its prototypes is a proxy. `instanceof` and method lookups would run its traps. */
   #hasProxy(value: object | null): boolean {
     if (value === null) return false;
     return (
@@ -189,7 +193,7 @@ function primitiveText(value: unknown): string | undefined {
   return isPrimitive ? String(value) : undefined;
 }
 
-/** Also true for a bound function. */
+/** Also returns true for a bound function. */
 function isNative(fn: unknown): boolean {
   return textOf(fn).endsWith("[native code] }");
 }

@@ -1,15 +1,15 @@
 /**
- * Finds out from the source text whether a call happens in a `catch` or `finally` block. A trial cannot see an error that the handler
- * catches, but it can see where the handler continues.
+ * Determines from the source whether a call occurs in a `catch` or `finally` block. A replay check cannot observe an error
+ * that the handler catches, but it can observe where the handler continues.
  */
 import type { CallLabels, Trace } from "../replay/call-labels.ts";
 import { LITERAL_OR_COMMENT } from "./source-text.ts";
 
 const OPENING = /\b(?:(catch)\s*(?:\([^()]*\)\s*)?\{|(finally)\s*\{)$|\.(catch)\s*\($/;
-/** Enough for `catch (error: unknown) {`. */
+/** Long enough for `catch (error: unknown) {`. */
 const OPENING_LENGTH_MAX = 80;
 
-/** The innermost such block around the call or around one of its callers. */
+/** Returns the kind of the innermost such block that encloses the call or one of its callers. */
 export function errorBlockOf(trace: Trace, labels: CallLabels): "catch" | "finally" | undefined {
   for (const text of labels.textsBefore(trace)) {
     const code = text.replaceAll(LITERAL_OR_COMMENT, " ");

@@ -1,6 +1,7 @@
 /**
- * Reads the variables that a function has captured, its `this`, and private fields. JavaScript has no reflection for these, so this
- * uses an in-process session of `node:inspector`, which opens no port. One read costs 0.3 ms or more, so only trials use it.
+ * Reads a function's captured variables, its `this`, and private fields. JavaScript has no reflection for these, so this
+ * module uses an in-process `node:inspector` session, which opens no port. Each read takes at least 0.3 ms, so only replay
+ * checks use it.
  */
 import { systemInspector, type Inspector, type Property, type RemoteObject } from "./inspector.ts";
 
@@ -34,7 +35,7 @@ interface CallFrame {
 
 let shared: { readonly reader: ScopeReader | undefined } | undefined;
 
-/** Undefined on other runtimes than Node, and where the inspector is disabled. */
+/** Returns undefined on runtimes other than Node, and when the inspector is disabled. */
 export function systemScopeReader(): ScopeReader | undefined {
   return (shared ??= { reader: connect() }).reader;
 }
@@ -45,7 +46,7 @@ function connect(): ScopeReader | undefined {
     // Some runtimes have the module, but do not expose scopes.
     return reader.scopesOf(connect).length > 0 ? reader : undefined;
   } catch {
-    // The verdict then says that the values were not compared.
+    // The verdict then reports that the values were not compared.
     return undefined;
   }
 }
@@ -59,7 +60,7 @@ export class ScopeReader {
     this.isProxy = inspector.isProxy;
   }
 
-  /** Innermost first. Empty for a bound or native function. */
+  /** Returns the scopes, innermost first. The list is empty for a bound or native function. */
   scopesOf(fn: unknown): readonly Scope[] {
     const scopes = this.#inspector.inspect(fn, ({ internalProperties }) =>
       this.#valueOf(internalProperties, "[[Scopes]]"),
@@ -67,7 +68,7 @@ export class ScopeReader {
     return Array.isArray(scopes) ? Array.from(scopes as Scope[]) : [];
   }
 
-  /** Undefined unless the function was made with `bind`. */
+  /** Returns undefined unless the function was created with `bind`. */
   bindingOf(fn: unknown): Binding | undefined {
     return this.#inspector.inspect(fn, ({ internalProperties }) => {
       const [target, receiver, values] = ["[[TargetFunction]]", "[[BoundThis]]", "[[BoundArgs]]"].map(
@@ -77,7 +78,7 @@ export class ScopeReader {
     });
   }
 
-  /** By name, such as "#id". Without private methods and getters. */
+  /** Returns the private fields by name, such as "#id". Private methods and getters are excluded. */
   privateFieldsOf(instance: object): ReadonlyMap<string, unknown> {
     return this.#inspector.inspect(instance, ({ privateProperties = [] }) => {
       const fields = privateProperties.filter(({ value }) => value !== undefined);
@@ -86,8 +87,9 @@ export class ScopeReader {
   }
 
   /**
-   * The `this` of an arrow function. V8 omits it from the function's scopes, and shows it only in the frames of a paused stack. So the
-   * method that has created the function must be on the stack, or a method of an object that has the function in a field.
+   * Returns the `this` of an arrow function. V8 omits it from the function's scopes and exposes it only in the frames of a
+   * paused stack. The stack must therefore contain either the method that created the function, or a method of an object
+   * that stores the function in a field.
    */
   lexicalThisOf(fn: unknown): object | undefined {
     const inspector = this.#inspector;
@@ -123,7 +125,7 @@ export function valueIn({ object }: Scope, variable: string): unknown {
   try {
     return object[variable];
   } catch {
-    // The variable is not initialized yet, such as the one that gets the step's result.
+    // The variable is not initialized yet, for example because it receives the step's result.
     return undefined;
   }
 }

@@ -1,4 +1,4 @@
-/** Describes an error that ends a trial, and decides what it means without a baseline. */
+/** Describes an error that ends a replay check, and determines the verdict when there is no baseline. */
 import { GUARD_ERROR, INPUT_REFUSED, shortText, type ErrorMessage, type Objection } from "@holdfast/protocol";
 
 import { isError, isPauseError, readable, terminalErrorOf, textOf } from "../errors.ts";
@@ -9,21 +9,21 @@ import { NO_BASELINE_EDIT, placed } from "./objections.ts";
 
 export interface Failed {
   readonly thrown: Thrown;
-  /** False if the handler does not see the error, because the server would reject a command. */
+  /** False if the handler never sees the error, because the failure is a command that the server would reject. */
   readonly isThrown: boolean;
-  /** The objection if the journal proves that earlier code got past this point. */
+  /** The objection to use if the journal proves that earlier code got past this point. */
   readonly certain: Objection;
-  /** The objection if the current code may fail here too, and cannot be asked. */
+  /** The objection to use if the current code may also fail here and is not available for comparison. */
   readonly alone: Objection;
 }
 
 const MESSAGE_LENGTH_MAX = 1_000;
-/** Names of the errors that come from a programming mistake, which no retry fixes. */
+/** The names of errors that indicate a programming mistake, which a retry cannot fix. */
 const MISTAKES: ReadonlySet<string> = new Set(["TypeError", "ReferenceError", "RangeError", "SyntaxError"]);
 const SCHEMA_EDIT =
   "Let the schema accept the old form too: make a new field optional, and keep a field's old type in a union";
 
-/** For an error that the handler has thrown. */
+/** Describes an error that the handler threw. */
 export function failureOfError(thrown: unknown): Failed {
   const terminal = terminalErrorOf(readable(thrown));
   const error = terminal ?? readable(thrown);
@@ -51,14 +51,14 @@ export function failureOfError(thrown: unknown): Failed {
   return { ...described, certain, alone };
 }
 
-/** For an error of the handler, or of the SDK when it rejects the input. */
+/** Describes an error from the handler, or from the SDK when it rejects the input. */
 export function failureOfHandler(error: unknown, isCalled: boolean): Failed {
   const failed = failureOfError(error);
   if (isCalled || terminalErrorOf(error)?.code !== INPUT_REFUSED) return failed;
   return withSchema(failed, { what: "the input", detail: failed.thrown.message ?? "" });
 }
 
-/** For an attempt that has failed. `error` is absent if the session itself has failed it. */
+/** Describes a failed attempt. `error` is absent if the session itself failed the attempt. */
 export function failureOfMessage(
   { message }: ErrorMessage,
   error: unknown,
@@ -74,7 +74,7 @@ function withSchema(failed: Failed, { what, detail }: Omit<Misfit, "message">): 
   return { ...failed, certain, alone: certain };
 }
 
-/** The callee would fail with status 400. The caller of a send does not learn of that. */
+/** Describes a call whose callee would fail with status 400. The caller of a send never sees that failure. */
 export function rejectedCall(
   { service, handler }: { service: string; handler: string },
   detail: string,

@@ -54,7 +54,7 @@ async function refusal(handle: Handle, request: Request): Promise<string> {
   return `${response.status}: ${message}`;
 }
 
-/** A step that ends with the test at the latest, and the signal that it was given. */
+/** Returns a step that runs until it is released or the test ends, and exposes the signal that it received. */
 function heldStep(t: TestContext): {
   readonly run: (step: { readonly signal: AbortSignal }) => Promise<string>;
   readonly end: (value: string) => void;
@@ -70,7 +70,7 @@ function heldStep(t: TestContext): {
   return { run, end: resolve, signal: () => signal };
 }
 
-test("an invocation is a row of requests, each of which goes on where the journal ends", async () => {
+test("an invocation is a series of requests, each of which resumes at the end of the journal", async () => {
   const tested = service("tested", {
     run: async (ctx, text: string) => {
       const first = await ctx.run("first", async () => `${text}!`);
@@ -100,7 +100,7 @@ test("an invocation is a row of requests, each of which goes on where the journa
 
 const quick = service("tested", { run: async () => "done" });
 
-test("discovery and health are below the path that the app has chosen, or that is set", async () => {
+test("discovery and health are served under the mount path or the configured base path", async () => {
   const statuses = async (options: FetchHandlerOptions, paths: readonly string[]): Promise<number[]> => {
     const handle = fetchHandler([quick], options);
     const answers = paths.map((path) => handle(new Request(`http://localhost${path}`)));
@@ -113,16 +113,16 @@ test("discovery and health are below the path that the app has chosen, or that i
   assert.deepEqual((manifest as { wires: unknown }).wires, ["request-response"]);
 });
 
-test("what is no attempt is refused with the reason", async () => {
+test("a request that is not a valid attempt is rejected with the reason", async () => {
   const handle = fetchHandler([quick], { bodyBytesMax: 1_000 });
   assert.match(await refusal(handle, post(new Uint8Array(0))), /^400: The body does not begin with a Start/);
   assert.match(await refusal(handle, post(new Uint8Array(40))), /^400: .*no frame header/);
   assert.match(await refusal(handle, post(new Uint8Array(1_001))), /^413: .*bodyBytesMax allows \(1000\)/);
-  // What a page of another origin may send without asking.
+  // A cross-origin page can send this content type without a preflight request.
   assert.match(await refusal(handle, post(new Uint8Array(0), "text/plain")), /^415: /);
 });
 
-test("results are sent as they come, and a step that failed waits for those beside it", async (t) => {
+test("results are streamed as they arrive, and a failed step waits for concurrent steps", async (t) => {
   const slow = heldStep(t);
   const tested = service("tested", {
     run: (ctx) =>
@@ -147,7 +147,7 @@ test("results are sent as they come, and a step that failed waits for those besi
   assert.ok((await reader.read()).done);
 });
 
-test("a request that is closed stops the attempt, and one that comes twice does not begin it again", async (t) => {
+test("closing the request aborts the attempt, and a duplicate request does not restart it", async (t) => {
   const slow = heldStep(t);
   const handle = fetchHandler([service("tested", { run: (ctx) => ctx.run("slow", slow.run) })]);
   const first = await handle(attemptRequest([INPUT], { attempt: 2 }));
@@ -159,7 +159,7 @@ test("a request that is closed stops the attempt, and one that comes twice does 
   assert.equal(slow.signal()?.aborted, true);
 });
 
-test("a response in which nothing happens says every five seconds that it lives", async (t) => {
+test("an idle response sends a ping every five seconds", async (t) => {
   const slow = heldStep(t);
   const handle = fetchHandler([service("tested", { run: (ctx) => ctx.run("slow", slow.run) })]);
   t.mock.timers.enable({ apis: ["setTimeout"] });
@@ -176,7 +176,7 @@ test("a response in which nothing happens says every five seconds that it lives"
   await reader.cancel();
 });
 
-test("a short back-off passes within the request, a long one goes on in the next attempts", async () => {
+test("a short backoff elapses within the request, and a long one continues in later attempts", async () => {
   let executions = 0;
   const flaky = (): number => {
     executions += 1;
@@ -214,7 +214,7 @@ test("a short back-off passes within the request, a long one goes on in the next
   ]);
 });
 
-test("under a rate, a step leaves its next try to another request", async () => {
+test("under a rate limit, a step defers its retry to another request", async () => {
   const failing = (): never => {
     throw new Error("not yet");
   };
@@ -230,7 +230,7 @@ test("under a rate, a step leaves its next try to another request", async () => 
   assert.partialDeepStrictEqual(messages.at(-1), { nextRetryDelayMs: 0 });
 });
 
-test("a route that is open to everyone says so, once, unless it is on this machine", async (t) => {
+test("an unauthenticated route logs one warning, except on loopback addresses", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});
   const handle = fetchHandler([quick]);
   const attemptAt = (host: string): Request =>
@@ -242,7 +242,7 @@ test("a route that is open to everyone says so, once, unless it is on this machi
   assert.match(String(warn.mock.calls[0]?.arguments[0]), /identityKeys/);
 });
 
-test("a handler that fails beside a running step ends its attempt behind that", async (t) => {
+test("a handler that fails while a step is running ends its attempt after the step completes", async (t) => {
   const slow = heldStep(t);
   const tested = service("tested", {
     run: (ctx) => Promise.all([ctx.run("slow", slow.run), Promise.reject(new Error("a mistake"))]),

@@ -1,9 +1,10 @@
 /**
- * Handlers as `(Request) => Promise<Response>`: a route of the user's own app, or a serverless function.
+ * Serves handlers as `(Request) => Promise<Response>`, for a route in the user's own app or a serverless function.
  *
- * An attempt is one request. Its body has the start and the journal, its response has what the handler did next. The engine sends
- * nothing in between. So the handler suspends at the first wait whose result is not in the journal, and that includes the wait for
- * a step's result to be recorded. The response is streamed: what it has is recorded even if its end never arrives.
+ * Each attempt is one request. The request body contains the Start message and the journal, and the response contains the
+ * messages that the handler produces. The engine sends nothing in between. The handler therefore suspends at the first wait
+ * whose result is not in the journal, including the wait for a step's result to be recorded. The response is streamed, so
+ * the messages that arrive are recorded even if the response never completes.
  */
 import {
   ACCEPTS_RELEASE_HEADER,
@@ -34,36 +35,42 @@ export { FRAMES_MEDIA_TYPE };
 
 export interface FetchHandlerOptions extends SessionOptions {
   /**
-   * Name of this release, shown in the release history and checked before a rollback. Default: `HOLDFAST_RELEASE`, otherwise the Git
-   * commit in a variable such as `GIT_COMMIT`.
+   * The name of this release, shown in the release history and checked before a rollback. Default: `HOLDFAST_RELEASE`, or
+   * else the Git commit from an environment variable such as `GIT_COMMIT`.
    */
   readonly release?: string | undefined;
-  /** Path in front of all routes. Default: any path at which the app mounts the handler. */
+  /** The path prefix of all routes. Default: any path at which the app mounts the handler. */
   readonly basePath?: string;
-  /** Largest request body, in bytes: the journal of an invocation and the state of its key. Default 32 MiB. */
+  /**
+   * The maximum size of a request body, in bytes. The body contains the invocation's journal and the state of its key.
+   * Default 32 MiB.
+   */
   readonly bodyBytesMax?: number;
   /**
-   * Public keys of the engines that may run handlers here, as `holdfast version --server` prints them. Requests that none of them
-   * signed are refused, except for /health. Set two while a key is being replaced. Default: no signature is needed, so everyone who
-   * can reach the URL can run every handler.
+   * The public keys of the engines that may run handlers here, as printed by `holdfast version --server`. Requests that are
+   * not signed with one of these keys are rejected, except for /health. Set two keys during a key rotation. By default no
+   * signature is required, so anyone who can reach the URL can run any handler.
    */
   readonly identityKeys?: readonly string[];
   /**
-   * With `identityKeys`: the "host:port" under which engines call this endpoint. A request that was signed for another endpoint
-   * is then refused, even if its Host header was rewritten on the way. Default: the Host header of the request.
+   * Used with `identityKeys`: the "host:port" addresses at which engines call this endpoint. A request that was signed for
+   * another endpoint is then rejected, even if its Host header was rewritten in transit. Default: the Host header of the
+   * request.
    */
   readonly identityAuthorities?: readonly string[];
 }
 
 const LOOPBACK = /^(?:localhost|127\..*|\[::1\])$/;
-/** The end of a path, wherever the handler is mounted. */
+/** Matches the end of a path, regardless of where the handler is mounted. */
 const PLACE = /\/(?:discover|health|invoke\/[^/]+\/[^/]+)$/;
 
 /**
- * Serves definitions as a fetch handler: `GET /discover`, `GET /health`, and `POST /invoke/{service}/{handler}`, below the path at
- * which the app mounts it. Register that path: `holdfast deployments register https://app.example/api/holdfast`.
+ * Serves definitions as a fetch handler. The routes are `GET /discover`, `GET /health` and `POST
+ * /invoke/{service}/{handler}`, relative to the path at which the app mounts the handler. Register that path with `holdfast
+ * deployments register https://app.example/api/holdfast`.
  *
- * @throws TypeError if one is not a definition, or if two have the same name. Error if an identity key is malformed.
+ * @throws TypeError if a value is not a definition, or if two definitions have the same name. Error if an identity key is
+ * malformed.
  * @example export default { fetch: fetchHandler([mail, counter]) };
  */
 export function fetchHandler(
@@ -125,7 +132,8 @@ class FetchEndpoint {
   }
 
   async #invoke(request: Request): Promise<Response> {
-    // Browsers send this type to another origin only after a preflight request, which fails. So no web page can run handlers.
+    // Browsers send this content type cross-origin only after a preflight request, which fails. A web page therefore cannot
+    // run handlers.
     if (request.headers.get("content-type") !== FRAMES_MEDIA_TYPE)
       return json(415, { message: `an attempt is sent as ${FRAMES_MEDIA_TYPE}` });
     this.#warnIfOpen(new URL(request.url).hostname);
@@ -161,7 +169,8 @@ class FetchEndpoint {
   #run(start: StartMessage, journal: readonly EngineMessage[]): Response {
     if (start.isTrial !== true && this.#environment.left.isOpen(start))
       return json(409, { message: "this attempt, or a newer one, is under way here already" });
-    // Cloudflare's runtime drops the callbacks of a request that has ended. Shared turns would wait for them for ever.
+    // Cloudflare's runtime drops the callbacks of a finished request. A `turns` queue shared between requests would wait for
+    // them forever.
     const environment = { ...this.#environment, turns: createTurns(systemDefer()) };
     const body = respond({
       environment,
@@ -179,7 +188,7 @@ class FetchEndpoint {
   }
 }
 
-/** Undefined if the body is larger than `bytesMax`. */
+/** Returns undefined if the body is larger than `bytesMax`. */
 async function readBody(request: Request, bytesMax: number): Promise<Uint8Array<ArrayBuffer> | undefined> {
   if (Number(request.headers.get("content-length") ?? 0) > bytesMax) return undefined;
   const chunks: Uint8Array[] = [];

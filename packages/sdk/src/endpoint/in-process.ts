@@ -1,4 +1,4 @@
-/** Serves handlers inside the server's own process: messages are passed as objects, without encoding or sockets. */
+/** Serves handlers inside the server's own process. Messages are passed as objects, without encoding or sockets. */
 import type {
   EndpointManifest,
   EngineEnd,
@@ -16,11 +16,12 @@ import { ProgramTable } from "./program-table.ts";
 import { withRelease } from "./release.ts";
 
 /**
- * Makes an endpoint for a server in the same process. `Holdfast.open` does this by itself: call it only to set options, or to
- * drive handlers in a test of your own.
+ * Creates an endpoint for a server in the same process. `Holdfast.open` does this automatically. Call this function only to
+ * set options, or to drive handlers in your own tests.
  *
- * @param overrides For tests and simulators: another clock, other timers, another order of rounds.
- * @throws TypeError if one is not a definition or two have the same name, UsageError if an option is invalid.
+ * @param overrides Replaces the clock, the timers or the scheduling order, for tests and simulators.
+ * @throws TypeError if a value is not a definition or two definitions have the same name. UsageError if an option is
+ * invalid.
  * @example const server = await Holdfast.open({ services: [deploy, cleanup] });
  */
 export function inProcessEndpoint(

@@ -13,7 +13,7 @@ const READ = `
   }
   console.log(new Loan().read(), new Loan().read());`;
 
-/** Also proves that the process exits by itself. */
+/** Also verifies that the process exits on its own. */
 async function outputOf(source: string, flags: readonly string[] = []): Promise<string> {
   const args = [...flags, "--input-type=module", "--eval", source];
   const options = { timeout: 60_000, killSignal: "SIGKILL" } as const;
@@ -37,12 +37,12 @@ function besideWorkerSession(setUp: string): string {
     await worker.terminate();`;
 }
 
-it("ends a pause that a session of another thread blocks, and does not pause again", async () => {
+it("recovers from a pause that a session in another thread blocks, and does not pause again", async () => {
   assert.equal(await outputOf(besideWorkerSession("")), "a unread");
   assert.equal(await outputOf(besideWorkerSession(`session.post("Debugger.enable");`)), "a unread");
 });
 
-it("reads this beside a session of the same thread that resumes every pause", async () => {
+it("reads `this` while another session in the same thread resumes every pause", async () => {
   const tracker = `
     const session = new (process.getBuiltinModule("node:inspector").Session)();
     session.connect();

@@ -1,4 +1,4 @@
-/** An in-process session of `node:inspector`. A session in the same thread responds, and reports a pause, before `post` returns. */
+/** An in-process `node:inspector` session. A session in the same thread responds, and reports a pause, before `post` returns. */
 import { PauseWatchdog, type WorkerThreads } from "./pause-watchdog.ts";
 
 /** The inspector's reference to an object, or its copy of a primitive value. */
@@ -46,14 +46,15 @@ interface Timer {
 
 const GROUP = "holdfast-scopes";
 /**
- * How long the debugger stays enabled after its last use, ms. Enabling it takes time in proportion to the loaded code, so the trials of
- * one check share it. V8 does not use its compilation cache while it is enabled.
+ * How long the debugger stays enabled after its last use, in milliseconds. The time to enable it is proportional to the
+ * amount of loaded code, so consecutive replay checks share it. V8 does not use its compilation cache while the debugger is
+ * enabled.
  */
 const DEBUGGER_IDLE_MS = 5_000;
 
-/** Throws on other runtimes than Node, and where the inspector is disabled. */
+/** Throws on runtimes other than Node, and when the inspector is disabled. */
 export function systemInspector(): Inspector {
-  // Deno would stop the process to ask for a permission.
+  // Deno would block the process with a permission prompt.
   if ("Deno" in globalThis) throw new Error("the inspector is not used on Deno");
   return new Inspector((globalThis as unknown as { process: Builtins }).process);
 }
@@ -62,7 +63,7 @@ export class Inspector {
   readonly isProxy: (value: unknown) => boolean;
   readonly #builtins: Builtins;
   readonly #session: Session;
-  /** Values pass between this code and the inspector through the box. */
+  /** A container for passing values between this code and the inspector. */
   readonly #box: { value?: unknown } = {};
   readonly #boxId: string | undefined;
   /** Set while the debugger is enabled. */
@@ -93,7 +94,7 @@ export class Inspector {
     }
   }
 
-  /** Call inside `inspect`, which releases the references that this creates. */
+  /** Must be called inside `inspect`, which releases the references that this method creates. */
   valueOf({ objectId, value, unserializableValue }: RemoteObject = {}): unknown {
     if (objectId === undefined && unserializableValue === undefined) return value;
     this.#exchange(objectId === undefined ? { unserializableValue } : { objectId });
@@ -101,8 +102,8 @@ export class Inspector {
   }
 
   /**
-   * Pauses, calls `read` with the frames of the stack, and resumes, all within this call. Outside of this call the session accepts no
-   * pause, so a `debugger` statement of the user cannot stop the process. Returns undefined if a pause is not safe.
+   * Pauses, calls `read` with the stack frames, and resumes, all synchronously. At other times the session skips all pauses,
+   * so a `debugger` statement in user code cannot stop the process. Returns undefined if it is not safe to pause.
    */
   whilePaused<Result>(read: (frames: never) => Result): Result | undefined {
     // An attached debugger would show the pause and wait for its user. A watchdog can connect only to the main thread.
@@ -121,7 +122,7 @@ export class Inspector {
     };
     this.#session.once("Debugger.paused", listener);
     this.#post("Debugger.setSkipAllPauses", { skip: false });
-    // A minifier would remove the statement from this file.
+    // Evaluate the statement from a string, because a minifier would remove it from this file.
     this.#post("Runtime.evaluate", { expression: "debugger" });
     watchdog.disarm();
     this.#post("Debugger.setSkipAllPauses", { skip: true });
@@ -147,7 +148,7 @@ export class Inspector {
     return watchdog;
   }
 
-  /** Puts `value` into the box, and returns a reference to what was there. */
+  /** Stores `value` in the box, and returns a reference to the previous value. */
   #exchange(value: object): RemoteObject | undefined {
     return this.#post("Runtime.callFunctionOn", {
       objectId: this.#boxId,

@@ -1,4 +1,7 @@
-/** Wakes the handler of a trial until it reaches a step or a wait whose value is unknown, and records what it waits for on the way. */
+/**
+ * Advances the handler in a replay check until it reaches a step or a wait whose value is unknown, and records what it waits
+ * for along the way.
+ */
 import {
   FIRST_AWAKEABLE_SIGNAL,
   MessageType,
@@ -20,19 +23,19 @@ import type { SimulatedEngine } from "./simulated-engine.ts";
 
 const SIGNAL_CALL = /\.signal\s*\(\s*(["'`])(.*?)\1/g;
 const UNNAMED_SLEEP = /(?:\.sleep\s*\(|\btimeout\s*:)\s*(["'`])([^"'`]*)\1(?!\s*,\s*["'`])/g;
-/** Covers the time between the command of a sleep and its record. */
+/** Allows for the delay between issuing a sleep command and recording it. */
 const TOLERANCE_MS = 2_000;
 
 export type Thrown = Omit<OutlookFailure, "timers" | "followsTimeout">;
 
 export class LookAheadRun {
-  /** Number of timers that have woken the handler. */
+  /** The number of timers that have woken the handler. */
   timers = 0;
   readonly #session: ObservedSession;
   readonly #engine: SimulatedEngine;
   readonly #journal: readonly EngineMessage[];
   readonly #waits = new Set<string>();
-  /** Durations of the new sleeps without a name. */
+  /** The durations of new unnamed sleeps. */
   readonly #durations = new Set<number | undefined>();
   #current: readonly string[] | undefined = undefined;
   #hasTimedOut = false;
@@ -60,7 +63,7 @@ export class LookAheadRun {
     for (const completion of this.#engine.takeReady()) this.#session.receive(completion);
   }
 
-  /** Call when the handler only waits. Fires the next timer, and returns false if no timer can wake the handler. */
+  /** Call when the handler is blocked on waits. Fires the next timer, and returns false if no timer can wake the handler. */
   wake(): boolean {
     const awaited = this.#awaited();
     const waits = this.#noteWaits(awaited);
@@ -78,8 +81,9 @@ export class LookAheadRun {
   }
 
   /**
-   * True if a pending timer now belongs to a sleep with another duration, and the code still has a sleep with the recorded one. The
-   * journal holds only the end of a sleep, so this takes the time of the last entry for its start.
+   * Returns true if a pending timer now belongs to a sleep with a different duration, while the code still contains a sleep
+   * with the recorded duration. The journal stores only the end time of a sleep, so the time of the last entry is used as
+   * its start.
    */
   hasDisplacedSleep(source: string): boolean {
     const { lookAhead, sinceLastEntryMs } = this.#session.start;
@@ -105,14 +109,14 @@ export class LookAheadRun {
     return waits;
   }
 
-  /** A recorded promise is left out, because the replay has already compared it. */
+  /** A recorded promise is omitted, because the replay has already compared it. */
   #waitOf({ kind, name, awaits }: Operation): readonly string[] {
     if (awaits.kind === "named signal") return [signalWait(name)];
     if (awaits.kind === "signal") return [awakeableWait(awaits.index)];
     return kind === "promise" && !this.#engine.recordedOpen.has(awaits.id) ? [`promise:${name}`] : [];
   }
 
-  /** Call once, when the attempt has ended. `source`: the text of the handler's function. */
+  /** Call once, after the attempt has ended. `source` is the source of the handler function. */
   outlook(hasReturned: boolean, thrown: Thrown | undefined, source: string): Outlook {
     const { attempt, awaitedBefore } = this.#session.start;
     const hasEnded = hasReturned || thrown !== undefined;
@@ -152,7 +156,7 @@ export class LookAheadRun {
     const { firstNewSend, firstNewWork, environment, start, isCancelAhead, isCancelBehind } = this.#session;
     const isSendInBlock = firstNewSend && errorBlockOf(firstNewSend.trace, environment.labels) === "catch";
     const next = isSendInBlock === true ? firstNewSend : (firstNewWork ?? firstNewSend);
-    // A cancelled invocation is meant to clean up.
+    // A cancelled invocation is expected to run cleanup code.
     if (next === undefined || start.lookAhead === undefined || isCancelAhead || isCancelBehind) return {};
     const { command, trace, method } = next;
     const isRepeat =
@@ -179,7 +183,7 @@ export class LookAheadRun {
   }
 }
 
-/** The signals and awakeables in the set. */
+/** Returns the signals and awakeables in the set. */
 export function waitsIn({ signals, namedSignals }: AwaitingSet): readonly string[] {
   return [
     ...signals.filter((index) => index >= FIRST_AWAKEABLE_SIGNAL).map(awakeableWait),

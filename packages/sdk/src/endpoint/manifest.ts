@@ -2,10 +2,10 @@ import type { EndpointManifest } from "@holdfast/protocol";
 
 import { serviceManifest, type Definition } from "../definition/definition.ts";
 
-/** Name and version in manifests. A test compares the version with package.json. */
+/** The SDK name and version reported in manifests. A test checks that the version matches package.json. */
 export const SDK_NAME = "holdfast-sdk-typescript/0.1.0";
 
-/** Manifest of an endpoint that serves these definitions. */
+/** Returns the manifest of an endpoint that serves these definitions. */
 export function endpointManifest(
   definitions: readonly Definition[],
   wires: EndpointManifest["wires"],

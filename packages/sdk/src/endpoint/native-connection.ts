@@ -1,8 +1,9 @@
 /**
- * The SDK's end of the native wire: one connection carries all sessions of one engine, whatever transports the bytes.
+ * The SDK side of the native protocol. One connection carries all sessions of one engine, independent of the underlying
+ * transport.
  *
- * Everything that is sent in one round of the event loop goes out in one write. Credit bounds the bytes of a session that are on
- * their way, in each direction: a slow reader stalls that session, and does not fill the memory of the process.
+ * All messages sent in one event-loop tick go out in a single write. Credit limits the bytes that a session has in flight in
+ * each direction, so a slow reader stalls only that session and does not exhaust the memory of the process.
  */
 import {
   BusyMap,
@@ -32,9 +33,9 @@ import type { ProgramTable } from "./program-table.ts";
 export interface BytePipe extends FrameSink {
   /** Returns false if the connection must not write again until its `resume` is called. */
   write(bytes: Uint8Array): boolean;
-  /** Ends the transport after everything that was written has been sent. */
+  /** Closes the transport after all written data has been sent. */
   end(): void;
-  /** Ends the transport at once. */
+  /** Closes the transport immediately. */
   destroy(): void;
 }
 
@@ -42,50 +43,55 @@ export interface NativeConnectionOptions {
   readonly pipe: BytePipe;
   readonly programs: ProgramTable;
   readonly environment: Environment;
-  /** Largest body of a frame, in bytes. An engine that announces a larger one loses the connection. */
+  /** The maximum size of a frame body, in bytes. The connection is closed if the engine announces a larger frame. */
   readonly frameBytesMax: number;
-  /** Most sessions at the same time. Further ones are refused, and the engine retries them. */
+  /** The maximum number of concurrent sessions. Additional sessions are rejected, and the engine retries them. */
   readonly sessionsMax: number;
-  /** Deployment for which the engine signed the connection. Attempts for any other are refused. */
+  /** The deployment for which the engine signed the connection. Attempts for any other deployment are rejected. */
   readonly deployment?: string;
-  /** Bytes that a session may have on their way, in each direction. Both ends must agree. Tests set less, to exhaust it. */
+  /**
+   * The number of bytes that a session may have in flight in each direction. Both ends must agree. Tests lower it to exhaust
+   * the credit.
+   */
   readonly creditBytes?: number;
   /**
-   * The engine asked for the identity of this process. It then also learns for which invocations this process still executes
-   * functions of steps after their attempt has ended, and sends their next attempts here.
+   * True if the engine requested the identity of this process. The connection then also reports the invocations whose step
+   * functions are still executing here after their attempt ended, so that the engine routes their next attempts to this
+   * process.
    */
   readonly saysAtWork?: boolean;
   /**
-   * Invocations with attempts that other engines have open. One of those engines may be this one before it restarted, whose
-   * connections have not been found broken yet. They are reported together with the rest.
+   * Invocations with open attempts on connections from other engines. One of those engines may be this engine before a
+   * restart, if its old connections have not been detected as broken yet. These invocations are reported along with those
+   * that still have executing steps.
    */
   readonly openElsewhere?: readonly string[];
-  /** Called with the reason when the connection is given up. */
+  /** Called with the reason when the connection is dropped because of a problem. */
   readonly onProblem: (message: string) => void;
 }
 
 interface OpenSession {
   readonly number: number;
-  /** Id of the invocation, once Start has been read; "" for a trial, which executes nothing. */
+  /** The invocation id, once Start has been read. It is "" for a replay check, which executes nothing. */
   invocationId: string;
   sdk: SdkEnd | undefined;
-  /** Messages of the stored journal that have not arrived yet. */
+  /** The number of stored journal messages that have not arrived yet. */
   entriesMissing: number;
-  /** Bytes of frame bodies that may still be sent. One message may take it below zero. */
+  /** The number of frame body bytes that may still be sent. A single message may take it below zero. */
   credit: number;
-  /** Messages that wait for credit. */
+  /** Messages that are waiting for credit. */
   readonly waiting: SdkMessage[];
   /** Bytes received for which no credit has been returned yet. */
   received: number;
-  /** The SDK has sent the last message of this session. */
+  /** True once the SDK has sent the last message of this session. */
   hasEnded: boolean;
 }
 
-/** Part of the credit that is used up before it is returned, so that not every message returns some. */
+/** The fraction of the credit that must be consumed before it is returned. This avoids a credit frame for every message. */
 const CREDIT_PORTION = 1 / 2;
 /**
- * Sessions that an engine may open without reading. Credit bounds what each session sends but not their number, and each leaves
- * at least a refusal in memory. An engine that works reads in between.
+ * The number of sessions that an engine may open without reading. Credit limits what each session sends but not the number
+ * of sessions, and each one buffers at least a rejection. A healthy engine reads in between.
  */
 const OPENED_UNREAD_MAX = 10_000;
 
@@ -95,13 +101,16 @@ export class NativeConnection {
   readonly #writer: FrameWriter;
   readonly #creditBytes: number;
   readonly #sessions = new BusyMap<number, OpenSession>();
-  /** Hundreds of trials can arrive in one read. Without the queue, they would block the process's real attempts for seconds. */
+  /**
+   * Hundreds of replay checks can arrive in one read. Without this queue, they would block the process's real attempts for
+   * seconds.
+   */
   readonly #waitForTrialTurn = createLoopQueue();
-  /** Payload of the newest ping that has not been answered. Only one is kept, so that a flood of pings costs no memory. */
+  /** The payload of the most recent unanswered ping. Only one is kept, so that a ping flood uses no additional memory. */
   #owedPong: Uint8Array | undefined = undefined;
   #isWriteScheduled = false;
   #isHeldBack = false;
-  /** Sessions opened since the pipe last took bytes. */
+  /** The number of sessions opened since the pipe last accepted bytes. */
   #openedUnread = 0;
   #isClosed = false;
   #isDraining = false;
@@ -124,19 +133,19 @@ export class NativeConnection {
     return this.#sessions.size;
   }
 
-  /** Invocations of the attempts that are open. */
+  /** The ids of the invocations that have open attempts. */
   get invocationIds(): readonly string[] {
     return Array.from(this.#sessions.values(), ({ invocationId }) => invocationId).filter((id) => id !== "");
   }
 
-  /** Bytes from the engine. */
+  /** Processes bytes received from the engine. */
   receive(chunk: Uint8Array): void {
     if (this.#isClosed) return;
     let frames: readonly Frame[];
     try {
       frames = this.#decoder.push(chunk);
     } catch (error) {
-      // The decoder cannot find the next frame any more, so every session of this connection is lost.
+      // The decoder can no longer find the next frame, so every session on this connection is lost.
       const problem = error instanceof Error ? error.message : String(error);
       this.#giveUp(problem, "the connection carried data that is not in the native wire's format");
       return;
@@ -160,7 +169,7 @@ export class NativeConnection {
     this.#scheduleWrite();
   }
 
-  /** Call when the transport has closed. Running attempts end; the engine starts new ones. */
+  /** Call when the transport has closed. Running attempts are aborted, and the engine starts new ones. */
   lost(reason: string): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -169,7 +178,7 @@ export class NativeConnection {
     this.#whenDrained?.();
   }
 
-  /** Refuses new sessions, lets the open ones end their running steps, and resolves when none is left. */
+  /** Rejects new sessions and lets open sessions finish their running steps. Resolves when no sessions remain. */
   drain(reason: string): Promise<void> {
     if (this.#isClosed) return Promise.resolve();
     this.#isDraining = true;
@@ -183,7 +192,7 @@ export class NativeConnection {
     });
   }
 
-  /** Aborts the sessions that are left, and ends the transport. */
+  /** Aborts the remaining sessions and closes the transport. */
   close(reason: string): void {
     if (this.#isClosed) return;
     for (const { number } of this.#sessions.values()) this.#writer.appendCloseSession(number, reason);
@@ -204,7 +213,7 @@ export class NativeConnection {
       return;
     }
     const session = this.#sessions.get(frame.session);
-    if (session === undefined) return; // The session has ended: this frame was already on its way.
+    if (session === undefined) return; // The session ended while this frame was in flight.
     try {
       this.#dispatch(session, frame);
     } catch (error) {
@@ -289,8 +298,9 @@ export class NativeConnection {
   }
 
   /**
-   * The attempt behind this failure goes to another process, which knows nothing of functions that have timed out here and still
-   * run. So the failure waits for them, as long as that attempt would have here. False if there are none.
+   * Delays a failure while timed-out step functions are still running here. The next attempt goes to another process, which
+   * is unaware of those functions, so the failure waits as long as that attempt would have waited here. Returns false if
+   * there are no such functions.
    */
   #holdBack(session: OpenSession, failure: SdkMessage): boolean {
     const { left, timers, elapsed } = this.#options.environment;
@@ -304,7 +314,8 @@ export class NativeConnection {
   }
 
   /**
-   * Sent before the error, because the error starts the next attempt, and functions of other steps may still be executing here.
+   * Reports that step functions of the invocation are still executing here. This must precede the error, because the error
+   * starts the next attempt.
    */
   #tellIfAtWork(invocationId: string): void {
     const { saysAtWork, environment } = this.#options;
@@ -351,7 +362,7 @@ export class NativeConnection {
     this.#scheduleWrite();
   }
 
-  /** Ends a session from this side, without a message of the SDK. */
+  /** Closes a session from this side, without a final SDK message. */
   #breakOff(session: OpenSession, reason: string): void {
     if (!this.#sessions.delete(session.number)) return;
     session.hasEnded = true;
