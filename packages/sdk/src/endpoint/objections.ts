@@ -1,4 +1,7 @@
-/** The words for what a trial has found, and for the edit that would save the invocation. */
+/**
+ * Builds the messages that describe the findings of a replay check and the code change that would keep the invocation
+ * compatible.
+ */
 import {
   MessageType,
   UNDO_PREFIX,
@@ -14,7 +17,7 @@ import { isSameStep, subject, verb, type Mismatch } from "../replay/mismatch.ts"
 import type { Doubt } from "../replay/positions.ts";
 
 const STEP = /\.run\s*\(\s*(["'`])(.*?)\1/g;
-/** Characters of a suggested name. */
+/** The maximum length of a suggested name, in characters. */
 const NAME_LENGTH_MAX = 60;
 
 export const HANGS: Objection = {
@@ -32,7 +35,10 @@ export const LOOPS: Objection = {
 
 const MOVE = "holdfast invocations move ID --unchecked";
 
-/** Unknown, because the handler may catch the error, and the SDK does not know the invocation's scope, which is part of its lock. */
+/**
+ * The verdict is "unknown", because the handler may catch the error, and the SDK does not know the invocation's scope, which
+ * is part of its lock.
+ */
 export function selfDeadlock({
   service,
   handler,
@@ -94,11 +100,14 @@ export const DISPLACED_SLEEP: Objection = {
 export const NO_BASELINE_EDIT =
   "Check again while the current code is running at its own address, with a current version of the SDK";
 
-/** What is known of the new code besides its commands. */
+/** Information about the new code, in addition to its commands. */
 export interface NewCode {
-  /** The text of the handler's function. */
+  /** The source of the handler function. */
   readonly source: string;
-  /** True for a name of `ctx.since` that the invocation has met. Its answer is given, so it cannot guard another change. */
+  /**
+   * Returns true if the invocation has already evaluated `ctx.since` with this name. Its result is fixed, so the name cannot
+   * guard another change.
+   */
   readonly hasMet: (name: string) => boolean;
 }
 
@@ -137,8 +146,9 @@ export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, 
     return { ...stop("other-arguments", "the new code gives it other arguments", edit), detail };
   }
   if (command.type === MessageType.Output) return stop("removed", "the new code ends before it", keep);
-  // The journal does not say what the code would do after the difference. Its text may show that the recorded step is still there.
-  // If it does not, the step may be in a function that the handler calls: only the author knows, and gets an edit for each case.
+  // The journal does not show what the code would do after the mismatch. The source may show that the recorded step still
+  // exists. Otherwise the step may be in a function that the handler calls. Only the author can know, so suggest a fix for
+  // each case.
   const isKept = hasStep(code.source, recorded);
   if (later.some((other) => isSameStep(other, command))) {
     const order = newOrOld(`${nameOf(command)}-first`);
@@ -161,18 +171,21 @@ export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, 
   return stop("replaced", `the new code calls ${is} there`, `${instead}. If it is added: ${guard}`);
 }
 
-/** True if the text calls `run` with the name of this step. */
+/** Returns true if the source calls `run` with the name of this step. */
 function hasStep(source: string, { type, name }: Command): boolean {
   const calls = [...withoutComments(source).matchAll(STEP)];
   return type === MessageType.Run && calls.some(([, , written]) => written === name);
 }
 
-/** True for the commands that follow the end of a handler. */
+/** Returns true for the commands that are issued after a handler has finished. */
 export function isEnding({ type, name = "" }: Command): boolean {
   return type === MessageType.Output || (type === MessageType.Run && name.startsWith(UNDO_PREFIX));
 }
 
-/** For waits that only the current code could confirm. `known`: the waits of the invocation, if it is suspended. */
+/**
+ * Returns an objection for waits that only the current code could confirm. `known` lists the waits of the invocation, if it
+ * is suspended.
+ */
 export function unconfirmedWait(
   outlook: Outlook,
   known: readonly string[] | undefined,
@@ -199,7 +212,10 @@ function sinceCall(wanted: string, { hasMet }: NewCode): string {
   return `ctx.since(${JSON.stringify(name)})`;
 }
 
-/** A step by its name, anything else with its verb. The key of a call and the target of a signal differ from run to run. */
+/**
+ * Formats a step as its name, and any other command with its verb. Call keys and signal targets are omitted, because they
+ * differ between invocations.
+ */
 export function shown(command: Command): string {
   if (command.type === MessageType.Run) return `\`${command.name ?? ""}\``;
   if ("handler" in command) return `\`${verb(command)} ${command.service}/${command.handler}\``;
@@ -220,7 +236,7 @@ export function placed(frame: string | undefined): { readonly place?: string } {
   return place === undefined ? {} : { place };
 }
 
-/** A value that cannot be decoded explains whatever followed. */
+/** An undecodable value takes precedence, because it explains any later failure. */
 export function unreadable({ kind }: Verdict, error: unknown): Objection {
   return {
     kind: kind === "stops" ? kind : "cannot-tell",

@@ -1,11 +1,14 @@
-/** The session of a trial. It behaves like any other session, and shows the trial what the protocol does not carry. */
+/**
+ * The session of a replay check. It behaves like any other session, and also exposes information that the protocol does not
+ * carry.
+ */
 import { MessageType, type Command, type SleepCommand } from "@holdfast/protocol";
 
 import { traceOf, type Trace } from "../replay/call-labels.ts";
 import type { Awaited, DurablePromise, Operation, OperationKind, Reader } from "../replay/operations.ts";
 import { Session } from "../replay/session.ts";
 
-/** A command that is not in the journal, and where the handler has issued it. */
+/** A command that is not in the journal, and the location where the handler issued it. */
 export interface NewCommand {
   readonly command: Command;
   readonly trace: Trace;
@@ -13,22 +16,22 @@ export interface NewCommand {
 }
 
 export class ObservedSession extends Session {
-  /** The error with which the handler, or the SDK on its behalf, has failed the attempt. */
+  /** The error with which the handler, or the SDK on its behalf, failed the attempt. */
   failure: { readonly error: unknown } | undefined = undefined;
-  /** Number of signals that the handler has taken, by name. */
+  /** The number of signals that the handler has consumed, by name. */
   readonly signalsTaken: Map<string, number> = new Map();
   /** True while `ctx.date.now()` issues its step. */
   isReadingClock = false;
   hasCalledHandler = false;
-  /** The recorded sleeps without a name, each with the command that the code has issued for it. */
+  /** The recorded unnamed sleeps, each paired with the command that the code issued for it. */
   readonly replayedSleeps: Array<{ readonly recorded: SleepCommand; readonly issued: SleepCommand }> = [];
-  /** The first step or call that is not in the journal, without reads of the clock. */
+  /** The first step or call that is not in the journal, excluding clock reads. */
   firstNewWork: NewCommand | undefined = undefined;
   /** The first new send, if it precedes `firstNewWork`. */
   firstNewSend: NewCommand | undefined = undefined;
   #operations: Operation[] = [];
 
-  /** The unsettled operations, without steps. */
+  /** The unsettled operations, excluding steps. */
   get open(): readonly Operation[] {
     this.#operations = this.#operations.filter(({ isSettled }) => !isSettled);
     return this.#operations;
@@ -60,7 +63,7 @@ export class ObservedSession extends Session {
   override issue(...[command, entry]: Parameters<Session["issue"]>): Command | undefined {
     const isWork =
       command.type === MessageType.Call || (command.type === MessageType.Run && !this.isReadingClock);
-    // Undo steps have no entry: the SDK issues them.
+    // Undo steps have no `entry`, because the SDK issues them.
     if (entry !== undefined && this.peekRecorded() === undefined && this.firstNewWork === undefined) {
       const located = (): NewCommand => ({ command, trace: traceOf(entry), method: entry.name });
       if (isWork) this.firstNewWork = located();

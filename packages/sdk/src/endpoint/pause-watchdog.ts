@@ -1,7 +1,7 @@
 /**
- * Ends a pause of the main thread that the main thread cannot end itself. If an inspector session of another thread is connected, as
- * with some error trackers and profilers, Node ignores a resume from the paused thread, and waits for one from another thread. Node
- * does not reveal whether such a session exists.
+ * Resumes the main thread from a debugger pause when it cannot resume itself. If another thread has an inspector session
+ * connected, as some error trackers and profilers do, Node ignores a resume from the paused thread and waits for one from
+ * another thread. Node does not reveal whether such a session exists.
  */
 
 export interface WorkerThreads {
@@ -15,13 +15,13 @@ interface Worker {
   terminate(): unknown;
 }
 
-/** Indexes of the shared array. The counter is odd from the main thread's own resume until that thread runs again. */
+/** Indexes into the shared array. The counter is odd from the time the main thread requests a resume until it runs again. */
 const [COUNTER, IS_STARTED, HAS_RESUMED] = [0, 1, 2];
-/** A blocked pause lasts one to two of these intervals, plus the time to enable the debugger, ms. */
+/** The polling interval in milliseconds. A blocked pause lasts one to two intervals, plus the time to enable the debugger. */
 const POLL_MS = 100;
 const START_TIMEOUT_MS = 2_000;
 
-/** Text, so that a bundler leaves it unchanged. */
+/** The worker's source. It is a string so that bundlers leave it unchanged. */
 const SOURCE = `
 const { workerData: shared } = process.getBuiltinModule("node:worker_threads");
 const { Session } = process.getBuiltinModule("node:inspector");
@@ -53,16 +53,16 @@ export class PauseWatchdog {
   readonly #shared = new Int32Array(new SharedArrayBuffer(3 * Int32Array.BYTES_PER_ELEMENT));
   readonly #worker: Worker;
 
-  /** Blocks until the thread has started, because a pause is not safe before. */
+  /** Blocks until the worker thread has started, because it is not safe to pause before then. */
   constructor({ Worker }: WorkerThreads) {
-    // Without the flags and the environment of the process, the thread preloads none of the user's modules.
+    // Omit the flags and the environment of the process, so that the thread does not preload any user modules.
     this.#worker = new Worker(SOURCE, { eval: true, execArgv: [], env: {}, workerData: this.#shared });
     this.#worker.on("error", () => Atomics.store(this.#shared, IS_STARTED, 0));
     this.#worker.unref();
     Atomics.wait(this.#shared, IS_STARTED, 0, START_TIMEOUT_MS);
   }
 
-  /** False after a blocked pause, because each further pause would block too. */
+  /** False after a blocked pause, because every later pause would also block. */
   get allowsPause(): boolean {
     return Atomics.load(this.#shared, IS_STARTED) === 1 && Atomics.load(this.#shared, HAS_RESUMED) === 0;
   }

@@ -11,7 +11,7 @@ import { ProgramTable } from "./program-table.ts";
 const PINGS = 5_000;
 const PING_BYTES = 4_000;
 
-it("an engine that pings without reading is owed one pong, for its newest ping", async () => {
+it("queues only one pong, for the latest ping, when an engine pings without reading", async () => {
   const written: Uint8Array[] = [];
   let isReading = false;
   const connection = new NativeConnection({

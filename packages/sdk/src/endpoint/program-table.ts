@@ -1,4 +1,4 @@
-/** Finds the handler that an attempt runs, and calls it with its checked input. */
+/** Looks up the handler for an attempt and calls it with its validated input. */
 import {
   handlerGone,
   INPUT_REFUSED,
@@ -39,7 +39,7 @@ export class ProgramTable {
     }
   }
 
-  /** Opens a session for the attempt. If the handler does not exist, the attempt ends with an error that says so. */
+  /** Opens a session for the attempt. If the handler does not exist, the attempt fails with an error that reports this. */
   open(
     start: StartMessage,
     engine: EngineEnd,
@@ -101,7 +101,8 @@ function programOf(handler: DefinedHandler): Trial["program"] {
           if (!hasBegun && !mayHaveFitted(session, schema)) return misfit(handler, issues);
           if (!session.isCancelAhead)
             waitForPerson(session, what, issues, hasBegun || traitsOf(schema).isDescribed ? "" : CANNOT_TELL);
-          // An earlier SDK left no note. The bare input is the nearest to what the steps were done with.
+          // An older SDK recorded no note. The unvalidated input is the closest match for the value that the recorded steps
+          // used.
           return hasBegun ? { value: decode() } : new CancelledError();
         },
       });
@@ -111,7 +112,7 @@ function programOf(handler: DefinedHandler): Trial["program"] {
   };
 }
 
-/** `CallLabels` finds the end of the handler's stack by this function's name. */
+/** `CallLabels` uses this function's name to find the end of the handler's stack. */
 function callHandler(
   session: Session,
   handler: DefinedHandler,
@@ -128,11 +129,14 @@ function callHandler(
   }
 }
 
-/** True if the call waited while the code was replaced, and the schema may have been another one when the call was accepted. */
+/**
+ * Returns true if the code was replaced while the call was waiting, so the schema may have been different when the call was
+ * accepted.
+ */
 function mayHaveFitted({ start, environment, notes }: Session, schema: StandardSchema): boolean {
   const { fingerprint, isDescribed } = traitsOf(schema);
   if (notes.isOutputNext || (isDescribed && start.acceptedBy?.input === fingerprint)) return false;
-  // The engine does not learn of a process that starts with other code at the same address.
+  // The engine cannot detect a process that restarts with different code at the same address.
   return (
     start.isCodeReplaced === true ||
     start.sinceLastEntryMs > environment.elapsed() - environment.process.startedAt
@@ -148,7 +152,7 @@ function decodeInput(
   try {
     return decodeScheduledInput(handler, input, () => session.environment.codec.decode(input.value, place));
   } catch (cause) {
-    // The key may be missing only for now, so this pauses the invocation instead of failing the caller.
+    // The decryption key may be missing only temporarily, so pause the invocation instead of failing the call.
     if (cause instanceof PauseError) throw cause;
     throw inputError("the input cannot be decoded", cause);
   }

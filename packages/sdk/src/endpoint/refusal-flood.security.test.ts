@@ -8,7 +8,7 @@ import { rounds } from "../testing/fake-engine.ts";
 import { NativeConnection } from "./native-connection.ts";
 import { ProgramTable } from "./program-table.ts";
 
-it("an engine that opens session after session and does not read loses the connection", async () => {
+it("closes the connection of an engine that keeps opening sessions without reading", async () => {
   let isDestroyed = false;
   const problems: string[] = [];
   const connection = new NativeConnection({

@@ -11,7 +11,7 @@ const COMMIT = "4F2A9C1D00112233445566778899AABBCCDDEEFF";
 const nameOf = (option: string | undefined, variables: Record<string, string>) =>
   withRelease(endpointManifest([], ["native"]), option, (name) => variables[name]).release;
 
-test("the release name is the option, otherwise HOLDFAST_RELEASE, otherwise a Git commit", () => {
+test("the release name comes from the option, HOLDFAST_RELEASE or a Git commit, in that order", () => {
   assert.equal(nameOf("v1", { HOLDFAST_RELEASE: "v2" }), "v1");
   assert.equal(nameOf("", { HOLDFAST_RELEASE: "v2\r\n", GIT_COMMIT: COMMIT }), "v2");
   assert.equal(nameOf(undefined, { GIT_COMMIT: "unknown", GITHUB_SHA: COMMIT }), "4f2a9c1d0011");
@@ -21,7 +21,7 @@ test("the release name is the option, otherwise HOLDFAST_RELEASE, otherwise a Gi
     assert.throws(() => nameOf(name, {}), { name: "UsageError" }, name);
 });
 
-test("only a server that asks for the name gets it, so an older server sees an unchanged manifest", async () => {
+test("the name is sent only to a server that requests it, so an older server sees an unchanged manifest", async () => {
   const handle = fetchHandler([service("mail", { send: () => {} })], { release: "v1" });
   const discover = async (headers: Record<string, string>) =>
     (await (await handle(new Request("http://localhost/discover", { headers }))).json()).release;

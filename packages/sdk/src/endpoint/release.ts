@@ -5,8 +5,9 @@ import { isReleaseName, RELEASE_NAME_RULE, type EndpointManifest } from "@holdfa
 import { UsageError } from "../errors.ts";
 
 /**
- * Variables that hold the Git commit, in order of precedence. Hosting platforms come first, because a generic name can be inherited
- * from a base image. `HEROKU_SLUG_COMMIT` is omitted: it is deprecated, and can name an earlier deploy.
+ * Environment variables that contain the Git commit, in order of precedence. Hosting platforms come first, because a generic
+ * name can be inherited from a base image. `HEROKU_SLUG_COMMIT` is omitted because it is deprecated and can refer to an
+ * earlier deploy.
  */
 const COMMIT_VARIABLES = [
   "VERCEL_GIT_COMMIT_SHA",
@@ -31,7 +32,10 @@ interface RuntimeGlobals {
   };
 }
 
-/** Adds the option `release`, otherwise `HOLDFAST_RELEASE`, otherwise the Git commit. Throws a UsageError for an invalid name. */
+/**
+ * Adds the release name to the manifest. The name comes from the `release` option, `HOLDFAST_RELEASE` or the Git commit, in
+ * that order. Throws a UsageError for an invalid name.
+ */
 export function withRelease(
   manifest: EndpointManifest,
   option: string | undefined,
@@ -48,7 +52,7 @@ export function withRelease(
   return { ...manifest, release: commit.slice(0, COMMIT_LENGTH_SHOWN).toLowerCase() };
 }
 
-/** The manifest for a discovery request. See `ACCEPTS_RELEASE_HEADER`. */
+/** Returns the manifest for a discovery request. See `ACCEPTS_RELEASE_HEADER`. */
 export function manifestFor(manifest: EndpointManifest, acceptsRelease: boolean): EndpointManifest {
   const { release: _release, ...withoutRelease } = manifest;
   return acceptsRelease ? manifest : withoutRelease;

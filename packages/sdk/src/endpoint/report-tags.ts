@@ -1,14 +1,17 @@
-/** Runs the `tags` function of a handler at the beginning of an attempt, and tells the engine if it has other tags. */
+/**
+ * Runs a handler's `tags` function at the start of an attempt, and reports the tags if they differ from those that the
+ * engine has.
+ */
 import { hasTags, isTagValue, TAG_LENGTH_MAX, TAG_NAME, TAGS_MAX } from "@holdfast/protocol";
 
 import { entriesOf, type TagsFunction } from "../definition/tag-paths.ts";
 import { messageOf } from "../replay/failure.ts";
 import type { Session } from "../replay/session.ts";
 
-/** Never throws: an invocation without its tags is better than one that fails for them. */
+/** Never throws. It is better for an invocation to run without tags than to fail because of them. */
 export function reportTags(session: Session, tagsOf: TagsFunction, input: unknown): void {
   const { tags: known, attempt } = session.start;
-  // An older engine knows no tags.
+  // Older engines do not support tags.
   if (known === undefined) return;
   const warn = (problem: string): void => void (attempt === 1 && session.warn(problem));
   const found: Array<readonly [string, string]> = [];

@@ -46,7 +46,7 @@ function attempt(): Uint8Array<ArrayBuffer> {
   return writer.take() as Uint8Array<ArrayBuffer>;
 }
 
-/** Signed for `URL_SIGNED` and the body of `attempt`, and then changed. */
+/** Returns a request that is signed for `URL_SIGNED` and the body from `attempt`, with `change` applied. */
 function signed(change: Change = {}): Request {
   const body = attempt();
   const issuedAt = Date.now();
@@ -75,7 +75,7 @@ async function answerTo(request: Request): Promise<string> {
   return `${response.status} ${await response.text()}`;
 }
 
-test("an attempt runs when one of the keys has signed it, and only once", async () => {
+test("an attempt signed with a trusted key runs exactly once", async () => {
   const request = signed();
   const again = request.clone();
   assert.match(await answerTo(request), /^200 /);
@@ -84,7 +84,7 @@ test("an attempt runs when one of the keys has signed it, and only once", async 
   assert.equal(runs, 1);
 });
 
-test("nothing runs for anybody else, and nothing that was changed on the way", async () => {
+test("an untrusted or tampered request runs nothing", async () => {
   const before = runs;
   const old = Date.now() - 300_000;
   const other = attempt();
@@ -108,6 +108,6 @@ test("nothing runs for anybody else, and nothing that was changed on the way", a
   assert.equal(runs, before);
 });
 
-test("a key that is none is refused when the handler is made", () => {
+test("a malformed key is rejected when the handler is created", () => {
   assert.throws(() => fetchHandler([tested], { identityKeys: ["secret"] }), /"secret".*not the public key/);
 });

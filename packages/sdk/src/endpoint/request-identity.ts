@@ -1,4 +1,4 @@
-/** Checks that a request was signed by a trusted engine. Uses the Web Crypto API, which every runtime has. */
+/** Verifies that a request was signed by a trusted engine. Uses the Web Crypto API, which is available in every runtime. */
 import {
   encodeBase64Url,
   SIGNATURE_HEADER,
@@ -12,7 +12,7 @@ const ALGORITHM = "Ed25519";
 
 export class RequestIdentity {
   readonly #rules: SignatureRules;
-  /** Imported at the first request, because some runtimes allow no asynchronous work before it. */
+  /** Keys are imported on the first request, because some runtimes do not allow asynchronous work before then. */
   readonly #keys = new Map<string, Promise<CryptoKey>>();
 
   /** Throws if a key is malformed. */
@@ -21,7 +21,7 @@ export class RequestIdentity {
     this.#rules = new SignatureRules(keys, authorities, now);
   }
 
-  /** Checks the header alone. The caller compares the body with `isBodyOf`. */
+  /** Verifies only the header. The caller verifies the body with `isBodyOf`. */
   async verify(request: Request): Promise<{ readonly ok: true; readonly claims: SignatureClaims } | Refusal> {
     const header = request.headers.get(SIGNATURE_HEADER) ?? undefined;
     const read = this.#rules.read(signedPart(request), header, request.method === "POST");
@@ -52,6 +52,6 @@ export async function isBodyOf(claims: SignatureClaims, body: Uint8Array<ArrayBu
 
 function signedPart({ method, headers, url }: Request): SignedRequest {
   const { host, pathname, search } = new URL(url);
-  // Behind a proxy, the URL may have the name of this server instead of the one that the engine called.
+  // Behind a proxy, the URL may contain this server's own name instead of the name that the engine called.
   return { method, authority: headers.get("host") ?? host, path: pathname + search };
 }

@@ -1,4 +1,4 @@
-/** The response to one attempt: streams the messages that its handler sends. */
+/** The response to one attempt. It streams the messages that the handler sends. */
 import {
   FrameWriter,
   MessageType,
@@ -54,7 +54,7 @@ class AttemptResponse implements UnderlyingDefaultSource<Chunk>, EngineEnd {
     session.receive({ type: MessageType.SuspendRequest });
   }
 
-  /** Called when the engine has closed the request. */
+  /** Called when the engine closes the request. */
   cancel(): void {
     if (this.#isOver) return;
     this.#end();
@@ -87,7 +87,10 @@ class AttemptResponse implements UnderlyingDefaultSource<Chunk>, EngineEnd {
     this.#stopPinging();
   }
 
-  /** The attempt may end in the next quiet moment. Then its last messages are sent, and recorded, together. */
+  /**
+   * Delays the flush, because the attempt may end the next time the handler is idle. Its last messages are then sent and
+   * recorded together.
+   */
   #flushSoon(): void {
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;

@@ -1,6 +1,6 @@
 /**
- * Warns when a handler gets a rounded integer in its input. The call proceeds: many inputs have a 64-bit id that the handler never
- * reads, and in-flight invocations must replay with the values that they had.
+ * Warns when a handler's input contains an integer that was rounded. The call still proceeds, because many inputs have a
+ * 64-bit id that the handler never reads, and in-flight invocations must replay with their original values.
  */
 
 import { decodeValue, roundedInteger, roundedIntegerMessage } from "@holdfast/protocol";
@@ -16,7 +16,7 @@ export function warnOfRoundedInput(
   input: Uint8Array,
   context: { readonly log: Log },
 ): void {
-  // Another codec may keep every digit.
+  // A custom codec may preserve every digit.
   if (isReplaying || environment.codec.decode !== decodeValue || warnedHandlers.has(handler)) return;
   const rounded = roundedInteger(input);
   if (rounded === undefined) return;

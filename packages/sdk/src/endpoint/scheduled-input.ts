@@ -1,6 +1,6 @@
 /**
- * The engine has no codec, so the input of a scheduled run is never encrypted. Two such inputs need no protection, because the
- * sender chose nothing: no input at all, and an input that the handler's own code declares.
+ * The engine has no codec, so the input of a scheduled run is never encrypted. Two kinds of input are safe to accept
+ * unencrypted, because the sender did not choose them: an empty input, and an input that the handler's own code declares.
  */
 import { decodeValue, SCHEDULE_HEADER, scheduleJson, type InputCommand } from "@holdfast/protocol";
 

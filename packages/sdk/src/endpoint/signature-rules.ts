@@ -1,6 +1,6 @@
 /**
- * Checks of a signed request that need no cryptography, for Node and for the Web Crypto API. Protocol's request-signature.ts
- * describes the format.
+ * The non-cryptographic checks of a signed request, shared by the Node and Web Crypto verifiers. The format is described in
+ * request-signature.ts in the protocol package.
  */
 import {
   CLOCK_SKEW_MS_MAX,
@@ -13,7 +13,10 @@ import {
   type SignedRequest,
 } from "@holdfast/protocol";
 
-/** Most nonces that are remembered: more than one process can verify while a signature is valid. Only trusted engines add any. */
+/**
+ * The maximum number of stored nonces. This is more than one process can verify during a signature's lifetime. Only trusted
+ * engines can add nonces.
+ */
 const NONCES_MAX = 1_000_000;
 
 export interface Refusal {
@@ -21,7 +24,7 @@ export interface Refusal {
   readonly reason: string;
 }
 
-/** Claims that fit the request. They are not to be trusted before the signature of `text` is verified. */
+/** Claims that match the request. They must not be trusted until the signature of `text` has been verified. */
 export interface SignedClaims {
   readonly ok: true;
   readonly claims: SignatureClaims;
@@ -37,12 +40,13 @@ export class SignatureRules {
   readonly #keys: ReadonlySet<string>;
   readonly #authorities: ReadonlySet<string> | undefined;
   readonly #now: () => number;
-  /** Nonces of accepted requests, with the time at which the request expires anyway. Oldest first. */
+  /** The nonces of accepted requests, with each request's expiry time. Oldest first. */
   readonly #seen = new Map<string, number>();
 
   /**
-   * @param keys Public keys of the engines, as `holdfast version --server` prints them. More than one while a key is replaced.
-   * @param authorities Addresses under which engines call this endpoint, as "host:port". Default: the Host header.
+   * @param keys The engines' public keys, as printed by `holdfast version --server`. There are several during a key
+   * rotation.
+   * @param authorities The "host:port" addresses at which engines call this endpoint. Default: the Host header.
    */
   constructor(keys: readonly string[], authorities: readonly string[] | undefined, now: () => number) {
     this.#keys = new Set(keys);
@@ -51,7 +55,11 @@ export class SignatureRules {
     this.#now = now;
   }
 
-  /** Checks all but the signature, the times and the nonce. @param hasBody True if the request may have a body. */
+  /**
+   * Checks everything except the signature, the timestamps and the nonce.
+   *
+   * @param hasBody True if the request may have a body.
+   */
   read(request: SignedRequest, header: string | undefined, hasBody: boolean): SignedClaims | Refusal {
     if (header === undefined) return refuse("the request is not signed");
     const parsed = parseSignature(header);
@@ -67,7 +75,7 @@ export class SignatureRules {
     return { ok: true, claims, text: signedText(request, claims), signature };
   }
 
-  /** Checks the times and the nonce of a request whose signature is valid. Undefined if it is accepted. */
+  /** Checks the timestamps and the nonce of a request whose signature is valid. Returns undefined if the request is accepted. */
   accept(claims: SignatureClaims): Refusal | undefined {
     const late = this.#timeProblem(claims);
     if (late !== undefined) return refuse(late);
@@ -84,21 +92,21 @@ export class SignatureRules {
     return undefined;
   }
 
-  /** Checked last, so that only nonces of genuine requests are remembered. */
+  /** Runs last, so that only the nonces of authentic requests are stored. */
   #isRepeated({ nonce, expiresAt }: SignatureClaims): boolean {
     const now = this.#now();
     for (const [old, until] of this.#seen) {
       if (until > now) break;
       this.#seen.delete(old);
     }
-    // Without a place to remember the nonce, a repetition would pass, so the request is refused.
+    // If the nonce cannot be stored, a replay would go undetected, so the request is rejected.
     if (this.#seen.has(nonce) || this.#seen.size >= NONCES_MAX) return true;
     this.#seen.set(nonce, expiresAt + CLOCK_SKEW_MS_MAX);
     return false;
   }
 }
 
-/** The 32 bytes of a key in `identityKeys`. Throws if it is not a public key. */
+/** Returns the 32 bytes of a key in `identityKeys`. Throws if the string is not a public key. */
 export function keyBytes(text: string): Uint8Array<ArrayBuffer> {
   const bytes = parsePublicKey(text);
   if (bytes !== undefined) return new Uint8Array(bytes);
@@ -108,7 +116,7 @@ export function keyBytes(text: string): Uint8Array<ArrayBuffer> {
   );
 }
 
-/** Body of a response with status 401. */
+/** Returns the body of a 401 response. */
 export function untrusted(reason: string): { readonly message: string } {
   return {
     message: `this endpoint runs handlers only for engines whose key is among its identityKeys: ${reason}`,

@@ -1,6 +1,7 @@
 /**
- * The engine's part in a look-ahead. It fires timers on a simulated clock, and completes the commands whose results are known from
- * stored data. It never invents the value of a step, signal, awakeable, promise or call. The only placeholder is the id of a new callee.
+ * Simulates the engine during a look-ahead. It fires timers on a simulated clock, and completes the commands whose results
+ * are known from stored data. It never invents the value of a step, signal, awakeable, promise or call. The only placeholder
+ * is the id of a new callee.
  */
 import {
   formatInvocationId,
@@ -16,7 +17,10 @@ import {
   type Result,
 } from "@holdfast/protocol";
 
-/** Most completions in one look-ahead, and most timers among them. A look-ahead runs in production processes, and does not yield to their I/O. */
+/**
+ * The maximum number of completions in one look-ahead, and of timers among them. A look-ahead runs in production processes
+ * and does not yield to their I/O.
+ */
 const COMPLETIONS_MAX = 1_000;
 const TIMERS_MAX = 100;
 const VOID = { kind: "void" } as const;
@@ -25,14 +29,14 @@ const ALREADY_SETTLED = { kind: "failure", failure: { code: 409, message: "alrea
 export class SimulatedEngine {
   /** The simulated time, in milliseconds since the Unix epoch. */
   now: number;
-  /** The code has read state or a promise that the trial did not get. */
+  /** True if the code has read state or a promise that was not sent with the replay check. */
   lacksData = false;
   /** The recorded commands that have no result yet, by completion id. */
   readonly recordedOpen: Map<number, Command> = new Map();
-  /** Due times of the timers that have not fired, by completion id. */
+  /** The due times of pending timers, by completion id. */
   readonly #timers = new Map<number, number>();
   readonly #promises: Map<string, Result> | undefined;
-  /** Names of the unsettled promises that the handler has asked for, by completion id. */
+  /** The names of the unsettled promises that the handler is waiting for, by completion id. */
   readonly #promiseWaits = new Map<number, string>();
   /** Completions that have not been delivered yet. */
   readonly #ready: CompletionNotification[] = [];
@@ -77,7 +81,7 @@ export class SimulatedEngine {
         break;
       case MessageType.GetLazyState:
       case MessageType.GetLazyStateKeys:
-        // The SDK reads state lazily only if the Start lacks the value.
+        // The SDK reads state lazily only if the Start message lacks the value.
         this.lacksData = this.#isEnabled;
         break;
       default:
@@ -111,7 +115,7 @@ export class SimulatedEngine {
       this.#ready.push({ type, completionId, result });
   }
 
-  /** True if the engine completes nothing more. */
+  /** True if the engine will not complete any more commands. */
   get isExhausted(): boolean {
     return !this.#isEnabled || this.#completions >= COMPLETIONS_MAX;
   }
@@ -121,7 +125,7 @@ export class SimulatedEngine {
     return this.#completions >= COMPLETIONS_MAX || this.#timersFired >= TIMERS_MAX;
   }
 
-  /** Removes and returns the completions that take no time. */
+  /** Removes and returns the immediate completions. */
   takeReady(): readonly CompletionNotification[] {
     return this.#ready.splice(0);
   }

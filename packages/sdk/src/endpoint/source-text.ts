@@ -10,7 +10,7 @@ export function textOf(fn: unknown): string {
   return Function.prototype.toString.call(fn);
 }
 
-/** Each distinct reference in the text of a function: its variable, followed by its fields. */
+/** Returns each distinct reference in the source of a function, as the variable name followed by its fields. */
 export function referencesIn(fn: unknown): string[][] {
   const code = textOf(fn).replaceAll(LITERAL_OR_COMMENT, (literal) =>
     literal.startsWith("`") ? ` ${literal.match(PLACEHOLDER)?.join(" ") ?? ""} ` : " ",

@@ -55,7 +55,7 @@ function trial(go, { steps = ["reserve"], isLastOpen, codec }: Options = {}) {
   return judge(endpoint, start as never, journal as never);
 }
 
-/** "compatible", or the path of the value that differs. */
+/** Returns "compatible", or the path of the value that differs. */
 async function compare(old, next, options?: Options) {
   const [first, baseline] = [await trial(next, options), baselineOf(await trial(old, options))];
   let verdict = conclude(first, baseline, false);
@@ -106,7 +106,7 @@ it("detects a reordered loop whose variable was renamed", async () => {
   );
 });
 
-it("detects an id that is built differently, also behind a wrapper of ctx.run", async () => {
+it("detects an id that is built differently, including through a wrapper of ctx.run", async () => {
   const logged = (ctx, name, fn) => ctx.run(name, async () => use(name, await fn()));
   const release = (separator) => async (ctx, order) => {
     const id = `rel${separator}${order.id}`;
@@ -141,7 +141,7 @@ it("detects a changed item in arrays, maps, sets, dates and fields of instances"
   assert.equal(await compare(field(1), field(2)), "line.sku differs");
 });
 
-it("accepts added fields, added arguments, and changes to fields that the step does not name", async () => {
+it("accepts added fields, added arguments, and changes to fields that the step does not reference", async () => {
   const old = async (ctx, order) => {
     const request = { id: order.id, note: "a" };
     await ctx.run("reserve", () => use(order, request.id, "request"));
@@ -165,7 +165,7 @@ it("ignores the configuration around a handler, and the variables of a CommonJS 
   assert.equal(await compare(commonJs("blue", "a"), commonJs("blue", "b")), "id differs");
 });
 
-it("runs no getter and no trap of a proxy, and ends on a cycle", async () => {
+it("runs no getters or proxy traps, and terminates on a cycle", async () => {
   const go = async (ctx) => {
     const proxy = new Proxy({}, { get: use, ownKeys: use, getPrototypeOf: use, has: use });
     const cycle = { n: 1, proxy };
@@ -176,7 +176,7 @@ it("runs no getter and no trap of a proxy, and ends on a cycle", async () => {
   assert.equal(await compare(go, go), "compatible");
 });
 
-it("runs no trap of a proxy in a prototype chain, and compares the own fields that the step names", async () => {
+it("runs no proxy traps in a prototype chain, and compares the own fields that the step references", async () => {
   const traps = { get: use, getOwnPropertyDescriptor: use, getPrototypeOf: use };
   const go = (id) => async (ctx) => {
     const row = Object.create(new Proxy({}, traps), { id: { value: id } });
@@ -263,7 +263,7 @@ for (const way of [
   "afterAwait",
   "throughOtherObject",
 ])
-  it(`compares what a step takes from this: ${way}`, async () => {
+  it(`compares the values that a step reads from this: ${way}`, async () => {
     const go = (id, note?) => (ctx) => new Loan(ctx, id, note)[way]();
     assert.equal(await compare(go("a"), go("a")), "compatible");
     assert.match(await compare(go("a"), go("b")), /^this\.#?id differs$/);
@@ -271,7 +271,7 @@ for (const way of [
       assert.equal(await compare(go("a", "x"), go("a", "y")), "compatible");
   });
 
-it("compares what an overridden method takes from this", async () => {
+it("compares the values that an overridden method reads from this", async () => {
   class Mortgage extends Loan {
     override send() {
       return super.send();
@@ -287,7 +287,7 @@ it("compares what an overridden method takes from this", async () => {
   }
 });
 
-it("ignores the configuration of a dependency that a factory has made", async () => {
+it("ignores the configuration of a dependency created by a factory", async () => {
   class Reminder extends Loan {
     remind() {
       return this.ctx.run("reserve", () => this.note.send(this.id));
@@ -299,7 +299,7 @@ it("ignores the configuration of a dependency that a factory has made", async ()
   assert.equal(await compare(go(mailerFor("blue"), "a"), go(mailerFor("green"), "b")), "this.id differs");
 });
 
-it("does not claim to have compared a value that a large client has displaced", async () => {
+it("reports a value as not compared if a large client exhausted the limits", async () => {
   const go = (id) => {
     const shared = new Loan(undefined, Array.from({ length: 50 }, Number));
     return (ctx) => {
@@ -312,12 +312,12 @@ it("does not claim to have compared a value that a large client has displaced", 
   assert.equal(await compare(old, next), "order.line.item.id differs");
 });
 
-it("does not claim to have compared a this that it cannot find", async () => {
+it("reports a step as not compared if its `this` cannot be found", async () => {
   const go = (ctx) => new Loan(ctx, "a").afterOtherAwait();
   assert.equal(await compare(go, go), "not compared");
 });
 
-it("keeps a difference that the second trial could not read", async () => {
+it("keeps a difference that the second replay check could not read", async () => {
   const go = (id) => (ctx) => new Loan(ctx, id).field();
   const [next, old] = [await trial(go("a")), baselineOf(await trial(go("b")))];
   const repeated = { ...next, outlook: { ...next.outlook, stepValues: [], hasUnreadSteps: true } };
@@ -333,7 +333,7 @@ it("detects reordered awakeables in a field of this", async () => {
     }
   }
   const go = (kinds) => (ctx) => new Approval().ask(ctx, kinds);
-  // The journal of this test records no order of calls, which is a doubt of its own.
+  // This test's journal does not record the order of calls, which would cause a separate `doubt`.
   const outlookOf = async (...kinds) => ({ ...(await trial(go(kinds))).outlook, doubt: undefined });
   const old = await outlookOf("approve", "deny");
   const verdictOf = async (...kinds) =>
@@ -389,7 +389,7 @@ it("does not stop at a debugger statement after it has read this", async () => {
   assert.equal(compileFunction("debugger; return 1;")(), 1);
 });
 
-it("asks the current code only if a completed step uses a variable", async () => {
+it("requests a baseline only if a completed step uses a variable", async () => {
   assert.equal(needsBaseline(await trial(asGiven)), true);
   assert.equal(needsBaseline(await trial((ctx) => ctx.run("reserve", () => use(1)))), false);
 });
@@ -403,7 +403,7 @@ it("reports that nothing was compared without the current code, or with encrypte
   assert.equal(await compare(asGiven, sorted, { codec }), "not compared");
 });
 
-it("accepts a step whose text names a variable that is not initialized yet", async () => {
+it("accepts a step that references a variable that is not initialized yet", async () => {
   const paying = (id) => async (ctx) => {
     const order = id;
     const payment = await ctx.run("reserve", () => ({ payment: use(order) }));
@@ -413,7 +413,7 @@ it("accepts a step whose text names a variable that is not initialized yet", asy
   assert.equal(await compare(paying("a"), paying("b")), "order differs");
 });
 
-it("does not pass an error of a read to the handler", async () => {
+it("does not propagate an error from reading a value to the handler", async () => {
   class Cursor extends Array {
     override [Symbol.iterator](): never {
       throw new TypeError("use for await");
@@ -463,7 +463,7 @@ it("ignores the variables of a CommonJS module whose handler is a bound method",
   assert.equal(await compare(bound("blue", "a"), bound("blue", "b")), "id differs");
 });
 
-it("accepts minified names that have changed places, but not such values of other names", async () => {
+it("accepts swapped minified names, but not swapped values of unminified names", async () => {
   const built = (a, b, values = "1, 2") =>
     compileFunction(
       `return function go(c){const [${a},${b}]=[${values}];return c.run("reserve",()=>[${a},${b}])}`,
@@ -473,7 +473,7 @@ it("accepts minified names that have changed places, but not such values of othe
   assert.equal(await compare(built("from", "to"), built("to", "from")), "to differs");
 });
 
-it("reads fewer steps in a large bundle, and reports that it has not compared all", async () => {
+it("reads fewer steps in a large bundle, and reports that some were not compared", async () => {
   const bundled = (variables) => {
     const names = Array.from({ length: variables }, (_, index) => `v${index}`).join();
     return compileFunction(`var ${names}; const all = () => [${names}];

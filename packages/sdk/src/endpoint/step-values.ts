@@ -1,7 +1,7 @@
 /**
- * Collects the values that the completed steps of a trial take from the handler's variables. The journal holds only the name and the
- * result of a step, so a replay cannot notice that the new code has another item of a loop or another id in hand. A comparison with
- * the same values of the current code can.
+ * Collects the values that completed steps capture from the handler's variables during a replay check. The journal stores
+ * only the name and result of a step, so a replay cannot detect that the new code would pass a different loop item or id.
+ * Comparing these values with those of the current code does detect it.
  */
 import { MessageType, type EngineMessage, type Outlook, type StepValues } from "@holdfast/protocol";
 
@@ -9,22 +9,28 @@ import { CapturedValues } from "./captured-values.ts";
 import { valueIn, type Scope, type ScopeReader } from "./closure-scopes.ts";
 import { referencesIn } from "./source-text.ts";
 
-/** These limits bound the time of a trial and the size of its verdict. */
+/** These limits bound the duration of a replay check and the size of its verdict. */
 const STEPS_MAX = 50;
-/** A read copies every variable around a function, and a bundle has thousands. This many take about 40 ms. */
+/**
+ * A read copies every variable in a function's enclosing scopes, and a bundle has thousands. Copying this many takes about
+ * 40 ms.
+ */
 const COPIED_VARIABLES_MAX = 50_000;
-/** The fixed cost of a read, as a number of variables. */
+/** The fixed cost of a read, expressed as a number of variables. */
 const READ_COST = 400;
 const WRAPPED_FUNCTIONS_MAX = 6;
 
-/** The first trial that has met an instance of a class. An instance that two trials meet belongs to the process, not to an invocation. */
+/**
+ * Maps each class instance to the first replay check that encountered it. An instance that two checks encounter belongs to
+ * the process, not to an invocation.
+ */
 const firstTrials = new WeakMap<object, symbol>();
 
 export class StepValueCollector {
   readonly #reader: () => ScopeReader | undefined;
   readonly #handler: object;
   readonly #id = Symbol();
-  /** For each step name, whether its first, second, … step has a result in the journal. */
+  /** For each step name, whether each occurrence of the step has a result in the journal. */
   readonly #completed = new Map<string, boolean[]>();
   readonly #calls = new Map<string, number>();
   readonly #steps: StepValues[] = [];
@@ -54,8 +60,8 @@ export class StepValueCollector {
   }
 
   /**
-   * Call for each step that the handler starts. A step without a result is skipped, because a fix is meant to change its values.
-   * Never throws: the handler would get the error from `ctx.run`.
+   * Call for each step that the handler starts. A step without a result is skipped, because a bug fix may legitimately
+   * change its values. Never throws, because the handler would receive the error from `ctx.run`.
    */
   add(name: string, fn: unknown): void {
     const index = this.#calls.get(name) ?? 0;
@@ -85,7 +91,7 @@ export class StepValueCollector {
       this.#hasUnreadSteps ||= isPartial;
       return hashes;
     } catch {
-      // An iterator or a `toJSON` of the user can throw. The report counts the invocation as not compared.
+      // A user-defined iterator or `toJSON` can throw. The report then counts the invocation as not compared.
       return undefined;
     }
   }
@@ -93,12 +99,15 @@ export class StepValueCollector {
 
 const surroundings = new WeakMap<object, Surroundings>();
 
-/** The scopes around a handler and its wrappers. They hold configuration and clients, which differ from one process to the next. */
+/**
+ * The scopes that enclose a handler and its wrappers. They contain configuration and clients, which differ between
+ * processes.
+ */
 class Surroundings {
-  /** The largest number of variables around the handler or one of its wrappers. */
+  /** The largest number of variables in the scopes that enclose the handler or one of its wrappers. */
   readonly variables: number = 0;
   readonly #shared: Array<{ readonly signature: string; readonly functions: readonly unknown[] }> = [];
-  /** The scope of a CommonJS module is that of a function without a name. */
+  /** The scope of a CommonJS module appears as the scope of an anonymous function. */
   readonly #modules = new Set(["Module"]);
 
   constructor(reader: ScopeReader, handler: object) {
@@ -106,7 +115,7 @@ class Surroundings {
     for (const fn of functions) {
       const all = reader.scopesOf(fn);
       const scopes = all.filter(isNotGlobal);
-      // A bound function shows no scopes. It is usually a method, whose own scope has a name.
+      // A bound function exposes no scopes. It is usually a method, whose own scope has a name.
       if (all.length === 0 || scopes.at(-1)?.description === "Closure") this.#modules.add("Closure");
       const variables = scopes.reduce((sum, { object }) => sum + Object.keys(object).length, 0);
       this.variables = Math.max(this.variables, variables);
@@ -121,7 +130,7 @@ class Surroundings {
     }
   }
 
-  /** The scopes that belong to an invocation. */
+  /** Returns the scopes that belong to an invocation. */
   localOf(scopes: readonly Scope[]): readonly Scope[] {
     return this.#withoutModule(scopes.filter(isNotGlobal)).filter((scope) => !this.#isShared(scope));
   }
@@ -130,7 +139,10 @@ class Surroundings {
     return this.#modules.has(scopes.at(-1)?.description ?? "") ? scopes.slice(0, -1) : scopes;
   }
 
-  /** A scope is a copy and has no identity. Its functions tell a wrapper of a step from the same wrapper of the handler. */
+  /**
+   * A scope is a copy and has no identity. The functions in it distinguish a wrapper around a step from the same wrapper
+   * around the handler.
+   */
   #isShared(scope: Scope): boolean {
     const own = signatureOf(scope);
     return this.#shared.some(({ signature, functions }) => {

@@ -29,7 +29,7 @@ const START = {
   isTrial: true,
 };
 
-it("runs trials that arrive together in separate iterations of the event loop, and skips an aborted one", async () => {
+it("runs replay checks that arrive together in separate event-loop iterations, and skips an aborted one", async () => {
   let iteration = 0;
   const iterations = [];
   const decoder = new FrameDecoder();

@@ -14,10 +14,10 @@ const step = (completionId: number, name: string, value?: unknown) => [
   { type: MessageType.Run, completionId, name },
   { type: MessageType.RunCompletion, completionId, result: { kind: "value", value: encodeValue(value) } },
 ];
-/** Of a run that has done `a` and `b`. */
+/** The journal of an invocation that has completed steps `a` and `b`. */
 const DONE = [...step(1, "a", { id: 1 }), ...step(2, "b")];
 
-/** The waits of a trial are short here, and keep their order. */
+/** Timers that shorten the replay check's waits while preserving their order. */
 const timers = {
   set(ms: number, callback: () => void) {
     const timer = setTimeout(callback, ms > 1_000 && isHanging ? 10 : ms);
@@ -55,7 +55,7 @@ function verdict(go, entries: readonly object[] = DONE, more = {}) {
   return judge(endpoint, start as never, journal as never);
 }
 
-it("a trial executes neither an open step nor a new one, and logs nothing", async () => {
+it("a replay check executes neither an in-flight step nor a new one, and logs nothing", async () => {
   let executed = 0;
   const go = async (ctx) => {
     await ctx.run("a", never);
@@ -66,7 +66,7 @@ it("a trial executes neither an open step nor a new one, and logs nothing", asyn
   assert.equal(executed, 0);
 });
 
-it("tells the kinds of change apart, and each edit that it names saves the run", async () => {
+it("distinguishes the kinds of change, and each suggested fix restores compatibility", async () => {
   const cases = {
     inserted: [
       async (ctx) => void [await run(ctx, "a"), await run(ctx, "x"), await ctx.run("b", never)],
@@ -107,7 +107,7 @@ it("reports a renamed signal, not the step that followed it", async () => {
   assert.match(reason, /"document" has arrived, but the new code waits for the signal "uploaded"/);
 });
 
-it("names the edit that keeps a removed sleep", async () => {
+it("suggests a fix that keeps a removed sleep", async () => {
   const journal = [{ type: MessageType.Sleep, completionId: 1, wakeUpAt: 0, name: "window" }];
   const { edit } = await verdict((ctx) => ctx.run("charge", never), journal);
   const [, name] = edit.match(/if \(!ctx\.since\("(.*?)"\)\)/);
@@ -118,7 +118,7 @@ it("names the edit that keeps a removed sleep", async () => {
   assert.equal((await verdict(saved, journal)).kind, "goes-on");
 });
 
-it("the edit for a new error after a sleep spares a sleeping invocation", async () => {
+it("the suggested fix for a new error after a sleep protects a sleeping invocation", async () => {
   const journal = [{ type: MessageType.Sleep, completionId: 1, wakeUpAt: 0 }];
   const guardedBy = (isNew) => async (ctx) => {
     const throws = isNew(ctx);
@@ -135,7 +135,7 @@ it("the edit for a new error after a sleep spares a sleeping invocation", async 
   assert.equal(conclude(saved, old.outlook, false).kind, "goes-on");
 });
 
-it("names the edits for a new name and for a new step, unless the handler's text shows which it is", async () => {
+it("suggests fixes for both a renamed step and a new step, unless the handler's source shows which applies", async () => {
   const ofHelper = (ctx) =>
     ["a", "x"].reduce((last, name) => last.then(() => run(ctx, name)), Promise.resolve());
   const withOldWord = async (ctx) => {
@@ -151,12 +151,12 @@ it("names the edits for a new name and for a new step, unless the handler's text
     );
 });
 
-it("suggests no name of ctx.since that the run has met", async () => {
+it("does not suggest a ctx.since name that the invocation has already used", async () => {
   const go = async (ctx) => void [ctx.since("x"), await ctx.run("x", never), await ctx.run("a", never)];
   assert.match((await verdict(go)).edit, /: if \(ctx\.since\("x-2"\)\)/);
 });
 
-it("finds code that waits in front of a recorded command, and other arguments", async () => {
+it("detects a new wait before a recorded command, and changed arguments", async () => {
   const waits = await verdict((ctx) => ctx.signal("approved"));
   assert.deepEqual(
     [waits.kind, waits.at, waits.reason],
@@ -179,7 +179,7 @@ it("finds code that waits in front of a recorded command, and other arguments", 
   assert.equal((await verdict(saved, set)).kind, "goes-on");
 });
 
-it("finds code that needs what a recorded result lacks, and leaves a deliberate retry open", async () => {
+it("detects code that needs a field missing from a recorded result, and reports a deliberate retry as unknown", async () => {
   const first = DONE.slice(0, 2);
   const lacks = await verdict(async (ctx) => (await ctx.run("a", never)).owner.name, first);
   assert.deepEqual([lacks.kind, lacks.reason], ["stops", "the new code throws TypeError"]);
@@ -192,7 +192,7 @@ it("finds code that needs what a recorded result lacks, and leaves a deliberate 
   assert.equal((await verdict(retries)).kind, "stops");
 });
 
-it("notices a renamed signal and a shifted awakeable, which are no commands", async () => {
+it("detects a renamed signal and a shifted awakeable, although they are not commands", async () => {
   const awaited = (signals: number[], namedSignals: unknown[]) => ({
     awaitedBefore: { completions: [], signals: [1, ...signals], namedSignals },
   });
@@ -203,7 +203,7 @@ it("notices a renamed signal and a shifted awakeable, which are no commands", as
   assert.equal((await verdict(second, [], awaited([17], []))).cause, "other-wait");
 });
 
-it("ends for a handler that hangs, and for one that loops", async () => {
+it("terminates for a handler that hangs, and for one that loops", async () => {
   const loops = await verdict((ctx) => {
     for (;;) ctx.state.clear("x");
   }, []);
@@ -219,7 +219,7 @@ it("reports unknown with an encrypted value and no codec", async () => {
   assert.deepEqual([found.kind, found.cause], ["cannot-tell", "unreadable"]);
 });
 
-it("a cancelled invocation is compatible if its code throws after the journal, and not if it throws before", async () => {
+it("a cancelled invocation is compatible if its code throws after the end of the journal, but not before", async () => {
   const cancelled = [{ type: MessageType.Run, completionId: 1, name: "a", hasNoUndo: true }, CANCEL];
   const wraps = (ctx) => run(ctx, "a").catch(() => Promise.reject(new TypeError("wrapped")));
   assert.equal((await verdict(wraps, cancelled)).kind, "goes-on");
@@ -227,7 +227,7 @@ it("a cancelled invocation is compatible if its code throws after the journal, a
   assert.equal((await verdict((ctx) => run(ctx, "renamed"), cancelled)).kind, "stops");
 });
 
-it("names an error that the new code no longer catches, instead of the command that it misses", async () => {
+it("reports an error that the new code no longer catches, rather than the missing command", async () => {
   const failure = { code: 500, message: "the shelf is empty" };
   const caught = [
     { type: MessageType.Run, completionId: 1, name: "take" },
@@ -241,7 +241,7 @@ it("names an error that the new code no longer catches, instead of the command t
   );
 });
 
-it("a TerminalError is compatible if the journal shows that its undo steps have begun", async () => {
+it("a TerminalError is compatible if the journal shows that its undo steps have started", async () => {
   const go = async (ctx) => {
     await ctx.run("a", never, { undo: never });
     throw new TerminalError("declined");
@@ -251,7 +251,7 @@ it("a TerminalError is compatible if the journal shows that its undo steps have 
   assert.equal((await verdict(go, step(1, "a"))).cause, "no-baseline");
 });
 
-it("a look-ahead ends a loop of sends, and reports state that it did not get", async () => {
+it("a look-ahead terminates a loop of sends, and reports state that it did not receive", async () => {
   const ahead = { lookAhead: { now: 0 } };
   const sends = async (ctx) => {
     for (;;) await ctx.send({ service: "mail", handler: "send", kind: "plain" }, null);
@@ -260,7 +260,7 @@ it("a look-ahead ends a loop of sends, and reports state that it did not get", a
   assert.equal((await verdict((ctx) => ctx.state.get("cart"), [], ahead)).cause, "stored-data");
 });
 
-it("a call of an exclusive handler for the invocation's own key is unknown", async () => {
+it("reports unknown for a call to an exclusive handler with the invocation's own key", async () => {
   const own = { service: "s", handler: "go", kind: "exclusive" };
   const causeOf = async (go) => (await verdict(go, [], { lookAhead: { now: 0 }, key: "ada" })).cause;
   assert.equal(await causeOf((ctx) => ctx.call(own, "ada", null)), "throws");

@@ -1,6 +1,7 @@
 /**
- * Judges whether an invocation is compatible with this code. The real session replays the journal as an attempt that drains from its
- * first moment, so it calls no function of a step. Its messages go to a simulated engine, so there is no call, send or write either.
+ * Runs a replay check, which determines whether an invocation is compatible with this code. A real session replays the
+ * journal as an attempt that is draining from the start, so it never calls a step function. Its messages go to a simulated
+ * engine, so no call, send or state write takes effect.
  */
 import {
   GOES_ON,
@@ -58,12 +59,15 @@ import { ObservedSession } from "./observed-session.ts";
 import { SimulatedEngine } from "./simulated-engine.ts";
 import { StepValueCollector } from "./step-values.ts";
 
-/** How long a handler may wait for something of its own, ms. */
+/** How long a handler may wait for something that does not come from `ctx`, in milliseconds. */
 const PATIENCE_MS = 2_000;
-/** A handler that issues more new commands than this without a wait counts as endless. */
+/** A handler that issues more new commands than this without waiting is treated as an infinite loop. */
 const NEW_COMMANDS_MAX = 100_000;
 
-/** The SDK's end of a session whose Start has `isTrial`. `decide` gets the whole journal, once `waitForTurn` has resolved. */
+/**
+ * Opens the SDK side of a session whose Start has `isTrial`. `decide` receives the whole journal once `waitForTurn` has
+ * resolved.
+ */
 export function openTrial(
   start: StartMessage,
   engine: EngineEnd,
@@ -122,7 +126,7 @@ class Replay implements EngineEnd {
   #mismatch: Mismatch | undefined = undefined;
   #newCommands = 0;
   #deadlock: Outlook["doubt"] = undefined;
-  /** The first failure of the handler. `isEarly`: the journal still had commands at that point. */
+  /** The first failure of the handler. `isEarly` is true if the journal still had commands to replay at that point. */
   #failed: (Failed & { readonly isEarly: boolean }) | undefined = undefined;
 
   constructor(trial: Trial, journal: readonly EngineMessage[]) {
@@ -136,7 +140,7 @@ class Replay implements EngineEnd {
     // The hashes pass through the server, which must learn nothing about encrypted values.
     const reader = codec.isRandomized === true ? () => undefined : systemScopeReader;
     this.#stepValues = start.lookAhead && new StepValueCollector(reader, program.handler, journal);
-    // Real attempts of the same invocation may be in flight in this process, so the trial shares no state with them.
+    // Real attempts of the same invocation may be in flight in this process, so the replay check shares no state with them.
     const apart: Environment = {
       ...environment,
       now: () => this.#engine.now,
@@ -159,7 +163,7 @@ class Replay implements EngineEnd {
     for (const message of journal) this.#session.receive(message);
   }
 
-  /** The session turns a TerminalError into undo steps and an output, so the trial watches the handler itself. */
+  /** The session converts a TerminalError into undo steps and an output, so the replay check observes the handler directly. */
   #observed(program: Program): Program {
     const threw = (error: unknown): never => {
       if (this.#mismatch === undefined) this.#fail(failureOfHandler(error, this.#session.hasCalledHandler));
@@ -170,7 +174,7 @@ class Replay implements EngineEnd {
       invoke(session, input): unknown {
         try {
           const result = Promise.resolve(program.invoke(session, input));
-          // The session reacts to the same promise, so the order of its microtasks is that of a real attempt.
+          // The session awaits the same promise, so its microtasks run in the same order as in a real attempt.
           result.catch(threw).catch(() => {});
           return result;
         } catch (error) {
@@ -190,7 +194,7 @@ class Replay implements EngineEnd {
       decode: (bytes, place) => {
         try {
           const value = codec.decode(bytes, place);
-          // Without its codec, such a value reads as a list.
+          // Without its codec, an encrypted value decodes as an array.
           if (Array.isArray(value) && value[0] === "$encrypted") this.decodeError ??= "it is encrypted";
           return value;
         } catch (error) {
@@ -211,7 +215,7 @@ class Replay implements EngineEnd {
   #accept(command: Command): void {
     if ((this.#newCommands += 1) > NEW_COMMANDS_MAX) {
       this.#cutOff(LOOPS);
-      // Only an exception leaves a loop without `await`.
+      // Only an exception can break out of a loop that has no `await`.
       throw new Error("the trial is over");
     }
     if (command.type === MessageType.Output && command.result.kind === "failure")
@@ -239,7 +243,7 @@ class Replay implements EngineEnd {
     if (start.lookAhead !== undefined && isOwnKey && bothLock === true) this.#deadlock ??= selfDeadlock(call);
   }
 
-  /** Only for new calls: the callee of a recorded one is an invocation with a verdict of its own. */
+  /** Checks only new calls. The callee of a recorded call is an invocation that gets its own verdict. */
   #checkInput(command: CallCommand | OneWayCallCommand): void {
     const { start, environment, services } = this.#trial;
     const schema = services.get(command.service)?.get(command.handler)?.input;
@@ -247,7 +251,7 @@ class Replay implements EngineEnd {
     try {
       const input = environment.codec.decode(command.parameter, inputOf(command, command));
       const result = validate(schema, input);
-      // An asynchronous schema asks the outside world, and the trial does not wait for it.
+      // An asynchronous schema may depend on external systems, so the replay check does not wait for it.
       if (result instanceof Promise) result.catch(() => {});
       else if (result.issues !== undefined) this.#fail(rejectedCall(command, describeIssues(result.issues)));
     } catch (error) {
@@ -255,7 +259,7 @@ class Replay implements EngineEnd {
     }
   }
 
-  /** The session gives the attempt back, because a step is due. */
+  /** Called when the session gives up the attempt because a step is due to run. */
   closed(): void {
     this.#end(this.#conclusion(false));
   }
@@ -263,7 +267,7 @@ class Replay implements EngineEnd {
   #errorVerdict(message: ErrorMessage): Verdict {
     const mismatch = this.#mismatch;
     if (message.code === JOURNAL_MISMATCH && mismatch !== undefined) {
-      // If the handler has thrown, the differing command is only a result of that error.
+      // If the handler has thrown, the mismatched command is only a consequence of that error.
       if (this.#failed?.isEarly === true && !isEnding(mismatch.recorded)) return this.#failed.certain;
       const source = String(this.#trial.program.handler);
       const renamed = "waitsFor" in mismatch.now ? this.#renamedSignal(source) : undefined;
@@ -281,7 +285,7 @@ class Replay implements EngineEnd {
     return this.#conclusion(false);
   }
 
-  /** A replay that waits for a signal under a new name never gets to the commands that followed the old one. */
+  /** A replay that waits for a renamed signal never reaches the commands that followed the original signal. */
   #renamedSignal(source: string): Objection | undefined {
     const outlook = this.#lookAhead.outlook(false, undefined, source);
     const untaken = outlook.untaken.filter(([wait]) => !outlook.ahead.includes(wait));
@@ -289,12 +293,13 @@ class Replay implements EngineEnd {
     return waitObjection({ ...outlook, untaken }, { current: [], waits: [], untaken: [] });
   }
 
-  /** The verdict for code that has matched the journal. It holds if there is no baseline to compare with. */
+  /** Returns the verdict for code that matched the journal. The verdict is final if there is no baseline to compare with. */
   #conclusion(hasEnded: boolean): Verdict {
     for (const command of this.#engine.recordedOpen.values()) this.#checkCallee(command);
     const session = this.#session;
     const { awaitedBefore, lookAhead } = session.start;
-    // An early error after which the journal still matches is on record: earlier code had begun the same undo steps.
+    // If the journal still matches after an early error, the error was already recorded: earlier code had started the same
+    // undo steps.
     const failed = this.#failed?.isEarly === true ? undefined : this.#failed;
     // The code that suspended the invocation had the same journal, and did not throw.
     if (failed?.isThrown === true && awaitedBefore !== undefined && this.#lookAhead.timers === 0)
@@ -309,7 +314,7 @@ class Replay implements EngineEnd {
     }
     if (failed === undefined && this.#lookAhead.hasDisplacedSleep(source)) return DISPLACED_SLEEP;
     let objection: Objection | undefined = failed?.alone;
-    // A cancelled invocation ends whatever its code throws.
+    // A cancelled invocation terminates regardless of what its code throws.
     if (failed?.isThrown === true && (session.isCancelAhead || session.isCancelBehind)) objection = undefined;
     else if (lookAhead !== undefined)
       objection ??= unconfirmedWait(outlook, awaitedBefore && waitsIn(awaitedBefore));
