@@ -56,26 +56,17 @@ const SWEEP_MS_MAX = 1_000;
 /** The number of checks per shortest timeout. This determines how late a timeout can be detected. */
 const SWEEPS_PER_TIMEOUT = 4;
 
-/**
- * Handlers that have been idle for less than this are not asked what they are waiting for. They would probably resume before
- * they respond.
- */
+/** The idle time before a handler is asked what it is waiting for. Busier handlers would resume before they respond. */
 const SILENT_MS_MIN = 100;
 /** The maximum number of idle handlers that are queried in one call. Querying this many takes a few milliseconds. */
 const SILENT_ASKED_MAX = 1_000;
 
-/**
- * The idle time after which a handler with a held cancel is asked to suspend. The suspension tells the state machine what
- * the handler is waiting for.
- */
+/** The idle time before a handler with a held cancel is asked to suspend, which reveals what it is waiting for. */
 const HELD_CANCEL_SILENCE_MS = 250;
 
 /** The interval at which draining attempts are polled. */
 const DRAIN_LOOK_MS = 10;
-/**
- * The idle time after which a drain stops waiting for an attempt that has no running step. Such a handler is waiting for
- * something outside the engine.
- */
+/** The idle time after which a drain skips an attempt with no running step. Its handler is awaiting something external. */
 const DRAIN_SILENCE_MS = 500;
 
 /** How long a graceful shutdown waits for running steps, in milliseconds. */
@@ -98,10 +89,7 @@ export type InvokerOptions = {
   readonly requestTurn: () => void;
   /** Returns the position up to which the log is durable. */
   readonly position: () => number;
-  /**
-   * Calls `act` once it is certain that no other process has taken over. The call is immediate unless other processes share
-   * the log.
-   */
+  /** Calls `act` once it is certain that no other process has taken over. Immediate unless the log is shared. */
   readonly whenLeading: (act: () => void) => void;
   /** Returns the transport for a deployment, or the reason why there is none. */
   readonly wireFor: (deployment: string) => Wire | NoWire;
@@ -131,10 +119,7 @@ export class Invoker implements AttemptEffects {
   readonly #attempts = new BusyMap<string, AttemptSession>();
   /** Attempts with messages to propose. */
   #dirty: AttemptSession[] = [];
-  /**
-   * Attempts that are waiting because of `attemptsMax` or a resting key (see `RestingKeys`). Keyed by invocation id, oldest
-   * first.
-   */
+  /** Attempts that are waiting because of `attemptsMax` or `RestingKeys`, by invocation id, oldest first. */
   readonly #waiting = new Map<string, WaitingAttempt>();
   #stopSweeping: (() => void) | undefined;
   #shortestTimeoutMs = Number.POSITIVE_INFINITY;
@@ -182,10 +167,7 @@ export class Invoker implements AttemptEffects {
     return found;
   }
 
-  /**
-   * The number of attempts that are waiting because `attemptsMax` is reached. Below the limit this is 0, because attempts
-   * then wait only for resting keys.
-   */
+  /** The number of attempts held back by `attemptsMax`. Below that limit, attempts wait only for a resting key. */
   get waitingCount(): number {
     return this.#attempts.size >= this.#options.attemptsMax ? this.#waiting.size : 0;
   }
@@ -361,8 +343,7 @@ export class Invoker implements AttemptEffects {
   flush(): void {
     if (this.#dirty.length > 0) this.#submitSent();
     if (this.#options.tables.limits !== this.#limits) this.#followRules();
-    // An invocation may have started waiting for a concurrency slot in this tick, while the timer interval reflects only the
-    // timeouts.
+    // An invocation may have started waiting for a concurrency slot in this tick, which requires more frequent checks.
     if (!this.#closed && isAnyWaitingForSlot(this.#options.tables)) this.#watch(AWAITED_SLOT_SILENCE_MS);
   }
 
