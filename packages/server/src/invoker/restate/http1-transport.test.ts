@@ -1,4 +1,4 @@
-/** Exchanges over HTTP/1.1 with servers that end a connection sooner, or later, than one might wish. */
+/** Tests HTTP/1.1 exchanges with servers that close the connection too early or too late. */
 
 import assert from "node:assert/strict";
 import { createServer, type Socket } from "node:net";
@@ -13,7 +13,7 @@ import { ask } from "./testing/heard-exchange.ts";
 import { ManualClock } from "./testing/manual-clock.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
-/** Dials a server that does what `welcome` does with each connection. */
+/** Returns a transport to a server that passes each connection to `welcome`. */
 async function reach(t: TestContext, welcome: (socket: Socket) => void, scheme = "http:") {
   const { url, close } = await listen(createServer(welcome));
   const clock = new ManualClock();
@@ -27,7 +27,7 @@ async function reach(t: TestContext, welcome: (socket: Socket) => void, scheme =
 }
 
 describe("over HTTP/1.1", () => {
-  it("a response is read to its end, though its connection was closed while nobody read it", async (t) => {
+  it("a response is read to the end even if its connection closed while reading was paused", async (t) => {
     let isClosed = false;
     const { transport } = await reach(t, (socket) => {
       socket.resume();
@@ -45,7 +45,7 @@ describe("over HTTP/1.1", () => {
     assert.deepEqual(events, ["head 200", "data 10", "end"]);
   });
 
-  it("a response that breaks off while nobody reads it is broken", async (t) => {
+  it("a response that is truncated while reading is paused is reported as broken", async (t) => {
     const { transport } = await reach(t, (socket) => {
       socket.resume();
       socket.end("HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: 11\r\n\r\nlast words");
@@ -55,11 +55,11 @@ describe("over HTTP/1.1", () => {
     assert.match(events.join(), /^head 200,broken reached: /);
   });
 
-  it("over TLS, who accepts a connection and shakes no hands is not there", async (t) => {
+  it("a server that accepts the connection but never completes the TLS handshake is unreachable", async (t) => {
     const { clock, transport } = await reach(t, (socket) => socket.resume(), "https:");
     const { events } = ask(transport, { bytes: 10 });
     await until(() => clock.waits.length > 0, "the wait for a connection");
-    // Long enough for the connection to be accepted.
+    // Wait long enough for the connection to be accepted.
     await settle();
     clock.runOut(CONNECT_TIMEOUT_MS);
     await until(() => events.length > 0, "the end of the wait");
@@ -67,7 +67,7 @@ describe("over HTTP/1.1", () => {
     assert.equal(transport.isReachable, false);
   });
 
-  it("a request that is answered without being read is not kept for ever", async (t) => {
+  it("a request is closed if the server responds without reading it", async (t) => {
     let far: Socket | undefined;
     const { transport } = await reach(t, (socket) => {
       far = socket;
@@ -76,7 +76,7 @@ describe("over HTTP/1.1", () => {
     });
     const { events } = ask(transport, { bytes: 20_000_000 });
     await until(() => events.includes("end"), "the answer");
-    // Reads what is on its way, and then how it ends.
+    // Read the data in flight, followed by the end of the connection.
     far?.resume();
     await until(() => far?.destroyed === true, "the end of the connection");
     assert.ok((far?.bytesRead ?? 0) < 20_000_000, "what was not on its way yet was given up");

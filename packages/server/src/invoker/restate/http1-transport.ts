@@ -1,4 +1,4 @@
-/** Exchanges over HTTP/1.1, each on its own connection. */
+/** Runs exchanges over HTTP/1.1, with one connection per exchange. */
 
 import { request as httpRequest, type ClientRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
@@ -11,14 +11,14 @@ import { connectionTrouble } from "./connection-trouble.ts";
 import type { Exchange, ExchangeListener, ExchangeRequest, Transport } from "./exchange.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
-/** Silence after which the operating system probes the connection, ms. */
+/** The idle time after which the operating system sends TCP keep-alive probes. */
 const KEEP_ALIVE_MS = 40_000;
 
 export type TransportOptions = {
   readonly clock: Clock;
   readonly base: URL;
   readonly addresses: EndpointAddresses;
-  /** Default: no other server can take over. */
+  /** If omitted, the transport assumes that no other server can take over. */
   readonly whenLeading?: WhenLeading | undefined;
 };
 
@@ -85,7 +85,7 @@ class Http1Exchange implements Exchange {
     try {
       request = this.#makeRequest();
     } catch (error) {
-      // A header or an address that cannot be sent.
+      // A header or the address is invalid.
       queueMicrotask(() => this.fail(connectionTrouble(error)));
       return;
     }
@@ -97,7 +97,7 @@ class Http1Exchange implements Exchange {
     request.on("drain", () => this.#tell(() => this.#listener.onWritable()));
     request.on("error", (error) => this.fail(connectionTrouble(error)));
     let answer: IncomingMessage | undefined;
-    // The response may be complete, and its rest still wait for `resume`.
+    // The response may be complete while its remaining data is still buffered, waiting for `resume`.
     request.on("close", () => {
       if (answer?.complete !== true) this.fail("the connection was closed");
     });
@@ -109,7 +109,7 @@ class Http1Exchange implements Exchange {
       response.on("end", () => {
         if (!response.complete || this.#isOver) return;
         this.#finish();
-        // The endpoint will not read the rest of the request, and the connection would wait for that.
+        // The endpoint will not read the rest of the request, so the connection would otherwise stay open.
         request.destroy();
         this.#listener.onEnd();
       });
@@ -130,8 +130,8 @@ class Http1Exchange implements Exchange {
 
   #watch(socket: Socket): void {
     socket.setKeepAlive(true, KEEP_ALIVE_MS);
-    // With TLS, an endpoint counts as reachable only after the handshake: a proxy may accept the TCP connection without reaching
-    // it.
+    // With TLS, an endpoint counts as reachable only after the handshake, because a proxy may accept the TCP connection
+    // without reaching the endpoint.
     const isTls = this.#options.base.protocol === "https:";
     socket.once(isTls ? "secureConnect" : "connect", () => {
       this.#hasConnected = true;
@@ -176,7 +176,7 @@ class Http1Exchange implements Exchange {
 
   cancel(): void {
     if (this.#isOver) return;
-    // A cancelled request says nothing about the endpoint.
+    // A cancelled request does not indicate that the endpoint is unreachable.
     this.#isOver = true;
     this.#stopWaiting();
     this.#watcher.ended(true);

@@ -1,4 +1,4 @@
-/** One HTTP/2 connection to an endpoint: opening it, limiting its streams, and noticing its death. */
+/** Manages one HTTP/2 connection to an endpoint: opens it, limits its streams and detects when it dies. */
 
 import { connect as connectHttp2, type ClientHttp2Session, type Settings } from "node:http2";
 import { connect as connectTcp, isIP, type Socket } from "node:net";
@@ -13,37 +13,37 @@ import { leadingSocket } from "./leading-socket.ts";
 const CONNECT_TIMEOUT_MS = 10_000;
 const PING_INTERVAL_MS = 40_000;
 const PING_TIMEOUT_MS = 20_000;
-/** Time limit for the endpoint to close a connection that is no longer used, ms. */
+/** How long to wait for the endpoint to close a connection that is no longer used. */
 const CLOSE_TIMEOUT_MS = 5_000;
-/** Age from which a connection is replaced, ms, so that newer replicas get a share of the work. */
+/** The age at which a connection is replaced, so that newer replicas get a share of the work. */
 const OLD_MS = 30_000;
-/** Flow control: most bytes that the endpoint may send ahead, for one stream and for all. */
+/** Flow control windows: how many bytes the endpoint may send ahead, per stream and per connection. */
 const STREAM_WINDOW_BYTES: number = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES: number = 16 * 1024 * 1024;
-/** Memory limit of a connection in megabytes, above which Node refuses streams. Includes data that waits to be written. */
+/** The memory limit of a connection, above which Node rejects streams. It includes data that is waiting to be written. */
 const SESSION_MEMORY_MB = 256;
-/** Most concurrent streams per connection, also if the endpoint allows more or sets no limit. */
+/** The maximum number of concurrent streams per connection, even if the endpoint allows more or sets no limit. */
 const STREAMS_MAX = 500;
 /**
- * Number of streams that the engine may reset before a connection accepts no new ones. Node's servers close a connection with a
- * thousand resets in a short time, and all of its streams, so that killing some invocations would harm others. This limit and
- * STREAMS_MAX add up to a thousand.
+ * The number of streams that the engine may reset before a connection stops accepting new ones. Node servers close a
+ * connection, including all of its streams, after 1,000 resets in a short time. Without this limit, killing some invocations
+ * could break others. This limit and `STREAMS_MAX` add up to 1,000.
  */
 const RESETS_MAX = 500;
 /**
- * Most streams without a response. Node's servers close a connection after refusing a hundred streams in a row. The engine stops
- * opening streams when it learns of the first refusal.
+ * The maximum number of streams without a response. Node servers close a connection after rejecting 100 streams in a row.
+ * The engine stops opening streams as soon as it sees the first rejection.
  */
 const UNANSWERED_MAX = 100;
 
 export type ConnectionWatcher = {
-  /** The connection accepts streams from now on. */
+  /** Called when the connection starts accepting streams. */
   readonly opened: () => void;
-  /** The connection may accept another stream. */
+  /** Called when the connection may be able to accept another stream. */
   readonly freed: () => void;
-  /** Like `freed`, because a stream has ended that was open for `ms`. */
+  /** Like `freed`, but called when a stream ends. `ms` is how long the stream was open. */
   readonly ended: (ms: number) => void;
-  /** Called once. `wasOpen`: the connection had accepted streams. */
+  /** Called once, when the connection closes. `wasOpen` is true if it had started accepting streams. */
   readonly closed: (reason: string, wasOpen: boolean) => void;
 };
 
@@ -51,23 +51,23 @@ export class Http2Connection {
   readonly #options: TransportOptions;
   readonly #watcher: ConnectionWatcher;
   readonly #socket: Socket;
-  /** The same without TLS. */
+  /** The underlying TCP socket. Without TLS, this is the same as `#socket`. */
   readonly #tcp: Socket;
   readonly #session: ClientHttp2Session;
-  /** By the steady clock. */
+  /** The creation time, on the monotonic clock. */
   readonly #begunAt: number;
   #state: "connecting" | "open" | "closed" = "connecting";
   #streams = 0;
   #unanswered = 0;
-  /** No new streams, because of GOAWAY from either side. Node closes the session after the last stream. */
+  /** True after either side has sent GOAWAY. No new streams are opened, and Node closes the session after the last one. */
   #isLeaving = false;
-  /** The engine no longer uses this connection, and closes it after its last stream. */
+  /** True if the engine opens no more streams on this connection and will close it after the last one. */
   #isRetired = false;
   #resets = 0;
   #streamsMax = STREAMS_MAX;
-  /** Error code to report if the connection closes. Replaced by a more exact one if there is one. */
+  /** The error code to report when the connection closes. A more specific reason replaces it when one is known. */
   #reason = "ECONNRESET";
-  /** A stream was open since the last check. */
+  /** True if a stream has been open since the last check. */
   #wasUsed = true;
   #stopTimer: () => void;
 
@@ -87,11 +87,11 @@ export class Http2Connection {
       settings: { enablePush: false, initialWindowSize: STREAM_WINDOW_BYTES },
     });
     const session = this.#session;
-    // The event also comes if the session was closed while connecting.
+    // This event also fires if the session was closed while connecting.
     session.on("connect", () => {
       if (!session.destroyed) session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
     });
-    // The first settings show that the endpoint speaks HTTP/2, and how many streams it allows.
+    // The first SETTINGS frame confirms that the endpoint speaks HTTP/2 and specifies how many streams it allows.
     session.on("remoteSettings", (settings: Settings) => {
       this.#streamsMax = Math.min(settings.maxConcurrentStreams ?? STREAMS_MAX, STREAMS_MAX);
       if (this.#state === "connecting") this.#opened();
@@ -105,7 +105,7 @@ export class Http2Connection {
       this.#leave();
     });
     session.on("close", () => this.#closed());
-    // Connections do not keep the process alive. Work under way does.
+    // Only in-flight work keeps the process alive. Connections do not.
     socket.unref();
     this.#stopTimer = options.clock.after(CONNECT_TIMEOUT_MS, () =>
       this.close(`no HTTP/2 connection within ${CONNECT_TIMEOUT_MS} ms`),
@@ -116,7 +116,7 @@ export class Http2Connection {
     return this.#streams;
   }
 
-  /** True if the connection should be replaced. The new one may lead to another process. */
+  /** True if the connection is due for replacement. The new connection may reach another process. */
   get isOld(): boolean {
     return this.#options.clock.elapsed() - this.#begunAt >= OLD_MS;
   }
@@ -150,7 +150,7 @@ export class Http2Connection {
       ended: (wasTooMuch) => {
         answered();
         this.#streams -= 1;
-        // The endpoint may keep that memory for as long as the connection lives, so replace it.
+        // The endpoint may hold that memory for the lifetime of the connection, so replace the connection.
         if (wasTooMuch) this.#isRetired = true;
         if (this.#isRetired && this.#streams === 0) this.#hangUp();
         else this.#leave();
@@ -159,7 +159,7 @@ export class Http2Connection {
     });
   }
 
-  /** Closes the connection after its last stream. */
+  /** Closes the connection after its last stream ends. */
   retire(): void {
     this.#isRetired = true;
     if (this.#streams === 0) this.#hangUp();
@@ -182,9 +182,9 @@ export class Http2Connection {
     this.#watcher.opened();
   }
 
-  /** Closes the connection if it was not used, otherwise pings it. */
+  /** Closes the connection if it has been idle since the last check. Otherwise pings it. */
   #look(): void {
-    // After GOAWAY Node sends no pings. The streams end by themselves, or by the timeouts of their attempts.
+    // Node sends no pings after GOAWAY. The remaining streams either finish or reach their attempts' timeouts.
     if (this.#session.closed || this.#session.destroyed) return;
     if (this.#streams === 0 && !this.#wasUsed) {
       this.#hangUp();
@@ -192,19 +192,19 @@ export class Http2Connection {
     }
     this.#wasUsed = this.#streams > 0;
     this.#stopTimer = this.#options.clock.after(PING_TIMEOUT_MS, () => {
-      // The operating system would go on sending what has not arrived, also when newer attempts have run.
+      // Reset the connection. Otherwise the OS would keep retransmitting old data, even after newer attempts have run.
       this.#tcp.resetAndDestroy();
       this.close(`the endpoint did not answer a PING within ${PING_TIMEOUT_MS} ms`);
     });
     this.#session.ping((error) => {
-      // If the connection has broken, "close" reports it.
+      // If the connection is broken, the "close" event reports it.
       if (error !== null || this.#state !== "open") return;
       this.#stopTimer();
       this.#stopTimer = this.#options.clock.after(PING_INTERVAL_MS, () => this.#look());
     });
   }
 
-  /** Without streams, Node waits for the endpoint to close the connection, which may never happen. */
+  /** Starts the close timeout after the last stream. Node waits for the endpoint to close, which may never happen. */
   #leave(): void {
     if (!this.#isLeaving || this.#streams > 0 || this.#state === "closed") return;
     this.#stopTimer();
@@ -214,7 +214,7 @@ export class Http2Connection {
   close(reason: string): void {
     this.#reason = reason;
     this.#session.destroy(new Error(reason));
-    // Runs after GOAWAY was sent. Without this, closing the session only ends the engine's side of the connection.
+    // This runs after GOAWAY has been sent. Closing the session alone would only half-close the connection.
     this.#options.clock.soon(() => this.#socket.destroy());
   }
 
@@ -239,7 +239,7 @@ function openSocket(
   const socket = connectTls({
     socket: tcp,
     host: hostname,
-    // TLS allows no address as a server name.
+    // TLS does not allow an IP address as the server name.
     ...(isIP(hostname) === 0 ? { servername: hostname } : {}),
     ALPNProtocols: ["h2"],
   });

@@ -1,4 +1,4 @@
-/** One exchange over HTTP/2. It may first have to wait for a connection. */
+/** A single HTTP/2 exchange, which may have to wait for a connection before it starts. */
 
 import { constants, type ClientHttp2Session, type ClientHttp2Stream } from "node:http2";
 
@@ -6,13 +6,16 @@ import { withAuthority } from "../../base/header-names.ts";
 import { connectionTrouble } from "./connection-trouble.ts";
 import type { Exchange, ExchangeListener, ExchangeRequest } from "./exchange.ts";
 
-/** Events of a stream that its connection needs. */
+/** The stream events that the connection tracks. */
 export type StreamWatcher = {
-  /** The engine has reset the stream. Endpoints may close a connection with many resets. */
+  /** Called when the engine resets the stream. Endpoints may close a connection after many resets. */
   readonly reset: () => void;
-  /** The response has begun. */
+  /** Called when the response starts. */
   readonly answered: () => void;
-  /** The stream has ended. `wasTooMuch`: the endpoint refused it, because the connection uses too much of its memory. */
+  /**
+   * Called when the stream ends. `wasTooMuch` is true if the endpoint rejected the stream because the connection uses too
+   * much of the endpoint's memory.
+   */
   readonly ended: (wasTooMuch: boolean) => void;
 };
 
@@ -26,7 +29,7 @@ export class Http2Exchange implements Exchange {
   #error: Error | undefined;
   #isOver = false;
 
-  /** `givenUp`: called if the exchange is cancelled before it has a stream. */
+  /** `givenUp` is called if the exchange is cancelled before it has a stream. */
   constructor(request: ExchangeRequest, listener: ExchangeListener, givenUp: () => void) {
     this.#request = request;
     this.#listener = listener;
@@ -61,16 +64,17 @@ export class Http2Exchange implements Exchange {
     });
     stream.on("data", (chunk: Uint8Array) => {
       const tell = (): void => this.#tell(() => this.#listener.onData(chunk));
-      // On a `leadingSocket`, the event of the head is still in this queue if both came together.
+      // On a `leadingSocket`, headers and data can arrive together. The "response" event is then still in the `nextTick`
+      // queue.
       if (this.#hasHead) tell();
       else process.nextTick(tell);
     });
     stream.on("drain", () => this.#tell(() => this.#listener.onWritable()));
     stream.on("end", () => {
-      // A reset also emits "end". "close" tells the difference.
+      // A reset also emits "end". That case is handled on "close".
       if (this.#isOver || stream.rstCode !== constants.NGHTTP2_NO_ERROR || stream.aborted) return;
       this.#isOver = true;
-      // The endpoint will not read the rest of the request, and the stream would wait for that for ever.
+      // The endpoint will not read the rest of the request, so the stream would otherwise stay open forever.
       if (!stream.writableFinished) this.#reset(stream);
       this.#listener.onEnd();
     });
@@ -79,10 +83,11 @@ export class Http2Exchange implements Exchange {
     });
     stream.on("close", () => {
       const { rstCode } = stream;
-      // Node's servers refuse streams in this way while a connection uses too much memory, even that of handlers that have ended.
+      // Node servers reject streams this way while a connection uses too much memory, including memory held for handlers
+      // that have already finished.
       const wasTooMuch = rstCode === constants.NGHTTP2_ENHANCE_YOUR_CALM && !this.#hasHead;
       watcher.ended(wasTooMuch);
-      // The endpoint has not processed a refused stream.
+      // A rejected stream was never processed by the endpoint.
       this.fail(this.#reason(rstCode), !wasTooMuch && rstCode !== constants.NGHTTP2_REFUSED_STREAM);
     });
     this.#tell(() => this.#listener.onWritable());

@@ -1,4 +1,4 @@
-/** What is left of exchanges and connections over HTTP/2 whose other end never says the last word: nothing. */
+/** Tests that HTTP/2 exchanges and connections are not leaked when the peer never closes its side. */
 
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
@@ -28,7 +28,7 @@ async function reach(t: TestContext, windowBytes: number, onRequest: Parameters<
 }
 
 describe("over HTTP/2", () => {
-  it("a request that is answered without being read is not kept for ever", async (t) => {
+  it("a request is reset if the server responds without reading it", async (t) => {
     const { peer, transport } = await reach(t, 0, (from, stream) => from.answer(stream));
     const { events } = ask(transport, { bytes: 100_000 });
     const isReset = () => peer.connections[0]?.received.some(({ type }) => type === FrameType.Reset) === true;
@@ -36,7 +36,7 @@ describe("over HTTP/2", () => {
     assert.deepEqual(events, ["head 200", "data 3", "end"]);
   });
 
-  it("a stream on a connection that takes no others is left to its end", async (t) => {
+  it("a stream is allowed to finish on a connection that accepts no new streams", async (t) => {
     const { peer, transport } = await reach(t, ROOMY, (from, stream) => {
       if (stream === 1) from.goAway(stream);
     });
@@ -46,12 +46,13 @@ describe("over HTTP/2", () => {
     await until(() => received(FrameType.Data), "the request");
     let another = ask(transport, WHOLE).exchange;
     await until(() => {
-      // Once the other end has been heard, others take another connection. Of more streams at a time one of them would anyway.
+      // After GOAWAY arrives, new exchanges use another connection. Open only one at a time, because concurrent exchanges
+      // would cause a second connection anyway.
       another.cancel();
       another = ask(transport, WHOLE).exchange;
       return peer.connections.length > 1;
     }, "a second connection");
-    // Nobody is asked whether this one lives, so no answer must be missed either.
+    // No ping is sent on this connection, so the ping timeout must not fire either.
     clock.runOut(PING_INTERVAL_MS);
     clock.runOut(PING_TIMEOUT_MS);
     peer.connections[0]?.answer(1);
@@ -59,9 +60,9 @@ describe("over HTTP/2", () => {
     assert.deepEqual(events, ["head 200", "data 3", "end"]);
   });
 
-  it("what an endpoint holds of one handler does not keep it from the others", async (t) => {
+  it("memory that an endpoint holds for one handler does not block other handlers", async (t) => {
     const { peer, transport } = await reach(t, ROOMY, (from, stream) => {
-      // As a Node server does that is to send more than it may hold.
+      // Imitate a Node server whose session has exceeded its memory limit.
       if (peer.connections.length === 1) from.reset(stream, ENHANCE_YOUR_CALM);
       else from.answer(stream);
     });
@@ -74,10 +75,10 @@ describe("over HTTP/2", () => {
     await until(() => taken.includes("end"), "an answer on another connection");
   });
 
-  it("many streams that are broken off do not take others with them", async (t) => {
+  it("resetting many streams does not break other streams", async (t) => {
     const { peer, transport } = await reach(t, ROOMY, () => {});
     const bystander = ask(transport, WHOLE).events;
-    // Node's servers end a connection that sees a thousand.
+    // Node servers close a connection after 1,000 resets.
     for (let round = 0; round < 15; round++) {
       const exchanges = Array.from({ length: 100 }, () => ask(transport, WHOLE).exchange);
       const requests = (): number =>
@@ -90,9 +91,9 @@ describe("over HTTP/2", () => {
     assert.deepEqual(bystander, []);
   });
 
-  it("no connection has more than a hundred streams that may still be refused", async (t) => {
+  it("no connection has more than 100 streams that could still be rejected", async (t) => {
     const { peer, transport } = await reach(t, ROOMY, () => {});
-    // Node's servers end a connection after a hundred refusals, with all that it carries.
+    // Node servers close a connection, including all of its streams, after 100 rejections.
     for (let count = 0; count < 1_650; count++) ask(transport, WHOLE);
     const streams = (): number[] => peer.connections.map((one) => one.count(FrameType.Headers));
     await until(() => streams().reduce((sum, count) => sum + count, 0) === 1_650, "all requests");
@@ -104,7 +105,7 @@ describe("over HTTP/2", () => {
     }, "another stream on the first connection");
   });
 
-  it("a connection may be closed at any moment while it comes about", async (t) => {
+  it("a connection can be closed at any point while it is being established", async (t) => {
     const { peer } = await reach(t, ROOMY, () => {});
     for (let turns = 0; turns < 50; turns++) {
       const transport = new Http2Transport({
@@ -115,7 +116,7 @@ describe("over HTTP/2", () => {
       });
       const { events } = ask(transport, WHOLE);
       for (let turn = 0; turn < turns % 25; turn++) {
-        // Into the middle of a turn, too.
+        // Also close in the middle of a tick.
         if (turns % 2 === 0) await new Promise(setImmediate);
         else await new Promise(process.nextTick);
       }
@@ -125,8 +126,8 @@ describe("over HTTP/2", () => {
     }
   });
 
-  describe("a connection that takes nothing more and is not closed by the other end", () => {
-    /** The connection as the other end sees it, half-closed. */
+  describe("a connection that accepts no new streams and that the peer does not close", () => {
+    /** Returns the peer's end of a half-closed connection. */
     async function halfClosed(t: TestContext) {
       const { peer, transport } = await reach(t, ROOMY, (from, stream) => {
         from.answer(stream);
@@ -140,7 +141,7 @@ describe("over HTTP/2", () => {
       return { far, transport };
     }
 
-    /** Whoever writes to a connection that is gone altogether is told so. */
+    /** Waits until the connection is fully closed. The peer detects this by writing to it. */
     async function isGone(far: RawHttp2Connection): Promise<void> {
       await until(() => {
         far.goAway(0);
@@ -148,14 +149,14 @@ describe("over HTTP/2", () => {
       }, "the end of the connection");
     }
 
-    it("is let go after a while", async (t) => {
+    it("is destroyed after a timeout", async (t) => {
       const { far } = await halfClosed(t);
       assert.ok(clock.waits.includes(CLOSE_TIMEOUT_MS));
       clock.runOut(CLOSE_TIMEOUT_MS);
       await isGone(far);
     });
 
-    it("is let go at a shutdown", async (t) => {
+    it("is destroyed on shutdown", async (t) => {
       const { far, transport } = await halfClosed(t);
       transport.close();
       await isGone(far);

@@ -1,4 +1,4 @@
-/** Exchanges over HTTP/2 against a real server: how many connections they take, and how those end. */
+/** Tests HTTP/2 exchanges against a real server: how many connections they use and how those connections close. */
 
 import assert from "node:assert/strict";
 import { constants } from "node:http2";
@@ -23,7 +23,7 @@ const PING_TIMEOUT_MS = 20_000;
 const clock = new ManualClock();
 const toClose: Array<() => unknown> = [];
 
-/** To be called in each suite: hooks outside of one would serve the tests of every file. */
+/** Call this in each suite. Hooks registered outside a suite would apply to the tests of every file. */
 function closeAfterEachTest(): void {
   afterEach(async () => {
     for (const close of toClose.splice(0).reverse()) await close();
@@ -61,7 +61,7 @@ async function answered(transport: Http2Transport): Promise<HeardExchange> {
 describe("exchanges over HTTP/2", () => {
   closeAfterEachTest();
 
-  it("share a connection when there are few at a time", async () => {
+  it("share one connection at low concurrency", async () => {
     const endpoint = await serve();
     const transport = dial(endpoint.url);
     for (let count = 0; count < 20; count++) {
@@ -72,7 +72,7 @@ describe("exchanges over HTTP/2", () => {
     assert.ok(transport.isReachable);
   });
 
-  it("have the more connections the more there are at a time, and so all processes behind a balancer", async () => {
+  it("use more connections at higher concurrency, and so reach every process behind a load balancer", async () => {
     const replicas = [await serve(), await serve()];
     const transport = dial((await balance(...replicas.map(({ url }) => url))).url);
     const heard = Array.from({ length: 200 }, () => ask(transport));
@@ -82,7 +82,7 @@ describe("exchanges over HTTP/2", () => {
     for (const { attempts } of replicas) assert.ok(attempts.length >= 60, `${attempts.length} of 200`);
   });
 
-  it("lose nothing when a further connection does not come about", async () => {
+  it("are not lost when an additional connection fails to open", async () => {
     const endpoint = await serve();
     const balancer = await balance(endpoint.url);
     const transport = dial(balancer.url);
@@ -98,7 +98,7 @@ describe("exchanges over HTTP/2", () => {
     assert.equal(balancer.recorded.length, passedOn, "that is not tried each time");
   });
 
-  it("move to a new connection after a while, and do not wait for it", async () => {
+  it("move to a new connection after a while, without waiting for it to open", async () => {
     const replicas = [await serve(), await serve()] as const;
     const balancer = await balance(...replicas.map(({ url }) => url));
     const transport = dial(balancer.url);
@@ -117,7 +117,7 @@ describe("exchanges over HTTP/2", () => {
     await until(() => replicas[0].sessions.size === 0, "the end of the old connection");
   });
 
-  it("take another connection rather than wait for each other", async () => {
+  it("open another connection instead of waiting for each other", async () => {
     const endpoint = await serve({ maxConcurrentStreams: 4 });
     const transport = dial(endpoint.url);
     const heard = Array.from({ length: 10 }, () => ask(transport));
@@ -129,20 +129,20 @@ describe("exchanges over HTTP/2", () => {
     assert.equal(endpoint.connections, 3);
   });
 
-  it("of an endpoint that takes no streams fail with the reason", async () => {
+  it("fail with the reason if the endpoint accepts no streams", async () => {
     const endpoint = await serve({ maxConcurrentStreams: 0 });
     const { events } = ask(dial(endpoint.url));
     await until(() => events.length > 0, "the refusal");
     assert.match(events.join(), /^broken unreached: the endpoint takes no streams/);
   });
 
-  it("come to their end on a connection that the endpoint closes for new ones", async () => {
+  it("finish on a connection that the endpoint has closed to new streams", async () => {
     const endpoint = await serve();
     const transport = dial(endpoint.url);
     const first = await answered(transport);
     for (const session of endpoint.sessions) {
       session.goaway();
-      // Answered when what was before it has been read.
+      // The reply to the ping confirms that the client has read the GOAWAY.
       await new Promise((resolve) => void session.ping(resolve));
     }
     await answered(transport);
@@ -152,7 +152,7 @@ describe("exchanges over HTTP/2", () => {
     assert.deepEqual(first.events, ["head 200", "data 10", "end"]);
   });
 
-  it("break with their connection, and the next gets a new one", async () => {
+  it("fail when their connection breaks, and the next exchange gets a new connection", async () => {
     const endpoint = await serve();
     const transport = dial(endpoint.url);
     const first = await answered(transport);
@@ -162,7 +162,7 @@ describe("exchanges over HTTP/2", () => {
     await answered(transport);
   });
 
-  it("that are cancelled before they began never begin", async () => {
+  it("never start if they are cancelled while waiting", async () => {
     const endpoint = await serve();
     const transport = dial(endpoint.url);
     const given = ask(transport);
@@ -171,7 +171,7 @@ describe("exchanges over HTTP/2", () => {
     assert.deepEqual([given.events, endpoint.attempts.length], [[], 1]);
   });
 
-  it("refuse headers that HTTP/2 does not have, each for itself", async () => {
+  it("fail individually if they have headers that HTTP/2 forbids", async () => {
     const endpoint = await serve();
     const transport = dial(endpoint.url);
     const { events } = ask(transport, { headers: { connection: "close" } });
@@ -184,7 +184,7 @@ describe("exchanges over HTTP/2", () => {
 describe("an HTTP/2 connection", () => {
   closeAfterEachTest();
 
-  it("is asked whether it lives while it is used, and let go when it is not", async () => {
+  it("is pinged while in use and closed when idle", async () => {
     const endpoint = await serve();
     const transport = dial(endpoint.url);
     const heard = await answered(transport);
@@ -193,7 +193,7 @@ describe("an HTTP/2 connection", () => {
     assert.ok(!clock.waits.includes(PING_TIMEOUT_MS));
     heard.exchange.cancel();
     await until(() => endpoint.attempts[0]?.closedWith === constants.NGHTTP2_CANCEL, "the end of the stream");
-    // It was used until a moment ago.
+    // The connection was in use during this interval, so it is pinged once more.
     clock.runOut(PING_INTERVAL_MS);
     await until(() => clock.waits.includes(PING_INTERVAL_MS), "the answer to the second ping");
     clock.runOut(PING_INTERVAL_MS);
@@ -201,7 +201,7 @@ describe("an HTTP/2 connection", () => {
     assert.ok(transport.isReachable);
   });
 
-  it("whose other end is silent breaks, and so does what is on it", async () => {
+  it("fails, along with its streams, if the peer stops responding", async () => {
     const endpoint = await serve();
     const transport = dial(endpoint.url);
     const heard = await answered(transport);
@@ -217,7 +217,7 @@ describe("an HTTP/2 connection", () => {
     { name: "sends noise", welcome: (socket) => socket.end(Buffer.alloc(100, 0xa5)) },
   ];
   for (const { name, welcome } of strangers) {
-    it(`to somebody who ${name} never comes about`, async () => {
+    it(`is never established to a server that ${name}`, async () => {
       const transport = dial(await stranger(welcome));
       const { events } = ask(transport);
       await until(() => events.length > 0, "the refusal");
@@ -226,7 +226,7 @@ describe("an HTTP/2 connection", () => {
     });
   }
 
-  it("to somebody who says nothing is given up", async () => {
+  it("times out if the server sends nothing", async () => {
     const { events } = ask(dial(await stranger(() => {})));
     await until(() => clock.waits.includes(10_000), "the attempt to connect");
     clock.runOut(10_000);
@@ -234,7 +234,7 @@ describe("an HTTP/2 connection", () => {
     assert.deepEqual(events, ["broken unreached: no HTTP/2 connection within 10000 ms"]);
   });
 
-  it("goes nowhere where it may not, neither by address nor by name", async () => {
+  it("is never opened to a denied address, whether given as an IP address or a host name", async () => {
     const rules = networkRules({ allowed: [], denied: ["127.0.0.0/8", "::1/128"] });
     const endpoint = await serve();
     for (const host of ["127.0.0.1", "localhost"]) {

@@ -1,13 +1,13 @@
 /**
- * Exchanges over HTTP/2, as streams on a few connections. Without TLS the connection starts with HTTP/2 directly ("prior
- * knowledge"). With TLS it is negotiated.
+ * Runs exchanges as HTTP/2 streams on a small pool of connections. Without TLS, a connection starts with HTTP/2 directly
+ * ("prior knowledge"). With TLS, HTTP/2 is negotiated.
  *
- * There may be several processes behind the address, and a load balancer that assigns each connection to one of them. The engine
- * cannot see which one. So it opens more connections as there are more streams, and replaces old ones. The new connection is open
- * before the old one gets no more streams.
+ * A load balancer at the address may assign each connection to one of several processes, and the engine cannot see which.
+ * The transport therefore opens more connections as the number of streams grows, and replaces old connections. An old
+ * connection keeps receiving streams until its replacement is open.
  *
- * An exchange starts only when a connection can take it. It must never queue inside a connection: it could wait there for the
- * stream of a handler that is waiting for it.
+ * An exchange starts only when a connection can accept it. It must never queue inside a connection, because it could
+ * deadlock behind the stream of a handler that is waiting for it.
  */
 
 import { connectionTrouble } from "./connection-trouble.ts";
@@ -16,28 +16,31 @@ import type { TransportOptions } from "./http1-transport.ts";
 import { Http2Connection } from "./http2-connection.ts";
 import { Http2Exchange } from "./http2-exchange.ts";
 
-/** Most connections, because an endpoint may allow only one stream on each. */
+/** The maximum number of connections. It is high because an endpoint may allow only one stream per connection. */
 const CONNECTIONS_MAX = 256;
-/** Number of concurrent streams from which there is a second connection. */
+/** The number of concurrent streams at which a second connection is opened. */
 const SPREAD_STREAMS_MIN = 4;
-/** Streams per further connection. Each connection has its own writes, which cost more than short streams gain. */
+/**
+ * The number of streams per additional connection. Each connection needs its own writes, which for short streams cost more
+ * than spreading them gains.
+ */
 const STREAMS_EACH = 32;
-/** The same for long streams. */
+/** The number of long-lived streams per additional connection. */
 const LASTING_STREAMS_EACH = 4;
 const LASTING_MS = 1_000;
-/** Weight of each stream in the moving average `#lastingPart`. */
+/** The weight of each stream in the moving average `#lastingPart`. */
 const STREAM_WEIGHT = 1 / 32;
 const SPREAD_MAX = 16;
-/** With more connections than this, including those that wait for their last stream, old ones are not replaced. */
+/** Old connections are not replaced once the pool reaches this size, counting those that await their last stream. */
 const RENEWED_MAX = 64;
 const DIALS_MAX = 4;
 /**
- * While further connections are being opened, but for no longer than this, an open one gets at most `UNSPREAD_STREAMS_MAX`
- * streams.
+ * While more connections are being opened, each open connection gets at most `UNSPREAD_STREAMS_MAX` streams. This is the
+ * maximum duration of that restriction.
  */
 const SPREAD_MS = 100;
 const UNSPREAD_STREAMS_MAX = 10;
-/** Pause after a failed attempt to open a further connection, ms. */
+/** The delay after a failed attempt to open an additional connection. */
 const SPREAD_AGAIN_MS = 10_000;
 
 export class Http2Transport implements Transport {
@@ -45,16 +48,16 @@ export class Http2Transport implements Transport {
   readonly #connections = new Set<Http2Connection>();
   /** Exchanges without a connection, oldest first. */
   readonly #waiting = new Set<Http2Exchange>();
-  /** Number of connections that are being opened. */
+  /** The number of connections that are being opened. */
   #connecting = 0;
-  /** Number of connections that fits the number of streams. */
+  /** The target number of connections for the current number of streams. */
   #wanted = 1;
-  /** Estimated part of long streams. Starts with all of them. */
+  /** The estimated fraction of streams that are long-lived. */
   #lastingPart = 1;
-  /** New exchanges may wait for a connection that is being opened. */
+  /** True while new exchanges may wait for a connection that is being opened. */
   #isSpreading = false;
   #stopSpreading: () => void = () => {};
-  /** Earliest time for opening a further connection, ms. */
+  /** The earliest time at which an additional connection may be opened, in milliseconds. */
   #spreadAgainAt = 0;
   #isReachable = true;
   #isClosed = false;
@@ -70,7 +73,7 @@ export class Http2Transport implements Transport {
   open(request: ExchangeRequest, listener: ExchangeListener): Exchange {
     const exchange = new Http2Exchange(request, listener, () => this.#waiting.delete(exchange));
     this.#waiting.add(exchange);
-    // Asynchronous, because a connection may be free at once.
+    // Deferred, because a free connection would otherwise call the listener synchronously.
     queueMicrotask(() => this.#place());
     return exchange;
   }
@@ -79,7 +82,7 @@ export class Http2Transport implements Transport {
     if (this.#waiting.size === 0) return;
     this.#spread();
     this.#begin();
-    // One new connection at a time: an exchange that ends can also make room.
+    // Open one connection at a time, because a finishing exchange can also free capacity.
     if (this.#waiting.size > 0 && this.#connecting === 0) this.#connect();
   }
 
@@ -93,9 +96,7 @@ export class Http2Transport implements Transport {
     }
   }
 
-  /**
-   * Returns the connection with the fewest streams, of the first `#wanted` ones. The others close after some time without use.
-   */
+  /** Returns the connection with the fewest streams among the first `#wanted`. The others close once they have been idle. */
   #leastUsed(): Http2Connection | undefined {
     let least: Http2Connection | undefined;
     let usable = 0;
@@ -178,7 +179,7 @@ export class Http2Transport implements Transport {
     }
   }
 
-  /** Call when no connection is being opened any more. */
+  /** Handles a failed connection attempt. Call this only when no other connection is being opened. */
   #failed(reason: string): void {
     this.#isSpreading = false;
     this.#begin();

@@ -1,4 +1,4 @@
-/** How Restate's SDKs recognise this engine. */
+/** Tests the signatures that Restate's SDKs use to authenticate this engine. */
 
 import assert from "node:assert/strict";
 import { createPrivateKey, createPublicKey, verify } from "node:crypto";
@@ -33,7 +33,7 @@ describe("a signed request", () => {
 
     it(`names the key ${publicKey}`, () => assert.equal(signer.publicKey, publicKey));
 
-    it(`can be verified by who knows ${publicKey}`, () => {
+    it(`can be verified with ${publicKey}`, () => {
       const headers = signer.headersFor("/invoke/Svc/handler", "some key/é");
       assert.equal(headers["x-restate-signature-scheme"], "v1");
       const [header, claims, signature] = (headers["x-restate-jwt-v1"] ?? "").split(".");
@@ -51,7 +51,7 @@ describe("a signed request", () => {
     });
   }
 
-  it("has a token of its own for each path, key and second", () => {
+  it("has a distinct token for each path, key and second", () => {
     let now = NOW;
     const signer = new IdentitySigner(privateKeyOf(keys[0]?.pkcs8 ?? ""), () => now);
     const tokens = (): unknown[] =>
@@ -67,14 +67,14 @@ describe("a signed request", () => {
     assert.equal(new Set([...first, ...later]).size, 6);
   });
 
-  it("has a subject only where there is a key", () => {
+  it("has a subject only if there is a key", () => {
     const signer = new IdentitySigner(privateKeyOf(keys[0]?.pkcs8 ?? ""), () => NOW);
     const [, claims] = (signer.headersFor("/discover", "")["x-restate-jwt-v1"] ?? "").split(".");
     assert.ok(!("sub" in (read(claims) as object)));
   });
 });
 
-it("base 58 keeps leading zeros, and writes no bytes as nothing", () => {
+it("base 58 preserves leading zeros and encodes empty input as an empty string", () => {
   assert.equal(encodeBase58(new Uint8Array(0)), "");
   assert.equal(encodeBase58(Uint8Array.of(0, 0, 1)), "112");
   assert.equal(encodeBase58(Uint8Array.of(255)), "5Q");

@@ -1,4 +1,4 @@
-/** Signs requests for Restate's SDKs: each carries a short-lived JWT, signed with the engine's identity key. */
+/** Signs requests for Restate's SDKs. Each request carries a short-lived JWT that is signed with the engine's identity key. */
 
 import { createPublicKey, sign, type KeyObject } from "node:crypto";
 
@@ -7,22 +7,25 @@ import { encodeBase64Url } from "@holdfast/protocol";
 import { encodeBase58 } from "./base58.ts";
 
 const KEY_PREFIX = "publickeyv1_";
-/** Validity of a token before and after its creation, in seconds. */
+/** How long a token is valid before and after its creation, in seconds. */
 const VALIDITY_S = 60;
-/** Most cached tokens of the present second. */
+/** The maximum number of tokens cached for the current second. */
 const KEPT_MAX = 1_000;
 
 export class IdentitySigner {
-  /** Public key with which SDKs verify this engine. */
+  /** The public key that SDKs use to verify this engine. */
   readonly publicKey: string;
   readonly #privateKey: KeyObject;
   readonly #now: () => number;
   readonly #header: string;
-  /** Headers signed in this second. Equal claims have equal signatures, and signing costs more than the rest of a request. */
+  /**
+   * The headers signed in the current second. They are cached because identical claims have identical signatures, and
+   * signing costs more than the rest of a request.
+   */
   readonly #signed = new Map<string, Readonly<Record<string, string>>>();
   #second = 0;
 
-  /** `privateKey` is an Ed25519 key, `now` in milliseconds since the Unix epoch. */
+  /** `privateKey` is an Ed25519 key. `now` returns the time in epoch milliseconds. */
   constructor(privateKey: KeyObject, now: () => number) {
     this.#privateKey = privateKey;
     this.#now = now;
@@ -31,12 +34,12 @@ export class IdentitySigner {
     this.#header = base64UrlJson({ typ: "JWT", alg: "EdDSA", kid: this.publicKey });
   }
 
-  /** `path`: without the path of the deployment's URL. `key`: that of the service, "" if none. */
+  /** Returns the signature headers. `path` excludes the path of the deployment's URL. `key` is the service key, or "". */
   headersFor(path: string, key: string): Readonly<Record<string, string>> {
     const now = Math.floor(this.#now() / 1_000);
     if (now !== this.#second || this.#signed.size >= KEPT_MAX) this.#signed.clear();
     this.#second = now;
-    // Unambiguous, because paths of handlers contain no space.
+    // This cache key is unambiguous, because handler paths contain no spaces.
     const name = `${path} ${key}`;
     const known = this.#signed.get(name);
     if (known !== undefined) return known;

@@ -1,4 +1,4 @@
-/** Reads messages of Restate's SDKs, and refuses invalid ones. */
+/** Decodes messages from Restate's SDKs and rejects invalid ones. */
 
 import {
   decodeMessage,
@@ -19,18 +19,18 @@ import type { RestateFrame } from "./restate-frame.ts";
 
 export type Incoming = { readonly message: SdkMessage; readonly body: Uint8Array };
 
-/** Message type with which an SDK reports what its handler waits for. Only for display, and possibly very frequent. */
+/** The message type that reports what a handler is waiting for. It is used only for display and can be very frequent. */
 const AWAITING_ON = 0x0006;
-/** Field with the tree of futures. */
+/** The number of the field that contains the tree of futures. */
 const AWAITED = 1;
-/** Flag of a proposal: acknowledge it with a separate message instead of the completion. */
+/** A flag on a proposal that requests a separate acknowledgement message instead of the completion. */
 export const WANTS_ACK = 0x8000;
 
 export function isAdvisory({ type, flags }: RestateFrame, version: number): boolean {
   return type === AWAITING_ON && flags === 0 && hasFutures(version);
 }
 
-/** Returns undefined if it is unreadable, which is no reason to end the attempt. */
+/** Returns undefined if the message is malformed. That does not end the attempt. */
 export function readAwaitingOn(body: Uint8Array): AwaitingMessage | undefined {
   try {
     return { type: MessageType.Awaiting, ...readRestateFuture(body, AWAITED) };
@@ -39,13 +39,13 @@ export function readAwaitingOn(body: Uint8Array): AwaitingMessage | undefined {
   }
 }
 
-/** Reads the message in a frame. Throws a ProtocolError that names the mistake. */
+/** Decodes the message in a frame. Throws a `ProtocolError` that describes the problem. */
 export function readIncoming({ type, flags, body }: RestateFrame, version: number): Incoming {
   if (!isSentBySdks(type)) {
     throw new ProtocolError("message-type-unknown", `An SDK may not send ${messageTypeName(type)}`);
   }
   if (flags !== 0 && !(flags === WANTS_ACK && mayWantAck(type, version))) {
-    // This version has no such acknowledgement, so the SDK would wait for ever.
+    // This version has no such acknowledgement, so the SDK would wait forever.
     throw new ProtocolError(
       "value-invalid",
       `${messageTypeName(type)} has the flags 0x${flags.toString(16)}, which this version of the protocol has no meaning for`,
@@ -66,7 +66,7 @@ function readWithoutFutures(type: number, body: Uint8Array): Incoming {
   return { message: error, body: message.behavior === ErrorBehavior.Retry ? body : encodeMessage(error) };
 }
 
-/** Converts the message to the form in the log, which is the same for all versions. */
+/** Decodes a message and converts it to the log format, which is the same for all protocol versions. */
 function readWithFutures(type: number, body: Uint8Array): Incoming {
   if (type === MessageType.Suspension) {
     const message = readRestateSuspension(body);
@@ -83,7 +83,7 @@ function isSentBySdks(type: number): boolean {
     case MessageType.ProposeRunCompletion:
       return true;
     default:
-      // Unknown commands are refused where they are decoded.
+      // Unknown commands are rejected during decoding.
       return isCommandType(type) && type !== MessageType.Input && type !== MessageType.Reschedule;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Requests and responses in the format of functions on AWS Lambda: JSON as from an API gateway, with the body in base64.
- * Restate's SDKs can serve their endpoints as such functions.
+ * Encodes requests and decodes responses in the AWS Lambda format: API Gateway-style JSON with a base64 body. Restate's SDKs
+ * can serve their endpoints as Lambda functions.
  */
 
 import type { IncomingHttpHeaders } from "node:http";
@@ -10,11 +10,11 @@ import { lowerCased } from "../../base/header-names.ts";
 import { isObject } from "../manifest-check.ts";
 import type { ExchangeRequest } from "./exchange.ts";
 
-/** Largest request for a function, uncompressed. Clouds have lower limits, and report them. */
+/** The maximum uncompressed size of a request. Cloud providers enforce lower limits and report their own errors. */
 export const LAMBDA_REQUEST_BYTES_MAX: number = 64 * 1024 * 1024;
-/** Largest response of a function including the envelope, and largest body after decompression. */
+/** The maximum size of a response including the envelope, and of its body after decompression. */
 export const LAMBDA_ANSWER_BYTES_MAX: number = 64 * 1024 * 1024;
-/** Smallest body that is compressed. */
+/** The minimum body size for compression. */
 const COMPRESSED_FROM_BYTES: number = 256 * 1024;
 
 export type LambdaAnswer = {
@@ -23,12 +23,12 @@ export type LambdaAnswer = {
   readonly body: Uint8Array;
 };
 
-/** The response of a function is invalid. The message names the reason. */
+/** The error for an invalid function response. The message contains the reason. */
 export class NoLambdaAnswer extends Error {
   override readonly name = "NoLambdaAnswer";
 }
 
-/** Creates the envelope of a request. With `compresses`, a large body is compressed, and a compressed response is accepted. */
+/** Wraps a request in an envelope. If `compresses` is set, compresses a large body and accepts a compressed response. */
 export async function wrapRequest(
   { method, path, headers }: ExchangeRequest,
   body: Uint8Array,
@@ -50,7 +50,7 @@ export async function wrapRequest(
   return Buffer.from(JSON.stringify(envelope));
 }
 
-/** Reads the response. Rejects with a NoLambdaAnswer, which never quotes it. */
+/** Unwraps a response. Rejects with a `NoLambdaAnswer`, which never quotes the response. */
 export async function unwrapAnswer(bytes: Uint8Array, compresses: boolean): Promise<LambdaAnswer> {
   const envelope = parsed(bytes);
   const { statusCode, headers = {}, body = "", isBase64Encoded = false } = envelope;
@@ -78,7 +78,7 @@ function parsed(bytes: Uint8Array): Readonly<Record<string, unknown>> {
   return value;
 }
 
-/** Ignores headers that are not text. None of them is needed. */
+/** Drops headers whose values are not strings. None of those are needed. */
 function textsOf(headers: Readonly<Record<string, unknown>>): Array<[string, string]> {
   return Object.entries(headers).filter(
     (header): header is [string, string] => typeof header[1] === "string",

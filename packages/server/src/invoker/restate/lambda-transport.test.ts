@@ -1,4 +1,4 @@
-/** Requests to functions and what they answer, or something else does in their place. */
+/** Tests requests to Lambda functions, their responses, and responses that come from something other than a function. */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -26,7 +26,7 @@ let asked: IncomingMessage[];
 let envelopes: Envelope[];
 let respond: (response: ServerResponse, envelope: Envelope) => void;
 
-/** To be called in each suite: hooks outside of one would serve the tests of every file. */
+/** Call this in each suite. Hooks registered outside a suite would apply to the tests of every file. */
 function freshForEachTest(): void {
   beforeEach(async () => {
     asked = [];
@@ -75,7 +75,7 @@ const base64 = (text: string | Uint8Array): string => Buffer.from(text).toString
 describe("a request to a function", () => {
   freshForEachTest();
 
-  it("is one POST to the URL as it is, with the request inside", async () => {
+  it("is a single POST to the unmodified URL that wraps the request", async () => {
     respond = says({
       statusCode: 201,
       headers: { "Content-Type": "a/b" },
@@ -103,14 +103,14 @@ describe("a request to a function", () => {
     ]);
   });
 
-  it("may be answered with text, with nothing, and without headers", async () => {
+  it("accepts a response with a text body, no body or no headers", async () => {
     respond = says({ statusCode: 200, body: "plain", isBase64Encoded: false });
     assert.equal((await ask(new Uint8Array(0))).text, "plain");
     respond = says({ statusCode: 204 });
     assert.deepEqual(await ask(new Uint8Array(0)), { status: 204, headers: {}, text: "" });
   });
 
-  it("is compressed where it is large and the function can take that, and so may its answer be", async () => {
+  it("is compressed if it is large and the function supports that, and then accepts a compressed response", async () => {
     respond = (response, { body, headers }) => {
       const text =
         headers["content-encoding"] === "zstd" ? zstdDecompressSync(Buffer.from(body, "base64")) : "small";
@@ -127,7 +127,7 @@ describe("a request to a function", () => {
     assert.equal(envelopes[2]?.headers["accept-encoding"], undefined);
   });
 
-  it("that would be too large is not made", async () => {
+  it("is not sent if it is too large", async () => {
     await assert.rejects(
       ask(Buffer.alloc(LAMBDA_REQUEST_BYTES_MAX + 1)),
       /67108865 bytes .* 67108864 bytes at most/,
@@ -135,17 +135,17 @@ describe("a request to a function", () => {
     assert.equal(asked.length, 0);
   });
 
-  it("that is given up is cut off", async () => {
+  it("is closed when it is cancelled", async () => {
     const closed: Promise<unknown>[] = [];
     respond = (response) => void closed.push(once(response, "close"));
-    // On a busy machine a request can be given up before it has arrived.
+    // On a busy machine, a request can time out before it reaches the server.
     while (closed.length === 0)
       await assert.rejects(ask(new Uint8Array(1), false, 50), /no answer within 50 ms/);
     await Promise.all(closed);
   });
 });
 
-describe("what no function answers", () => {
+describe("an invalid function response", () => {
   freshForEachTest();
 
   const cases: ReadonlyArray<readonly [what: string, answer: unknown, reason: RegExp]> = [
@@ -162,7 +162,7 @@ describe("what no function answers", () => {
     ],
   ];
   for (const [what, answer, reason] of cases) {
-    it(`is refused, and not repeated: ${what}`, async () => {
+    it(`is rejected without being quoted: ${what}`, async () => {
       respond = says(answer);
       await assert.rejects(ask(new Uint8Array(1), true), (error: Error) => {
         assert.match(error.message, reason);
@@ -172,13 +172,13 @@ describe("what no function answers", () => {
     });
   }
 
-  it("is passed on where it has another status: so says what stands before it", async () => {
+  it("is forwarded if its status is not 200, because it comes from the gateway", async () => {
     respond = says("too many", 429);
     const { status, text } = await ask(new Uint8Array(1));
     assert.deepEqual([status, text], [429, ""]);
   });
 
-  it("is cut off where it is too large, packed or not", async () => {
+  it("is aborted if it is too large, whether compressed or not", async () => {
     const bomb = zstdCompressSync(Buffer.alloc(LAMBDA_ANSWER_BYTES_MAX + 1));
     const headers = { "content-encoding": "zstd" };
     respond = says({ statusCode: 200, headers, body: base64(bomb), isBase64Encoded: true });
@@ -197,7 +197,7 @@ describe("what no function answers", () => {
     await assert.rejects(ask(new Uint8Array(1), true), /its answer is larger than 67108864 bytes/);
   });
 
-  it("may be a connection that breaks", async () => {
+  it("includes a broken connection", async () => {
     respond = (response) => response.destroy();
     await assert.rejects(ask(new Uint8Array(1)), { name: "NoAnswer" });
   });

@@ -1,6 +1,6 @@
 /**
- * Exchanges with an endpoint that is a function like on AWS Lambda, called by a URL. Each is one POST over HTTP/1.1, which
- * carries the whole request and returns the whole response.
+ * Runs exchanges with a Lambda-style function that is invoked through a URL. Each exchange is one HTTP/1.1 POST that carries
+ * the whole request and returns the whole response.
  */
 
 import type { IncomingHttpHeaders } from "node:http";
@@ -19,9 +19,9 @@ import {
 import { transportOver } from "./leading-transport.ts";
 
 export type LambdaOptions = TransportOptions & {
-  /** Headers of the POST itself, including `host`, for the gateway in front of the function. */
+  /** The headers of the outer POST, including `host`. They are for the gateway in front of the function. */
   readonly headers: Readonly<Record<string, string>>;
-  /** The function accepts bodies compressed with zstd. */
+  /** True if the function accepts zstd-compressed bodies. */
   readonly compresses: boolean;
 };
 
@@ -81,7 +81,7 @@ class LambdaExchange implements Exchange, ExchangeListener {
     });
   }
 
-  // -- the request, until it is complete --
+  // -- The request, buffered until it is complete --
 
   write(bytes: Uint8Array): boolean {
     this.#bodyBytes += bytes.length;
@@ -98,7 +98,7 @@ class LambdaExchange implements Exchange, ExchangeListener {
   async #send(): Promise<void> {
     const { request, compresses, post } = this.#parts;
     if (this.#bodyBytes > LAMBDA_REQUEST_BYTES_MAX) {
-      // The listener must not be called within `end`.
+      // The listener must not be called synchronously from `end`.
       await Promise.resolve();
       const limit = `a function is given ${LAMBDA_REQUEST_BYTES_MAX} bytes at most`;
       this.#fail(`the journal has ${this.#bodyBytes} bytes with its state, and ${limit}`, true);
@@ -110,7 +110,7 @@ class LambdaExchange implements Exchange, ExchangeListener {
     if (!this.#isOver) this.#carrier = post(this);
   }
 
-  /** Not needed, because the whole response is received before the listener is called. */
+  /** Does nothing, because the whole response is received before the listener is called. */
   pause(): void {}
   resume(): void {}
 
@@ -126,7 +126,7 @@ class LambdaExchange implements Exchange, ExchangeListener {
     this.#parts.listener.onBroken(reason, isReached);
   }
 
-  // -- what carries it --
+  // -- Events from the outer POST --
 
   onWritable(): void {
     if (this.#envelope === undefined) return;
@@ -158,7 +158,7 @@ class LambdaExchange implements Exchange, ExchangeListener {
       });
       return;
     }
-    // An error of the gateway in front of the function.
+    // The gateway in front of the function returned an error.
     this.#tell(this.#status, this.#headers, new Uint8Array(0));
   }
 
@@ -167,7 +167,7 @@ class LambdaExchange implements Exchange, ExchangeListener {
     this.#tell(status, headers, body);
   }
 
-  /** Passes the response on. The listener can cancel after each call. */
+  /** Forwards the response to the listener, which may cancel after any callback. */
   #tell(status: number, headers: IncomingHttpHeaders, body: Uint8Array): void {
     const { listener } = this.#parts;
     if (!this.#isOver) listener.onHead(status, headers);

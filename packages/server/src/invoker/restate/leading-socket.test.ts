@@ -25,8 +25,8 @@ async function leaderAt(t, server, isTls = false) {
   return leader;
 }
 
-describe("a leader whose lead is in doubt", () => {
-  it("holds back a message that Node has not written yet, and keeps its connection", async (t) => {
+describe("a server whose leadership is in doubt", () => {
+  it("holds back a message that Node has not written yet, and keeps the connection open", async (t) => {
     let heard = "";
     const server = createHttp2Server((request) => request.on("data", (data) => (heard += data)));
     const leader = await leaderAt(t, server);
@@ -54,25 +54,21 @@ describe("a leader whose lead is in doubt", () => {
 
   for (const isTls of [false, true]) {
     const skip = process.platform !== "linux" && "needs Linux";
-    it(
-      `resets a connection on which something has not arrived${isTls ? ", with TLS" : ""}`,
-      { skip },
-      async (t) => {
-        // It reads nothing, so most of the frame stays with the sender.
-        const deaf = (socket) => socket.on("error", () => {}).pause();
-        const leader = await leaderAt(
-          t,
-          isTls ? createTlsServer({ cert, key }, deaf) : createServer(deaf),
-          isTls,
-        );
-        const frame = Buffer.alloc(16_000_009);
-        frame.writeUIntBE(frame.length - 9, 0, 3);
-        leader.socket.on("error", () => {}).write(frame);
-        await until(() => leader.looks > 2);
-        assert.equal(leader.tcp.destroyed, false);
-        leader.waiting = [];
-        await until(() => leader.socket.destroyed);
-      },
-    );
+    it(`resets a connection that has undelivered data${isTls ? ", with TLS" : ""}`, { skip }, async (t) => {
+      // The server reads nothing, so most of the frame stays in the sender's buffer.
+      const deaf = (socket) => socket.on("error", () => {}).pause();
+      const leader = await leaderAt(
+        t,
+        isTls ? createTlsServer({ cert, key }, deaf) : createServer(deaf),
+        isTls,
+      );
+      const frame = Buffer.alloc(16_000_009);
+      frame.writeUIntBE(frame.length - 9, 0, 3);
+      leader.socket.on("error", () => {}).write(frame);
+      await until(() => leader.looks > 2);
+      assert.equal(leader.tcp.destroyed, false);
+      leader.waiting = [];
+      await until(() => leader.socket.destroyed);
+    });
   }
 });

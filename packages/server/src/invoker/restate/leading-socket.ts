@@ -1,10 +1,12 @@
 /**
- * The last place at which a leader that was replaced can keep a message from handlers that cannot know who leads. Told late that a step is
- * recorded, they would run the next one, which the new leader may have recorded long ago. A message waits in two places after the engine
- * has let it go:
- * - in Node, until the end of the turn. If the process stands still meanwhile, it is held here until the server is known to lead.
- * - in the operating system, while the machine is cut off from the network. The connection is reset before another server can take over,
- *   which drops the message. Only Linux says whether there is one.
+ * The last point at which a replaced leader can withhold a message from handlers, which cannot know who the leader is. A
+ * late acknowledgement of a step would make a handler run the next step, which the new leader may have recorded long ago.
+ *
+ * After the engine has sent a message, it can be delayed in two places:
+ * - In Node, until the end of the tick. If the process freezes in the meantime, this socket holds the message until
+ *   leadership is confirmed.
+ * - In the operating system, while the machine is cut off from the network. This socket resets the connection before another
+ *   server can take over, which drops the message. Only Linux reports whether there is unsent data.
  */
 
 import { readFile } from "node:fs/promises";
@@ -14,21 +16,21 @@ import { Duplex } from "node:stream";
 import type { Clock } from "../../base/clock.ts";
 import type { WhenLeading } from "../wire.ts";
 
-/** Two looks fit between the moment from which the lead is in doubt and the earliest takeover, ms. */
+/** The polling interval. Two checks fit between the moment leadership is in doubt and the earliest possible takeover. */
 const LOOK_MS = 100;
-/** Of a frame of HTTP/2: three bytes of length, then its type. */
+/** The size of an HTTP/2 frame header. It starts with three length bytes, followed by the frame type. */
 const FRAME_HEAD_BYTES = 9;
 const DATA_FRAME = 0;
 
 export type LeadingSocketOptions = {
   readonly clock: Clock;
   readonly whenLeading: WhenLeading;
-  /** Carries HTTP/2. It is `tcp`, or TLS on top of that. */
+  /** The socket that carries HTTP/2: either `tcp` itself or a TLS socket on top of it. */
   readonly socket: Socket;
   readonly tcp: Socket;
 };
 
-/** What a session of HTTP/2 uses in place of the socket. */
+/** Returns the stream that an HTTP/2 session uses in place of the socket. */
 export function leadingSocket(options: LeadingSocketOptions): Duplex {
   const { socket, whenLeading } = options;
   const onMessage = watchUnsent(options);
@@ -37,7 +39,7 @@ export function leadingSocket(options: LeadingSocketOptions): Duplex {
     writev: (pieces, done) => {
       const frames = Buffer.concat(pieces.map(({ chunk }) => chunk as Buffer));
       const write = (): void => void socket.write(frames, done);
-      // Pings keep the connection, and steps that run, while the log is away.
+      // Let pings through. They keep the connection and its running steps alive while the log is unavailable.
       if (!hasMessage(frames)) return write();
       onMessage();
       return whenLeading(write);
@@ -51,20 +53,20 @@ export function leadingSocket(options: LeadingSocketOptions): Duplex {
   socket.on("data", (data) => outer.push(data) || socket.pause());
   socket.on("end", () => outer.push(null));
   socket.on("error", (error) => outer.destroy(error));
-  // What has come before an orderly end is read first.
+  // After an orderly close, deliver the buffered data before destroying the stream.
   socket.on("close", () => (socket.readableEnded && outer.readableLength > 0) || outer.destroy());
   outer.on("end", () => socket.destroyed && outer.destroy());
   return outer;
 }
 
-/** Node writes whole frames. */
+/** Returns true if `frames` contains a DATA frame. Node always writes whole frames. */
 function hasMessage(frames: Buffer): boolean {
   for (let at = 0; at + FRAME_HEAD_BYTES <= frames.length; at += FRAME_HEAD_BYTES + frames.readUIntBE(at, 3))
     if (frames[at + 3] === DATA_FRAME) return true;
   return false;
 }
 
-/** Resets the connection if bytes stay unsent while the lead is in doubt. Returns what to call for each message. */
+/** Resets the connection if bytes remain unsent while leadership is in doubt. Call the returned function for each message. */
 function watchUnsent({ clock, whenLeading, tcp }: LeadingSocketOptions): () => void {
   let isWatching = false;
   let isInDoubt = false;
@@ -76,9 +78,9 @@ function watchUnsent({ clock, whenLeading, tcp }: LeadingSocketOptions): () => v
     }
     const isUnsent = isInDoubt && (await hasUnsent(tcp));
     if (tcp.destroyed) return;
-    // Seen once, they may just be on their way.
+    // Require two consecutive checks, because bytes seen only once may just be in transit.
     if (isInDoubt && isUnsent && wasUnsent) tcp.resetAndDestroy();
-    // All has arrived, and no message follows until the doubt is over.
+    // Everything has been delivered, and no message is sent until leadership is confirmed.
     else if (isInDoubt && !isUnsent) whenLeading(() => lookLater(false));
     else lookLater(isUnsent);
   };
@@ -92,12 +94,12 @@ function watchUnsent({ clock, whenLeading, tcp }: LeadingSocketOptions): () => v
   };
 }
 
-/** Whether the operating system has bytes that the other machine has not confirmed. False if it does not say. */
+/** Returns true if the OS has bytes that the peer has not acknowledged. Returns false if the OS does not report this. */
 async function hasUnsent({ localPort = 0, remotePort = 0, remoteFamily }: Socket): Promise<boolean> {
   const table = await readFile(`/proc/net/tcp${remoteFamily === "IPv6" ? "6" : ""}`, "latin1").catch(
     () => "",
   );
   const [local, remote] = [localPort, remotePort].map((port) => port.toString(16).padStart(4, "0"));
-  // Both addresses, the state, and the bytes to send.
+  // Match both addresses, the state and a nonzero send queue.
   return new RegExp(`:${local} \\w+:${remote} \\w\\w (?!0{8})`, "i").test(table);
 }

@@ -1,4 +1,4 @@
-/** Over HTTP/1.1, nothing else keeps a replaced leader from completing a request that Node has buffered. */
+/** Over HTTP/1.1, only this mechanism stops a replaced leader from completing a request that Node has buffered. */
 
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
@@ -13,7 +13,7 @@ import { transportOver } from "./leading-transport.ts";
 
 const BYTES = 500_000;
 
-it("the last byte of a long request waits until the server is known to lead", async (t) => {
+it("the last byte of a long request is held back until leadership is confirmed", async (t) => {
   let received = 0;
   await using endpoint = await listen(
     createServer((req) => req.on("data", (chunk) => (received += chunk.length))),

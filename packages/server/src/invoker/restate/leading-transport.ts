@@ -1,7 +1,9 @@
 /**
- * Sends requests only while this server leads. A request waits for its connection, or for room in it. If the process stands still meanwhile,
- * another server may take over and finish the invocation. The old journal would then make the handler run recorded steps again, and an
- * endpoint that is called by requests cannot know which server leads.
+ * Sends requests only while this server is the leader.
+ *
+ * A request may have to wait for a connection or for buffer space. If the process freezes in the meantime, another server
+ * may take over and complete the invocation. The stale journal would then make the handler rerun recorded steps, because an
+ * endpoint that is invoked by requests cannot know which server is the leader.
  */
 
 import type { WhenLeading } from "../wire.ts";
@@ -9,7 +11,10 @@ import type { Exchange, ExchangeListener, ExchangeRequest, Transport } from "./e
 import { Http1Transport, type TransportOptions } from "./http1-transport.ts";
 import { Http2Transport } from "./http2-transport.ts";
 
-/** Node keeps what a connection cannot take yet, and sends it without asking. Of a longer write, the last byte waits here instead. */
+/**
+ * Node buffers data that a connection cannot accept yet and sends it later without a leadership check. For writes larger
+ * than this, the transport therefore holds back the last byte.
+ */
 const UNBUFFERED_BYTES_MAX = 16 * 1024;
 
 export function transportOver(http: "1.1" | "2", options: TransportOptions): Transport {

@@ -1,4 +1,4 @@
-/** Reads and checks what a handler of Restate's SDK declares about its inputs and outputs. The ingress applies it. */
+/** Reads and validates the input and output rules that a Restate SDK handler declares. The ingress applies them. */
 
 import { validateHeaderValue } from "node:http";
 
@@ -9,7 +9,7 @@ import { isObject, shown, type Json } from "../manifest-check.ts";
 /** Type and subtype, either of which may be a wildcard, with optional parameters. */
 const MEDIA_RANGE = /^(\*|[\w!#$&^.+-]+)\/(\*|[\w!#$&^.+-]+)\s*(;.*)?$/;
 
-/** The reason why a manifest is refused. */
+/** The error that explains why a manifest is rejected. */
 export class RuleProblem extends Error {}
 
 export function inputRuleOf(owner: string, input: unknown): { readonly inputRule?: InputRule } {
@@ -74,7 +74,7 @@ function schemaOf(what: string, { jsonSchema }: Json): { readonly jsonSchema?: u
   return { jsonSchema };
 }
 
-/** Finds a reference to something outside of the schema. Its depth was limited when it was read. */
+/** Finds a `$ref` that points outside the schema. The recursion is bounded, because the depth was limited during parsing. */
 function foreignReference(schema: unknown): string | undefined {
   if (Array.isArray(schema)) return first(schema);
   if (!isObject(schema)) return undefined;

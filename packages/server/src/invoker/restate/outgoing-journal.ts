@@ -11,12 +11,12 @@ import {
 
 import { hasFailureMetadata } from "./protocol-versions.ts";
 
-/** Message types that Restate's SDKs do not know. They would end the attempt. */
+/** Message types that Restate's SDKs do not support. Sending one would end the attempt. */
 const UNKNOWN_TO_RESTATE: ReadonlySet<number> = new Set([
   MessageType.Reschedule,
   MessageType.RescheduleCompletion,
 ]);
-/** Completions with the result of a handler, step or promise. */
+/** Completions that carry the result of a handler, step or promise. */
 const NEEDS_VALUE: ReadonlySet<number> = new Set([
   MessageType.CallCompletion,
   MessageType.AttachInvocationCompletion,
@@ -33,8 +33,9 @@ export function unsendableReason(journal: readonly JournalEntry[]): string | und
 }
 
 /**
- * Returns the body to send. Restate has no results without a value, so a call of a Holdfast handler that returns nothing gets an
- * empty one. Metadata of failures is removed for versions that do not know it: their SDKs would end every attempt.
+ * Returns the body to send for a journal entry. Restate has no void results, so a call to a Holdfast handler that returns
+ * nothing gets an empty value. Failure metadata is removed for protocol versions that do not support it, because their SDKs
+ * would fail every attempt.
  */
 export function sentBody({ type, body }: JournalEntry, version: number): Uint8Array {
   if (!isNotificationType(type)) return body;

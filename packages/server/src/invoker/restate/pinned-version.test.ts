@@ -1,4 +1,4 @@
-/** The version of the protocol that an invocation began in is the one that it ends in. */
+/** Tests that an invocation keeps the protocol version that it started with. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -37,18 +37,18 @@ async function startOf(attempt: ScriptedAttempt): Promise<StartMessage> {
   return start;
 }
 
-test("a deployment that is replaced by one of a newer version goes on in the old one with what it has begun", async () => {
+test("in-flight invocations keep the old protocol version when their deployment is replaced by a newer one", async () => {
   const [endpoint, world] = await openWorld(5);
   await using _ = world;
   const old = await world.client.send(script.go);
   await until(() => endpoint.attempts.length === 1, "the first attempt");
   await reRegister(world, endpoint, 7);
-  // The way to the old endpoint was closed, and the attempt with it.
+  // Re-registering closed the transport to the old endpoint, which ended the attempt.
   await until(() => endpoint.attempts.length === 2, "the second attempt");
   const [first, second] = endpoint.attempts;
   assert.ok(first && second);
   assert.deepEqual([spoken(first), spoken(second)], ["v5", "v5"]);
-  // An SDK that is told a seed would draw other numbers than before.
+  // If the SDK received a seed now, it would generate different random numbers than before.
   assert.equal((await startOf(second)).randomSeed, 0n);
   second.answer();
   second.finish("old");
@@ -65,7 +65,7 @@ test("a deployment that is replaced by one of a newer version goes on in the old
   assert.equal(await next.attach(), "new");
 });
 
-test("it stays through a crash of the engine", async () => {
+test("the pinned version survives an engine crash", async () => {
   const [endpoint, world] = await openWorld(5);
   await using _ = world;
   const { invocationId } = await world.client.send(script.go);

@@ -5,11 +5,11 @@
 
 export const PROTOCOL_VERSION_MIN = 5;
 export const PROTOCOL_VERSION_MAX = 7;
-/** Newest version to use, unless the settings name another. */
+/** The highest version to use, unless the settings specify another. */
 export const PROTOCOL_VERSION_DEFAULT: number = PROTOCOL_VERSION_MAX;
-/** From this version on, failures can have metadata. SDKs of earlier versions refuse it. */
+/** The first version in which failures can have metadata. SDKs for earlier versions reject it. */
 const FAILURE_METADATA_SINCE = 6;
-/** From this version on, waits are trees of futures, and steps are acknowledged by a separate message. */
+/** The first version in which waits are trees of futures and steps are acknowledged by a separate message. */
 const FUTURES_SINCE = 7;
 
 export function hasFutures(version: number): boolean {
@@ -20,7 +20,7 @@ export function hasFailureMetadata(version: number): boolean {
   return version >= FAILURE_METADATA_SINCE;
 }
 
-/** All versions up to `newest`, oldest first. */
+/** Returns all supported versions up to `newest`, oldest first. */
 export function protocolVersions(newest: number): number[] {
   const count = newest - PROTOCOL_VERSION_MIN + 1;
   return Array.from({ length: count }, (_, index) => PROTOCOL_VERSION_MIN + index);

@@ -1,4 +1,4 @@
-/** When an endpoint that is not ready wants to be asked again. What its other answers come to is in `hostile-restate.test.ts`. */
+/** Tests the retry delay that an unavailable endpoint requests. `hostile-restate.test.ts` covers its other responses. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -29,7 +29,7 @@ describe("Retry-After", () => {
       assert.equal(retryAfterMs(value, NOW), ms));
   }
 
-  it("counts only with the statuses that it belongs to", () => {
+  it("is honored only with status 429 or 503", () => {
     const headers = { "retry-after": "3" };
     assert.deepEqual(refusalOf(503, headers, "a/b", NOW)?.next, { isCounted: true, delayMs: 3_000 });
     assert.deepEqual(refusalOf(429, headers, "a/b", NOW)?.next, { isCounted: true, delayMs: 3_000 });
@@ -37,7 +37,7 @@ describe("Retry-After", () => {
   });
 });
 
-describe("of a content type", () => {
+describe("a content type in an error message:", () => {
   const cases: ReadonlyArray<readonly [type: string | undefined, shown: string]> = [
     [undefined, "no content type"],
     ["text/html; charset=utf-8", "text/html"],
@@ -46,7 +46,7 @@ describe("of a content type", () => {
     [`text/${"x".repeat(200)}`, "no content type"],
   ];
   for (const [type, shown] of cases) {
-    it(`"${type?.slice(0, 40) ?? "missing"}" no more than "${shown}" is repeated`, () =>
+    it(`"${type?.slice(0, 40) ?? "missing"}" is shown as "${shown}"`, () =>
       assert.equal(mediaType(type), shown));
   }
 });

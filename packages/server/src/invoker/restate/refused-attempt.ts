@@ -1,20 +1,20 @@
-/** Describes responses that are not a session, from an endpoint or from a proxy in front of it, and decides when to retry. */
+/** Describes responses from an endpoint or its proxy that do not start a session, and decides when to retry. */
 
 import type { IncomingHttpHeaders } from "node:http";
 
 import type { LossCode, NextTry } from "../wire.ts";
 
 /**
- * Shortest delay that an endpoint can ask for, ms. Such retries do not count as failures, so without a delay they could repeat
- * without end.
+ * The minimum retry delay that an endpoint can request. These retries do not count as failures, so without a minimum they
+ * could run in a tight, endless loop.
  */
 const RETRY_AFTER_MS_MIN = 100;
-/** Longest delay that an endpoint can ask for, ms. */
+/** The maximum retry delay that an endpoint can request. */
 const RETRY_AFTER_MS_MAX: number = 24 * 60 * 60 * 1_000;
 
 export type Refusal = { readonly code: LossCode; readonly reason: string; readonly next: NextTry };
 
-/** Returns undefined if the response starts a session. A refusal only quotes the status and the media type. */
+/** Returns undefined if the response starts a session. Otherwise the reason quotes only the status and the media type. */
 export function refusalOf(
   status: number,
   headers: IncomingHttpHeaders,
@@ -54,7 +54,7 @@ export function refusalOf(
     case 413:
       return refuse("The endpoint answered 413: what it was sent is larger than it takes", counted);
     case 415:
-      // Not a failure of the handler, so it does not count as one.
+      // The handler itself did not fail, so this does not count as a failed attempt.
       return refuse(
         "The endpoint answered 415: its SDK does not speak the version of the protocol that it was registered with; register it again",
         { isCounted: false },
@@ -70,7 +70,7 @@ function refuse(reason: string, next: NextTry): Refusal {
   return { code: "endpoint-refused", reason, next };
 }
 
-/** Reads a Retry-After header: seconds, or a date in the future. Otherwise undefined. */
+/** Parses a Retry-After header, which holds either seconds or a future date. Returns undefined for any other value. */
 export function retryAfterMs(value: string | undefined, nowMs: number): number | undefined {
   if (value === undefined) return undefined;
   const text = value.trim();
@@ -80,7 +80,7 @@ export function retryAfterMs(value: string | undefined, nowMs: number): number |
   return Math.max(RETRY_AFTER_MS_MIN, Math.min(Math.ceil(ms), RETRY_AFTER_MS_MAX));
 }
 
-/** A header can carry anything, so only the two words of a media type are repeated. */
+/** Formats a content type for an error message. The header is untrusted, so only the type and subtype are included. */
 export function mediaType(type: string | undefined): string {
   return /^[a-z]{1,20}\/[a-z0-9.+-]{1,80}(?=\s*(?:;|$))/i.exec(type ?? "")?.[0] ?? "no content type";
 }

@@ -1,12 +1,12 @@
 /**
- * Frames of the Restate service protocol: a header of eight bytes, big-endian (type, flags, length of the body), then the body.
- * Chunks of the transport can split them anywhere.
+ * Encodes and decodes frames of the Restate service protocol. A frame is an 8-byte big-endian header (type, flags, body
+ * length) followed by the body. Transport chunks can split a frame at any byte.
  */
 
 import { ProtocolError } from "@holdfast/protocol";
 
 export const RESTATE_HEADER_BYTES = 8;
-/** First buffer for a body that is still arriving. Small, because an announced length alone must not take up memory. */
+/** The initial buffer size for an incomplete body. It is small, so that a declared length alone cannot consume memory. */
 const FIRST_BODY_BYTES = 64 * 1024;
 const EMPTY = new Uint8Array(0);
 
@@ -17,7 +17,7 @@ export type RestateFrame = {
   readonly body: Uint8Array;
 };
 
-/** Writes a frame into `into` at `at`. Returns the offset behind it. */
+/** Writes a frame to `into` at offset `at`. Returns the offset after the frame. */
 export function writeRestateFrame(into: Uint8Array, at: number, type: number, body: Uint8Array): number {
   into[at] = type >>> 8;
   into[at + 1] = type;
@@ -31,7 +31,7 @@ export function writeRestateFrame(into: Uint8Array, at: number, type: number, bo
   return at + RESTATE_HEADER_BYTES + body.length;
 }
 
-/** Splits one response into frames, independent of its chunks. */
+/** Splits one response into frames, regardless of chunk boundaries. */
 export class RestateFrameReader {
   readonly #bodyBytesMax: number;
   readonly #header = new Uint8Array(RESTATE_HEADER_BYTES);
@@ -43,14 +43,14 @@ export class RestateFrameReader {
     this.#bodyBytesMax = bodyBytesMax;
   }
 
-  /** True if no frame is incomplete, so that the response may end here. */
+  /** True if no frame is partially read, which means that the response may end here. */
   get isBetweenFrames(): boolean {
     return this.#headerFilled === 0;
   }
 
   /**
-   * Calls `take` for every frame that `chunk` completes, in order, so that frames before an invalid one count. Throws a
-   * ProtocolError for a body above the limit, before it stores any of it.
+   * Calls `take` in order for every frame that `chunk` completes, so frames that precede an invalid one are still processed.
+   * Throws a `ProtocolError` for a body that exceeds the limit, before buffering any of it.
    */
   push(chunk: Uint8Array, take: (frame: RestateFrame) => void): void {
     let position = 0;
