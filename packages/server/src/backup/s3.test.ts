@@ -13,7 +13,10 @@ const LARGE = randomBytes(17 * 1024 * 1024);
 const refusal = (status, code) => (response) =>
   response.writeHead(status).end(`<Error><Code>${code}</Code><Message>no</Message></Error>`);
 
-/** A bucket with Object Lock, and one object. `faults`: by the kind of a request, what is done instead of the next ones. */
+/**
+ * Starts a mock bucket with Object Lock that holds one object. `faults` maps a request kind to the handlers that replace its
+ * next responses.
+ */
 async function lockedBucket(t, faults = {}) {
   const store = { object: undefined, parts: undefined, requests: [] };
   const carryOut = (kind, request, body, response) => {
@@ -56,13 +59,13 @@ async function lockedBucket(t, faults = {}) {
   return { store, bucket, put };
 }
 
-test("a locked bucket takes an object, also after a connection has stood still", async (t) => {
+test("a locked bucket accepts an object, even after a stalled connection", async (t) => {
   const { store, put } = await lockedBucket(t, { whole: [refusal(400, "RequestTimeout"), refusal(408, "")] });
   await put(Buffer.from("small"));
   assert.equal(store.object.toString(), "small");
 });
 
-test("an upload of several parts outlasts what passes, at each of its steps", async (t) => {
+test("a multipart upload survives transient failures at every step", async (t) => {
   const { store, put } = await lockedBucket(t, {
     begin: [(response) => response.writeHead(200).write("<Upl", () => response.destroy())],
     part: [undefined, refusal(400, "BadDigest"), ...Array(6).fill(refusal(503, "SlowDown"))],
@@ -72,7 +75,7 @@ test("an upload of several parts outlasts what passes, at each of its steps", as
   assert.ok(store.object.equals(LARGE));
 });
 
-test("contents of another length than announced are not stored", async (t) => {
+test("contents whose length differs from the declared length are not stored", async (t) => {
   const { store, bucket } = await lockedBucket(t);
   for (const [contents, bytes] of [
     [[], 5],
@@ -87,13 +90,13 @@ test("an address without the scheme is rejected", () => {
   assert.throws(() => openBucket("my-backups/shop"), { code: "config-invalid", message: /s3:\/\// });
 });
 
-test("what will be refused again is not repeated, and its parts are removed", async (t) => {
+test("a permanent error is not retried, and the uploaded parts are removed", async (t) => {
   const { store, put } = await lockedBucket(t, { part: [refusal(403, "AccessDenied")] });
   await assert.rejects(put(LARGE), /AccessDenied/);
   assert.deepEqual(store.requests, ["begin", "part", "DELETE"]);
 });
 
-test("a download goes on where it broke off, and never begins again in its middle", async (t) => {
+test("an interrupted download resumes at its offset, and never restarts from the beginning mid-stream", async (t) => {
   const object = LARGE.subarray(0, 100_000);
   const head = { etag: '"1"', "content-length": object.length };
   let breakOff;
@@ -113,7 +116,7 @@ test("a download goes on where it broke off, and never begins again in its middl
   await assert.rejects(download(), /cannot be reached/);
 });
 
-test("credentials in an address are refused, and not repeated", () => {
+test("credentials in an address are rejected, and are not included in the error", () => {
   const environment = { AWS_ACCESS_KEY_ID: "a", AWS_SECRET_ACCESS_KEY: "b" };
   for (const [address, endpoint] of [
     ["s3://me:hu/sh@bucket", ""],
@@ -126,7 +129,7 @@ test("credentials in an address are refused, and not repeated", () => {
     );
 });
 
-test("an object is read whole after the store has sent it and closed the connection", async (t) => {
+test("an object is read completely after the store has sent it and closed the connection", async (t) => {
   const { promise: closed, resolve } = Promise.withResolvers();
   const object = LARGE.subarray(0, 64 * 1024);
   const sendAndClose = (response) => {
@@ -136,7 +139,7 @@ test("an object is read whole after the store has sent it and closed the connect
   const { bucket } = await lockedBucket(t, { GET: [sendAndClose] });
   const contents = await bucket.get("key");
   await closed;
-  await bucket.remove("another"); // By its answer, the end of the first connection has arrived.
+  await bucket.remove("another"); // Once this returns, the client has seen the first connection close.
   assert.deepEqual(await buffer(contents), object);
 });
 

@@ -22,12 +22,12 @@ function schedule(clock: VirtualClock, path: string, makeOne = make): ScheduledB
   return new ScheduledBackups({ clock, place, address: path, intervalMs: HOUR, keep: 2, make: makeOne });
 }
 
-/** Lets what was begun come to its next alarm. */
+/** Waits until the work in progress has set its next alarm. */
 function settled(clock: VirtualClock): Promise<number> {
   return until(() => (Number.isFinite(clock.nextAlarm()) ? clock.nextAlarm() : undefined));
 }
 
-test("backups are made at their times, the oldest are removed, and other files stay", async (t) => {
+test("backups are created on schedule, the oldest are removed, and other files are kept", async (t) => {
   const path = temporaryDirectory(t);
   writeFileSync(join(path, "notes.txt"), "mine");
   const clock = new VirtualClock(START);
@@ -43,7 +43,7 @@ test("backups are made at their times, the oldest are removed, and other files s
   assert.deepEqual(readdirSync(path), [...names, "notes.txt"]);
 });
 
-test("after a restart the next one is due an interval after the last", async (t) => {
+test("after a restart, the next backup is due one interval after the last", async (t) => {
   const path = temporaryDirectory(t);
   writeFileSync(join(path, backupName(START)), "");
   const clock = new VirtualClock(START + HOUR / 4);
@@ -53,7 +53,7 @@ test("after a restart the next one is due an interval after the last", async (t)
   assert.equal(backups.state.lastAt, START);
 });
 
-test("names from the future put off no backup, and are removed first", async (t) => {
+test("backups dated in the future do not delay the schedule, and are removed first", async (t) => {
   const path = temporaryDirectory(t);
   const future = [START + 1_000 * HOUR, START + 2_000 * HOUR].map((at) => backupName(at));
   for (const name of future) writeFileSync(join(path, name), "");
@@ -67,7 +67,7 @@ test("names from the future put off no backup, and are removed first", async (t)
   assert.deepEqual(readdirSync(path), [backupName(START), backupName(START + HOUR)]);
 });
 
-test("what a killed process left of a backup is removed, and one that is being written stays", async (t) => {
+test("a partial backup left by a killed process is removed, and one that is being written is kept", async (t) => {
   const path = temporaryDirectory(t);
   const [left = "", written = ""] = [START - 2 * HOUR, START - HOUR].map((at) => `${backupName(at)}.partial`);
   for (const name of [left, written, "mine.partial"]) writeFileSync(join(path, name), "half");
@@ -79,7 +79,7 @@ test("what a killed process left of a backup is removed, and one that is being w
   assert.deepEqual(readdirSync(path).toSorted(), [written, backupName(START), "mine.partial"].toSorted());
 });
 
-test("a backup that the disk has no space for is not begun", async (t) => {
+test("a backup is not started if the disk has no space for it", async (t) => {
   const path = temporaryDirectory(t);
   const whole = await make();
   const isRead = t.mock.fn(() => whole.contents);
@@ -88,7 +88,7 @@ test("a backup that the disk has no space for is not begun", async (t) => {
   assert.deepEqual([isRead.mock.callCount(), readdirSync(path)], [0, []]);
 });
 
-test("a failed backup is a problem until one succeeds, and leaves no file", async (t) => {
+test("a failed backup is reported until one succeeds, and leaves no file", async (t) => {
   const path = temporaryDirectory(t);
   const clock = new VirtualClock(START);
   let isBroken = true;
@@ -113,12 +113,12 @@ test("a failed backup is a problem until one succeeds, and leaves no file", asyn
   assert.equal(readdirSync(path).length, 1);
 });
 
-test("an address of a store that is not known is no directory", () => {
+test("an address with an unknown scheme is not treated as a directory", () => {
   for (const address of ["gs://backups/shop", "S3://backups"])
     assert.throws(() => backupPlace(address, { environment: {} }), /is no place for backups/);
 });
 
-test("names have their time", () => {
+test("a backup name encodes its time", () => {
   assert.equal(timeOfBackup(backupName(START)), START);
   assert.equal(backupName(START), "holdfast-20300101T000000Z.tar");
   for (const name of ["holdfast-20300101T000000Z.tar.partial", "holdfast-20309901T000000Z.tar", "x.tar"])

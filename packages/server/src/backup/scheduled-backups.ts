@@ -1,6 +1,6 @@
 /**
- * Makes a backup at regular times, and removes the oldest. The names of the backups say when the last one was made, so nothing has to be
- * remembered over a restart, and a server that was down when one was due makes it at its start.
+ * Creates backups at a regular interval, and removes the oldest ones. The time of the last backup is read from the backup
+ * names, so no state has to survive a restart. A server that was down when a backup was due creates it at startup.
  */
 
 import { formatDuration } from "@holdfast/protocol";
@@ -9,24 +9,27 @@ import type { PackedBackup } from "@holdfast/storage/backup";
 import type { Clock } from "../base/clock.ts";
 import { backupName, timeOfBackup, type BackupPlace } from "./backup-place.ts";
 
-/** Pause before a failed backup is tried again, ms; the interval if that is shorter. */
+/** The delay before a failed backup is retried, in ms. A shorter backup interval takes precedence. */
 const RETRY_MS = 5 * 60_000;
 
 export type ScheduledBackupsOptions = {
   readonly clock: Clock;
   readonly place: BackupPlace;
-  /** As the operator wrote it, for messages. */
+  /** The location as the operator configured it, for use in messages. */
   readonly address: string;
   readonly intervalMs: number;
-  /** Number of backups that are kept. */
+  /** The number of backups to keep. */
   readonly keep: number;
   readonly make: () => Promise<PackedBackup>;
 };
 
 export type BackupState = {
-  /** When the newest backup was begun, ms since the epoch. Undefined if there is none, or if that is not known yet. */
+  /**
+   * The start time of the newest backup, in epoch milliseconds. Undefined if there is no backup, or if the time is not known
+   * yet.
+   */
   readonly lastAt: number | undefined;
-  /** Why the last attempt failed. */
+  /** The reason why the last attempt failed. */
   readonly failure: string | undefined;
 };
 
@@ -46,14 +49,14 @@ export class ScheduledBackups {
     return this.#state;
   }
 
-  /** Gives up a backup that is being made. */
+  /** Stops the schedule, and aborts any backup in progress. */
   close(): void {
     this.#isClosed = true;
     this.#stopWaiting?.();
     void this.#making?.[Symbol.asyncDispose]();
   }
 
-  /** Makes a backup if one is due, and waits for the next time. Never rejects. */
+  /** Creates a backup if one is due, and schedules the next check. Never rejects. */
   async #goOn(): Promise<void> {
     const { clock, intervalMs, address } = this.#options;
     let waitMs = Math.min(RETRY_MS, intervalMs);
@@ -68,7 +71,7 @@ export class ScheduledBackups {
     if (!this.#isClosed) this.#stopWaiting = clock.after(waitMs, () => void this.#goOn());
   }
 
-  /** Returns the time until the next one, ms. */
+  /** Returns the time until the next backup is due, in ms. */
   async #makeIfDue(): Promise<number> {
     const { clock, place, intervalMs, keep, make } = this.#options;
     const names = await place.list();
@@ -87,7 +90,8 @@ export class ScheduledBackups {
       this.#making = undefined;
     }
     this.#state = { ...this.#state, lastAt: now };
-    // Only when there is a new one. Names from the future come from a clock that was wrong. They go first, because a restore takes the last.
+    // Prune only after a successful backup. Names dated in the future come from a wrong clock. They are removed first,
+    // because a restore picks the last name.
     const known = [...names.slice(past.length), ...past, name];
     for (const old of known.slice(0, -keep)) await place.remove(old);
     return Math.max(0, now + intervalMs - clock.now());

@@ -1,15 +1,18 @@
 /**
- * A connection as a stream of bytes: the part of Node's `Socket` that the server uses. Small, so that a simulated network can
- * implement it.
+ * A connection as a byte stream: the subset of Node's `Socket` that the server uses. It is kept small so that a simulated
+ * network can implement it.
  */
 export interface ByteSocket {
   readonly destroyed: boolean;
   readonly remoteAddress?: string | undefined;
   /** Received bytes, in order. */
   on(event: "data", listener: (chunk: Buffer) => void): unknown;
-  /** `drain`: `write` may be called again. `end`: the peer sends no more. `close`: the connection is closed, for any reason. */
+  /**
+   * `drain`: `write` may be called again. `end`: the peer has finished sending. `close`: the connection is closed, for any
+   * reason.
+   */
   on(event: "drain" | "end" | "close", listener: () => void): unknown;
-  /** `close` follows. */
+  /** Always followed by `close`. */
   on(event: "error", listener: (error: Error) => void): unknown;
   off(event: "data", listener: (chunk: Buffer) => void): unknown;
   off(event: "drain" | "end" | "close", listener: () => void): unknown;
@@ -17,13 +20,13 @@ export interface ByteSocket {
   setNoDelay(on: boolean): unknown;
   /** Returns false if the caller should wait for `drain` before it writes more. */
   write(bytes: Uint8Array): boolean;
-  /** Holds back what is written until `uncork`, and sends it together. */
+  /** Buffers writes until `uncork`, and then sends them together. */
   cork?(): void;
   uncork?(): void;
-  /** Sends what was written before, then `last`, and ends this side. */
+  /** Flushes pending writes, sends `last` if given, and closes the writable side. */
   end(): unknown;
   end(last: string, sent: () => void): unknown;
-  /** Sends what was written before, then closes the connection. */
+  /** Flushes pending writes, then closes the connection. */
   destroySoon(): void;
   destroy(): unknown;
   pause(): unknown;

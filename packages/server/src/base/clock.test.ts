@@ -6,7 +6,7 @@ import { clockFrom } from "./clock.ts";
 const MINUTE = 60_000;
 const DAY = 24 * 60 * MINUTE;
 
-/** Wall clock and timers that a test moves, together or apart. */
+/** A wall clock and timers that a test can advance together or separately. */
 class Time {
   wall = 1_900_000_000_000;
   #elapsed = 0;
@@ -23,7 +23,7 @@ class Time {
     },
   });
 
-  /** Time passes for everyone. */
+  /** Advances both the wall clock and the timers. */
   pass(ms: number): void {
     const until = this.#elapsed + ms;
     for (;;) {
@@ -39,8 +39,8 @@ class Time {
   }
 }
 
-describe("the system's clock", () => {
-  it("wakes once, after the time and not before", () => {
+describe("the system clock", () => {
+  it("fires a timer once, and never early", () => {
     for (const ms of [0, 1, 250, MINUTE, 90 * MINUTE, 40 * DAY]) {
       const time = new Time();
       let woken = 0;
@@ -57,7 +57,7 @@ describe("the system's clock", () => {
     }
   });
 
-  it("can be called off at any time", () => {
+  it("can cancel a timer at any time", () => {
     const time = new Time();
     const stop = time.clock.after(10 * MINUTE, () => assert.fail("woken"));
     time.pass(5 * MINUTE);

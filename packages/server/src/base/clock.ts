@@ -1,43 +1,43 @@
-// Not the globals, which tests replace by fake ones.
+// Imported explicitly, because tests replace the globals with fakes.
 import { performance } from "node:perf_hooks";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 
-/** The last instant that a date can hold, milliseconds since the Unix epoch. Nothing is scheduled for later. */
+/** The latest time that a `Date` can represent, in epoch milliseconds. Nothing is scheduled later than this. */
 export const TIME_MAX = 8.64e15;
 
 /** The server's source of time and timers. Injected, so that tests and simulations control it. */
 export interface Clock {
   /** Milliseconds since the Unix epoch. May jump in either direction. */
   now(): number;
-  /** Milliseconds since some moment, never going back. May stand still while the machine sleeps. */
+  /** Monotonic milliseconds since an arbitrary origin. May not advance while the machine sleeps. */
   elapsed(): number;
   /**
    * Calls `wake` once after at least `ms` milliseconds. The returned function cancels the timer. Does not keep the process alive.
    */
   after(ms: number, wake: () => void): () => void;
-  /** Calls `run` after the events that are already waiting have been handled: "at the end of this turn". */
+  /** Calls `run` at the end of the current event-loop tick, after the pending events have been handled. */
   soon(run: () => void): void;
 }
 
-/** The system's clocks and timers, from which a `Clock` is made. */
+/** The system clocks and timers from which a `Clock` is built. */
 export type TimeSource = {
   /** The wall clock. */
   now(): number;
-  /** Milliseconds since some moment, never going back. May stand still while the machine sleeps. */
+  /** Monotonic milliseconds since an arbitrary origin. May not advance while the machine sleeps. */
   elapsed(): number;
   /** `ms` is at most `LOOK_AGAIN_MS`. Does not keep the process alive. */
   setTimer(ms: number, wake: () => void): () => void;
 };
 
 /**
- * Longest time between two looks at the clocks. System timers do not count while the machine sleeps. A timer must also fire soon
- * after a laptop was opened, a machine was migrated or its clock was set.
+ * The maximum interval between two clock checks. System timers do not advance while the machine sleeps, but a due timer must
+ * fire soon after a laptop wakes, a machine is migrated, or its clock is set.
  */
 const LOOK_AGAIN_MS = 60_000;
 
 /**
- * Creates a clock whose timers fire as soon as either the wall clock or the steady clock says so. A jump of one of them delays no
- * timer for long.
+ * Creates a clock whose timers fire as soon as they are due by either the wall clock or the monotonic clock. A jump in one
+ * of the two therefore never delays a timer for long.
  */
 export function clockFrom(time: TimeSource): Pick<Clock, "now" | "elapsed" | "after"> {
   return {

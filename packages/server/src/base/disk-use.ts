@@ -4,27 +4,30 @@ import { join } from "node:path";
 
 export type DiskSpace = { readonly totalBytes: number; readonly freeBytes: number };
 export type DiskUse = DiskSpace & {
-  /** All files in the data directory. */
+  /** The total size of the files in the data directory. */
   readonly usedBytes: number;
-  /** Those of the log. */
+  /** The size of the log files. */
   readonly logBytes: number;
 };
 
-/** Looks at the disk with a data directory. Undefined if the system does not tell: not every file system does. */
+/**
+ * Measures the usage of the disk that holds a data directory. Returns undefined if it is unavailable, as it is on some file
+ * systems.
+ */
 export async function diskUse(directory: string): Promise<DiskUse | undefined> {
   try {
     const { blocks, bavail, bsize } = await statfs(directory);
-    // A server that shares its log has none here.
+    // A server that uses a shared log has no local log directory.
     const logBytes = await bytesOf(join(directory, "log")).catch(() => 0);
     const usedBytes = (await bytesOf(directory)) + logBytes;
     return { totalBytes: blocks * bsize, freeBytes: bavail * bsize, usedBytes, logBytes };
   } catch {
-    // What the engine cannot write, it reports itself.
+    // The engine reports write failures itself.
     return undefined;
   }
 }
 
-/** Only the space, as of now. */
+/** Returns only the current total and free space. */
 export function diskSpace(directory: string): DiskSpace | undefined {
   try {
     const { blocks, bavail, bsize } = statfsSync(directory);
@@ -34,7 +37,7 @@ export function diskSpace(directory: string): DiskSpace | undefined {
   }
 }
 
-/** The files directly in a directory. Some may disappear meanwhile. */
+/** Sums the sizes of the files directly inside a directory. Files may be deleted concurrently. */
 async function bytesOf(directory: string): Promise<number> {
   const names = await readdir(directory);
   const sizes = names.map((name) =>

@@ -1,6 +1,6 @@
-/** Helpers for names and values of HTTP headers, and the headers that must not be forwarded. */
+/** Helpers for HTTP header names and values, and the list of headers that must not be forwarded. */
 
-/** Headers that concern a single connection (RFC 9110, 7.6.1). */
+/** Headers that apply to a single connection (RFC 9110, 7.6.1). */
 export const HOP_BY_HOP: ReadonlySet<string> = new Set([
   "connection",
   "keep-alive",
@@ -12,18 +12,18 @@ export const HOP_BY_HOP: ReadonlySet<string> = new Set([
   "upgrade",
 ]);
 
-/** Headers that say how a request is transferred. Each sender sets its own. */
+/** Headers that control how a request is transferred. Each sender sets its own. */
 const FRAMING: ReadonlySet<string> = new Set(["content-length", "expect", "http2-settings"]);
 
-/** True if only the sender of a request may set this header, so that it is never forwarded. */
+/** Returns true if only the sender of a request may set this header. Such a header is never forwarded. */
 export function isAboutConnection(name: string): boolean {
   const lowerCase = name.toLowerCase();
   return HOP_BY_HOP.has(lowerCase) || FRAMING.has(lowerCase);
 }
 
 /**
- * Headers as HTTP/2 sends them: lower-case names, and values without surrounding white space. Servers ignore headers that have
- * some.
+ * Normalizes headers for HTTP/2: lowercases the names and trims the values. Servers ignore headers whose values have
+ * surrounding whitespace.
  */
 export function lowerCased(
   headers: Iterable<readonly [name: string, value: string]>,
@@ -32,8 +32,8 @@ export function lowerCased(
 }
 
 /**
- * The value without surrounding white space (RFC 9110, 5.5). Not a regular expression, which would take quadratic time for many
- * spaces.
+ * Strips surrounding whitespace from a value (RFC 9110, 5.5). Avoids a regular expression, which would take quadratic time
+ * on long runs of spaces.
  */
 export function trimmed(value: string): string {
   let [start, end] = [0, value.length];
@@ -42,12 +42,15 @@ export function trimmed(value: string): string {
   return value.slice(start, end);
 }
 
-/** A space or a tab. */
+/** Returns true for a space or a tab. */
 function isBlank(code: number): boolean {
   return code === 0x20 || code === 0x09;
 }
 
-/** The headers of a request as HTTP/2 has them: the host is a pseudo-header there (RFC 9113, 8.3.1). Names are in lower case. */
+/**
+ * Converts request headers for HTTP/2, where the host is the `:authority` pseudo-header (RFC 9113, 8.3.1). Names must be
+ * lowercase.
+ */
 export function withAuthority({
   host,
   ...others

@@ -10,7 +10,7 @@ import { decodeUtf8, excessOf, JSON_KEYS_MAX } from "./strict-json.ts";
 
 const DEPTH_MAX = 5;
 
-/** What the parser says, within the same limits. */
+/** Returns the parser's verdict, under the same limits. */
 function isJson(bytes: Uint8Array): boolean {
   const text = decodeUtf8(bytes);
   if (text === undefined || text.startsWith("\ufeff") || isTooDeep(text)) return false;
@@ -22,7 +22,7 @@ function isJson(bytes: Uint8Array): boolean {
   }
 }
 
-/** `excessOf` does not look at short texts, whose depth cannot cost anything. */
+/** Pads the text, because `excessOf` skips short inputs, whose depth is harmless. */
 function isTooDeep(text: string): boolean {
   return excessOf(text.padEnd(2 * DEPTH_MAX + 1), DEPTH_MAX) !== undefined;
 }
@@ -90,7 +90,7 @@ test("the scan agrees with the parser", () => {
   }
 });
 
-test("the scan agrees with the parser on changed documents", () => {
+test("the scan agrees with the parser on mutated documents", () => {
   const random = seededRandom(1);
   const below = (limit: number): number => Math.floor(random() * limit);
   const document = JSON.stringify({
@@ -127,7 +127,7 @@ test("a body that was checked does not stay in memory", async () => {
     return new WeakRef(buffer);
   };
   const checked = check();
-  // What a `WeakRef` was made of lives until the end of the turn.
+  // The target of a new `WeakRef` is kept alive until the end of the tick.
   await new Promise((resolve) => setImmediate(resolve));
   collect();
   assert.equal(checked.deref(), undefined);

@@ -1,6 +1,6 @@
 /**
- * Checks request bodies without parsing them. A body that is only stored needs no objects, and `JSON.parse` takes several times as
- * long to make them.
+ * Validates JSON request bodies without parsing them. A body that is only stored does not need to become objects, and
+ * `JSON.parse` takes several times as long to build them.
  */
 
 import { isUtf8 } from "node:buffer";
@@ -20,48 +20,51 @@ const OPEN_BRACKET = 0x5b;
 const BACKSLASH = 0x5c;
 const LETTER_U = 0x75;
 const OPEN_BRACE = 0x7b;
-/** Both closing brackets have the code of the opening one, plus this. */
+/** The offset from the code of an opening bracket or brace to the code of the closing one. */
 const TO_CLOSING = 2;
-/** Turns an upper-case letter into a lower-case one. */
+/** The bit that turns an uppercase letter into a lowercase one. */
 const LOWER_CASE = 0x20;
 const LETTER_E = 0x65;
 
 const SPACES: ReadonlySet<number> = new Set(codesOf(" \t\n\r"));
-/** May follow a backslash, as may "u" with four digits. */
+/** The characters that may follow a backslash, besides "u" with four hex digits. */
 const ESCAPED: ReadonlySet<number> = new Set(codesOf('"\\/bfnrt'));
 const HEX_DIGITS: ReadonlySet<number> = new Set(codesOf("0123456789abcdefABCDEF"));
 const WORDS: readonly Uint8Array[] = ["true", "false", "null"].map((word) => Uint8Array.from(codesOf(word)));
 
-/** 1 for bytes that stand for themselves in a string. */
+/** 1 for each byte that can appear unescaped in a string. */
 const IS_PLAIN: Uint8Array = Uint8Array.from({ length: 256 }, (_, code) =>
   code < SPACE || code === QUOTE || code === BACKSLASH ? 0 : 1,
 );
 
-/** Characters of a string after which the rest is read four at a time. */
+/** After this many bytes of a string, the rest is scanned four bytes at a time. */
 const SHORT_STRING = 32;
 const INVALID = -1;
 
-/** The document that is being checked, once it has a long string. Making a view takes longer than reading most strings. */
+/**
+ * A view of the document being checked, created at its first long string. Creating a view takes longer than scanning most
+ * strings.
+ */
 let words: DataView | undefined;
 
 /**
- * True if the bytes are certainly JSON in UTF-8 with at most `depthMax` levels and `JSON_KEYS_MAX` keys. False only means that a
- * parser has to decide, which also knows the reason.
+ * Returns true if the bytes are definitely UTF-8 JSON with at most `depthMax` levels and `JSON_KEYS_MAX` keys. False is
+ * inconclusive: the caller must use a parser, which also reports the reason.
  */
 export function isCertainlyJson(bytes: Uint8Array, depthMax: number): boolean {
   const isJson = isUtf8(bytes) && isDocument(bytes, depthMax);
-  // Otherwise the last body would stay in memory.
+  // Release the view, which would otherwise keep the last body in memory.
   words = undefined;
   return isJson;
 }
 
 function isDocument(bytes: Uint8Array, depthMax: number): boolean {
-  /** Codes of the brackets that are still to come, the next one last. */
+  /** The stack of expected closing brackets, innermost last. */
   const closing: number[] = [];
   let keys = 0;
   let at = afterSpace(bytes, 0);
   for (;;) {
-    // A value begins here.
+    // A value starts here.
     const code = bytes[at];
     const isOpening = code === OPEN_BRACE || code === OPEN_BRACKET;
     if (isOpening) {
@@ -100,7 +103,7 @@ function afterSpace(bytes: Uint8Array, from: number): number {
   return at;
 }
 
-/** The functions below return the index behind what they read and the space after it, or `INVALID`. */
+/** The functions below return the index after the token and any whitespace that follows it, or `INVALID`. */
 function afterKey(bytes: Uint8Array, from: number): number {
   if (bytes[from] !== QUOTE) return INVALID;
   const at = afterString(bytes, from + 1);
@@ -118,7 +121,7 @@ function afterScalar(bytes: Uint8Array, from: number): number {
   return INVALID;
 }
 
-/** `from`: behind the opening quote. */
+/** `from` is the index after the opening quote. */
 function afterString(bytes: Uint8Array, from: number): number {
   let at = from;
   for (;;) {
@@ -142,7 +145,7 @@ function afterEscape(bytes: Uint8Array, from: number): number {
   return from + 5;
 }
 
-/** Skips groups of four bytes without quote, backslash and control characters. */
+/** Skips groups of four bytes that contain no quote, backslash or control character. */
 function afterPlainWords(bytes: Uint8Array, from: number): number {
   const view = (words ??= new DataView(bytes.buffer, bytes.byteOffset, bytes.length));
   const last = bytes.length - 4;
@@ -151,8 +154,8 @@ function afterPlainWords(bytes: Uint8Array, from: number): number {
     const word = view.getInt32(at);
     const quote = word ^ 0x22222222;
     const backslash = word ^ 0x5c5c5c5c;
-    // The high bit of a byte remains if the byte was smaller than what is taken from it. It may also remain in a byte above
-    // such a one, but never without one.
+    // A byte's high bit is set if the byte is smaller than the value subtracted from it. A borrow can also set the bit in a
+    // higher byte, but only if there is a real match.
     const found =
       ((word - 0x20202020) & ~word) |
       ((quote - 0x01010101) & ~quote) |

@@ -14,7 +14,7 @@ function parses(text: string): boolean {
   }
 }
 
-test("bytes are JSON exactly if they can be parsed", () => {
+test("isJson accepts exactly the inputs that JSON.parse accepts", () => {
   const part = fc.constantFrom(
     ...'[]{},:" \n\\0-.eué'.split(""),
     "1",

@@ -1,10 +1,10 @@
-/** Tells whether bytes are JSON without making their value, which may take thirty times their size. */
+/** Checks whether bytes are valid JSON without building the value, which can take thirty times as much memory. */
 
 import { isUtf8 } from "node:buffer";
 
 const [QUOTE, BACKSLASH, COMMA, COLON, SPACE] = [0x22, 0x5c, 0x2c, 0x3a, 0x20];
 const [OPEN_BRACKET, OPEN_BRACE] = [0x5b, 0x7b];
-/** From the code of an opening bracket or brace to that of the closing one. */
+/** The offset from the code of an opening bracket or brace to the code of the closing one. */
 const TO_CLOSING = 2;
 const NONE = -1;
 
@@ -13,7 +13,7 @@ const ESCAPE = /\\(?:["\\/bfnrt]|u[\da-fA-F]{4})/y;
 
 export function isJson(bytes: Uint8Array): boolean {
   if (!isUtf8(bytes)) return false;
-  // One character for each byte. Those beyond ASCII are only right in strings, where they do not matter.
+  // Decode one character per byte. Non-ASCII bytes are only valid inside strings, where their value does not matter.
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
   const enclosing = new Uint8Array(text.length);
   let depth = 0;
@@ -40,7 +40,7 @@ export function isJson(bytes: Uint8Array): boolean {
   return false;
 }
 
-/** Where the value of the key at this place begins. */
+/** Skips the key at `at`, and returns the index where its value starts. */
 function behindKey(text: string, at: number): number {
   const end = text.charCodeAt(at) === QUOTE ? behindString(text, at) : NONE;
   if (end === NONE) return NONE;

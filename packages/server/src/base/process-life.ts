@@ -1,13 +1,13 @@
-/** When the process of an engine goes on, and how it ends. */
+/** Helpers that keep an engine's process alive and define how it exits. */
 
-/** Exit status after a failure of the engine. */
+/** The exit status after an engine failure. */
 export const EXIT_SOFTWARE_ERROR = 70;
-/** Longest interval that Node's timers can count. */
+/** The longest interval that Node's timers support. */
 const INTERVAL_MS_MAX = 2 ** 31 - 1;
 
 /**
- * Keeps the process alive, which the engine's own timers and threads do not. Otherwise it would exit while it waits for one of
- * them.
+ * Keeps the process alive until the returned function is called. The engine's own timers and threads do not, so the process
+ * would otherwise exit while waiting for one of them.
  */
 export function keepProcessAlive(): () => void {
   const interval = setInterval(() => {}, INTERVAL_MS_MAX);

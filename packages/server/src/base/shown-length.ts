@@ -1,12 +1,15 @@
-/** How much operators are shown of the texts of programs, which may have megabytes. Callers get them whole. */
+/** Limits how much of an application's strings, which can be megabytes long, is shown to operators. Callers get them in full. */
 
 import { shortText } from "@holdfast/protocol";
 
-/** Characters of a text in a list, and of names and keys everywhere. More than the ingress accepts as a key. */
+/**
+ * The maximum length of a string in a list, and of names and keys everywhere. It exceeds the longest key that the ingress
+ * accepts.
+ */
 export const LISTED_LENGTH_MAX = 4_096;
-/** Characters of a text in the details of one thing, and in SQL. More than is kept of the failure of an attempt. */
+/** The maximum length of a string in a detail view and in SQL results. It exceeds the stored length of an attempt's failure. */
 export const DETAILED_LENGTH_MAX = 20_000;
-/** A page ends with the item that makes it larger than this. */
+/** A page of results ends with the item that takes it over this size. */
 export const PAGE_BYTES_MAX = 8 * 1024 * 1024;
 
 export function listed(text: string): string {
@@ -17,7 +20,7 @@ export function detailed(text: string): string {
   return shortText(text, DETAILED_LENGTH_MAX);
 }
 
-/** The first of these pairs, shortened, until they have twice `lengthMax` characters together. */
+/** Returns the leading pairs, each string truncated to `lengthMax`, until their total length reaches twice `lengthMax`. */
 export function firstPairs(
   pairs: Iterable<readonly [string, string]>,
   lengthMax: number,

@@ -16,7 +16,7 @@ export type Shape<T> = ((value: unknown) => string | undefined) & { readonly typ
 export type DocumentFormat<T> = {
   /** What the document holds, for error messages: "bulk job". */
   readonly name: string;
-  /** The current version, without the field `version`. */
+  /** The shape of the current version, without the `version` field. */
   readonly shape: Shape<T>;
   /**
    * `upgrades[0]` converts version 1 to version 2, and so on. The current version is `upgrades.length + 1`. An upgrade gets
@@ -147,6 +147,6 @@ export const shape = {
           )
         : "",
 
-  /** Any object. For data that is only passed on to clients, where no logic of the server depends on its fields. */
+  /** Accepts any object. Use it for data that is only passed on to clients, and whose fields the server does not depend on. */
   opaque: <T extends object>(): Shape<T> => matching(isObject),
 };

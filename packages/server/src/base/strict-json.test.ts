@@ -20,7 +20,7 @@ describe("suspicious keys", () => {
     });
   }
 
-  it("are not seen where there are none", () => {
+  it("are not reported in harmless documents", () => {
     for (const json of [
       '{"a":{"a":1},"b":[{"a":1},{"a":2}]}',
       '["a","a"]',
@@ -32,7 +32,7 @@ describe("suspicious keys", () => {
     }
     fc.assert(
       fc.property(fc.json(), (json) => {
-        // What is stringified again has no key twice.
+        // The output of `JSON.stringify` never has duplicate keys.
         const value: unknown = JSON.parse(json);
         const found = suspiciousKey(JSON.stringify(value));
         assert.ok(found === undefined || found.includes("__proto__"));
@@ -41,7 +41,7 @@ describe("suspicious keys", () => {
   });
 });
 
-it("depth is that of arrays and objects, not of brackets in texts", () => {
+it("depth counts arrays and objects, not brackets inside strings", () => {
   const deep = (levels: number): string => `${"[".repeat(levels)}${"]".repeat(levels)}`;
   assert.equal(excessOf(deep(64), 64), undefined);
   assert.equal(excessOf(deep(65), 64), "depth");
@@ -54,13 +54,13 @@ it("depth is that of arrays and objects, not of brackets in texts", () => {
   assert.equal(excessOf(`{"a":${deep(4)}}          `, 4), "depth");
 });
 
-it("keys are counted over all objects, and colons in texts are none", () => {
+it("keys are counted across all objects, and colons inside strings are not counted", () => {
   const objects = (count: number): string => `[${'{"a":0},'.repeat(count - 1)}{"a":":::"}]`;
   assert.equal(excessOf(objects(JSON_KEYS_MAX), 64), undefined);
   assert.equal(excessOf(objects(JSON_KEYS_MAX + 1), 64), "keys");
 });
 
-it("too much is found in what is no JSON as well, and what has no end has an end", () => {
+it("limits also apply to invalid JSON, and the scan terminates on unterminated input", () => {
   for (const garbage of [
     "[".repeat(1_000),
     `${'{"a":'.repeat(500)}`,
@@ -73,7 +73,7 @@ it("too much is found in what is no JSON as well, and what has no end has an end
   assert.equal(excessOf("[".repeat(1_000), 64), "depth");
 });
 
-it("bodies of any bytes are parsed or refused, and leave no trace in prototypes", () => {
+it("arbitrary bodies are either parsed or rejected, and never pollute prototypes", () => {
   const words = [
     "__proto__",
     "constructor",

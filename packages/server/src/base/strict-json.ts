@@ -1,4 +1,4 @@
-/** Checks JSON from untrusted senders for what `JSON.parse` accepts: duplicate keys, and too much depth or too many keys. */
+/** Checks untrusted JSON for problems that `JSON.parse` accepts: duplicate keys, excessive depth, and too many keys. */
 
 export type JsonProblem = string;
 
@@ -13,7 +13,7 @@ const CLOSE_BRACE = 0x7d;
 
 const strictDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: false });
 
-/** Decodes UTF-8. Returns undefined for invalid bytes. Drops a byte order mark at the beginning. */
+/** Decodes UTF-8. Returns undefined for invalid bytes. Strips a leading byte order mark. */
 export function decodeUtf8(bytes: Uint8Array): string | undefined {
   try {
     return strictDecoder.decode(bytes);
@@ -22,12 +22,12 @@ export function decodeUtf8(bytes: Uint8Array): string | undefined {
   }
 }
 
-/** Most keys in a text, over all its objects. */
+/** The maximum number of keys in a document, across all of its objects. */
 export const JSON_KEYS_MAX = 250_000;
 
 /**
- * Returns what a text has too much of, if anything: nesting beyond `depthMax`, or keys. Call it before parsing: five million
- * brackets would block the thread for seconds. `text` need not be valid JSON.
+ * Returns the limit that `text` exceeds, if any: nesting deeper than `depthMax`, or the number of keys. Call it before
+ * parsing, because five million brackets would block the thread for seconds. `text` need not be valid JSON.
  */
 export function excessOf(text: string, depthMax: number): "depth" | "keys" | undefined {
   // Every level takes two characters, so a short text cannot be too deep.
@@ -58,7 +58,7 @@ export function excessOf(text: string, depthMax: number): "depth" | "keys" | und
   return undefined;
 }
 
-/** Like `excessOf`, as the end of a sentence about the text: "is nested deeper than …". */
+/** Like `excessOf`, but returns a phrase for an error message, such as "is nested deeper than …". */
 export function excessReason(text: string, depthMax: number): string | undefined {
   switch (excessOf(text, depthMax)) {
     case "depth":
@@ -70,9 +70,9 @@ export function excessReason(text: string, depthMax: number): string | undefined
   }
 }
 
-/** Returns the first key that occurs twice in an object, or that is "__proto__". `text` is valid JSON. */
+/** Reports the first key that occurs twice in an object or is "__proto__". `text` must be valid JSON. */
 export function suspiciousKey(text: string): JsonProblem | undefined {
-  /** Keys of the enclosing objects seen so far; undefined for an array. */
+  /** The keys seen so far in each enclosing object. The entry for an array is undefined. */
   const enclosing: Array<Set<string> | undefined> = [];
   let isKey = false;
   for (let at = 0; at < text.length; at++) {
@@ -102,13 +102,14 @@ export function suspiciousKey(text: string): JsonProblem | undefined {
 }
 
 /**
- * Index of the quote that ends the string that begins at `at`. Searches only for quotes, because long texts are mostly strings.
+ * Returns the index of the closing quote of the string that starts at `at`. Searches only for quotes, because long documents
+ * consist mostly of strings.
  */
 function endOfString(text: string, at: number): number {
   for (let end = text.indexOf('"', at + 1); end !== -1; end = text.indexOf('"', end + 1)) {
     let backslashes = 0;
     while (text.charCodeAt(end - 1 - backslashes) === BACKSLASH) backslashes += 1;
-    // Pairs of backslashes stand for themselves. An odd one escapes the quote.
+    // Pairs of backslashes escape each other. An odd number escapes the quote.
     if (backslashes % 2 === 0) return end;
   }
   return text.length;

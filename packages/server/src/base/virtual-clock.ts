@@ -1,6 +1,6 @@
-/** A clock for tests and simulations. It moves only when `step` is called. */
+/** A clock for tests and simulations. It advances only when `step` is called. */
 
-// Not the globals, which tests replace by fake ones.
+// Imported explicitly, because tests replace the globals with fakes.
 import { setImmediate } from "node:timers";
 
 import type { Clock } from "./clock.ts";
@@ -34,7 +34,7 @@ export class VirtualClock implements Clock {
     setImmediate(run);
   }
 
-  /** Time of the next alarm, or infinity. */
+  /** Returns the time of the next alarm, or infinity if there is none. */
   nextAlarm(): number {
     return this.#next()?.at ?? Number.POSITIVE_INFINITY;
   }
@@ -48,7 +48,7 @@ export class VirtualClock implements Clock {
     return next;
   }
 
-  /** Moves to `to`, or only to the next alarm if that is earlier, and fires it. Returns true if an alarm was fired. */
+  /** Advances to `to`. If an alarm is due by then, advances only to that alarm and fires it. Returns true if an alarm fired. */
   step(to: number): boolean {
     const next = this.#next();
     if (next === undefined || next.at > to) {

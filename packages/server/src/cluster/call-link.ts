@@ -1,6 +1,7 @@
 /**
- * One connection to a leader for the requests of all callers of this server. A request that waits for its answer, or for the connection, is an
- * entry in a table: it has no socket and no timer, and it is not tried again by itself.
+ * A single connection to the leader that multiplexes the requests of all of this server's callers. A request that is waiting
+ * for its response, or for the connection, is only a table entry. It has no socket or timer of its own, and is not retried
+ * automatically.
  */
 
 import type { Socket } from "node:net";
@@ -13,15 +14,15 @@ import { LINK_PROTOCOL, LinkSocket } from "./link-socket.ts";
 import type { FromLeader, LinkedAnswer, LinkedRequest, ToLeader } from "./linked-calls.ts";
 import type { PeerClient } from "./peer-link.ts";
 
-/** Pause before a leader that cannot be reached is tried again, ms. */
+/** The delay before reconnecting to an unreachable leader, in ms. */
 export const RETRY_MS = 50;
-/** Of a server that does not lead. */
+/** The status returned by a server that is not the leader. */
 export const MISDIRECTED = 421;
 const CONNECT_MS = 10_000;
 
 /**
- * "unreachable": the leader has not got the request. "lost": it may have. "unsupported": it is of an older version, and takes each request on a
- * connection of its own.
+ * "unreachable": the leader did not receive the request. "lost": it may have received it. "unsupported": the leader runs an
+ * older version, which needs a separate connection for each request.
  */
 export type LinkOutcome =
   | (LinkedAnswer & { readonly body: Uint8Array })
@@ -32,9 +33,9 @@ export type LinkOutcome =
 export type LinkedCall = {
   readonly request: LinkedRequest;
   readonly body: Uint8Array;
-  /** From here on it waits for a connection no longer, by `Clock.elapsed`. */
+  /** The deadline for getting a connection, in `Clock.elapsed` time. */
   readonly until: number;
-  /** Called once, possibly at once. */
+  /** Called exactly once, possibly synchronously. */
   readonly settle: (outcome: LinkOutcome) => void;
 };
 
@@ -48,15 +49,15 @@ export class CallLink {
   readonly #client: PeerClient;
   readonly #lead: Lead;
   readonly #unsent = new Map<number, LinkedCall>();
-  /** With those of a leader that takes nothing new, and may still answer what it has. */
+  /** All open connections, including those on which the leader accepts no new requests but may still respond to pending ones. */
   readonly #connections = new Set<Connection>();
   #current: Connection | undefined;
   #count = 0;
-  /** Set while a connection is being opened, and in the pause after a failure. */
+  /** Set while a connection is being opened, and during the delay after a failure. */
   #stopDialing: (() => void) | undefined;
   #isUnsupported = false;
 
-  /** It ends with `lead`. */
+  /** The link closes when `lead` is over. */
   constructor(clock: Clock, client: PeerClient, lead: Lead) {
     this.#clock = clock;
     this.#client = client;
@@ -68,7 +69,7 @@ export class CallLink {
     });
   }
 
-  /** Call the returned function if nobody waits for the answer any more. */
+  /** Sends a call. Call the returned function when the response is no longer needed. */
   send(call: LinkedCall): () => void {
     const number = ++this.#count;
     if (this.#isUnsupported) call.settle("unsupported");
@@ -124,7 +125,7 @@ export class CallLink {
     this.#stopDialing = this.#clock.after(RETRY_MS, () => {
       this.#stopDialing = undefined;
       const now = this.#clock.elapsed();
-      // They came in about the order of their limits.
+      // The calls were queued in roughly the order of their deadlines.
       for (const [number, call] of this.#unsent) {
         if (call.until > now) break;
         this.#unsent.delete(number);

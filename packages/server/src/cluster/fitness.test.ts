@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { Fitness } from "./fitness.ts";
 
-/** A process whose timers the test fires as late as it likes. */
+/** Simulates a process whose timers the test can delay by any amount. */
 function machine() {
   const state = {
     elapsed: 0,
@@ -29,7 +29,7 @@ function machine() {
   return { state, run };
 }
 
-it("a server that stands still most of the time is unfit, and stays it for minutes", () => {
+it("a server that is stalled most of the time becomes unfit, and remains unfit for minutes", () => {
   const { run } = machine();
   assert.equal(run(10, { lateMs: 900 }), undefined);
   assert.match(run(10, { lateMs: 900 }), /stood still/);
@@ -37,14 +37,14 @@ it("a server that stands still most of the time is unfit, and stays it for minut
   assert.equal(run(20), undefined);
 });
 
-it("a loaded machine, much work of its own, and single freezes do not make it unfit", () => {
+it("a loaded machine, heavy computation and isolated freezes do not make a server unfit", () => {
   const { run } = machine();
   assert.equal(run(3_600, { lateMs: 150 }), undefined);
   assert.equal(run(3_600, { lateMs: 1_200, isComputing: true }), undefined);
   for (let freeze = 0; freeze < 20; freeze++) assert.equal(run(60, { lateMs: 60_000 }) ?? run(5), undefined);
 });
 
-it("a full disk does, until there is space", () => {
+it("a full disk makes a server unfit until there is free space", () => {
   const { state, run } = machine();
   state.freeBytes = 4_096;
   assert.match(run(0), /disk is full/);
@@ -52,11 +52,11 @@ it("a full disk does, until there is space", () => {
   assert.equal(run(0), undefined);
 });
 
-it("a failed checkpoint does, until a later one is written", () => {
+it("a failed checkpoint makes a server unfit until a later one is written", () => {
   const { state, run } = machine();
   state.checkpoints = { position: 7, failure: "I/O error" };
   assert.match(run(0), /I\/O error/);
-  // The engine with which it follows after a hand-over.
+  // The new engine with which the server follows after a handover.
   state.checkpoints = { position: 7, failure: undefined };
   assert.match(run(60), /I\/O error/);
   state.checkpoints = { position: 9, failure: undefined };

@@ -1,6 +1,7 @@
 /**
- * Whether a server could lead well. One that could not hands over to one that could, and lets the others go first when nobody leads. It still
- * leads if no other one does, so a wrong verdict costs at most a hand-over.
+ * Determines whether a server is fit to lead. An unfit leader hands over to a fit server, and an unfit follower lets the
+ * others go first when there is no leader. An unfit server still leads if no other server does, so a wrong verdict costs at
+ * most one handover.
  */
 
 import { shownBytes } from "@holdfast/protocol";
@@ -8,28 +9,28 @@ import { shownBytes } from "@holdfast/protocol";
 import type { Clock } from "../base/clock.ts";
 import type { Engine } from "../engine/engine.ts";
 
-/** A disk with less is full. */
+/** A disk with less free space counts as full. */
 const FREE_BYTES_MIN = 1024 * 1024;
-/** Time between two looks at how late timers are, ms. */
+/** The interval between measurements of timer lag, in ms. */
 const TICK_MS = 100;
-/** Time in which the process runs makes up for this many times as much in which it stood still. */
+/** Each millisecond in which the process runs offsets this many milliseconds of stall time. */
 const RUNNING_WEIGHT = 2;
-/** A server is slow when it has stood still for this many times `takeOverMs` more than it has made up for. */
+/** A server is slow once its net stall time reaches this multiple of `takeOverMs`. */
 const TAKE_OVERS_LOST = 8;
 /**
- * How long a server counts as slow afterwards, ms. Without work it seems quick, so on machines that are all overloaded the lead would otherwise
- * go round and round.
+ * How long a server continues to count as slow, in ms. An idle server appears fast, so without this delay leadership would
+ * rotate endlessly when all machines are overloaded.
  */
 const SLOW_MS = 5 * 60_000;
 
 export type FitnessOptions = {
   readonly clock: Clock;
   readonly takeOverMs: number;
-  /** Processor time that this process has used, ms. */
+  /** Returns the CPU time that this process has used, in ms. */
   readonly usedMs: () => number;
-  /** On the disk with the data. Undefined if the system does not tell. */
+  /** Returns the free space on the data disk, or undefined if the system does not report it. */
   readonly freeBytes: () => number | undefined;
-  /** Undefined before the data was read. */
+  /** Returns undefined until the data has been loaded. */
   readonly engine: () => Pick<Engine, "checkpoints"> | undefined;
 };
 
@@ -37,7 +38,10 @@ export class Fitness {
   readonly #options: FitnessOptions;
   #stoodMs = 0;
   #slowUntil = Number.NEGATIVE_INFINITY;
-  /** Outlives the engine: the one that follows a hand-over has not tried a checkpoint yet. */
+  /**
+   * The last checkpoint failure. It outlives the engine, because the new engine after a handover has not attempted a
+   * checkpoint yet.
+   */
   #failed: { readonly reason: string; readonly position: number } | undefined;
   #stop: () => void = () => {};
 
@@ -46,7 +50,7 @@ export class Fitness {
     this.#watch();
   }
 
-  /** Why this server should not lead, as part of a sentence. Undefined if nothing speaks against it. */
+  /** Returns the reason why this server should not lead, as a sentence fragment. Returns undefined if the server is fit. */
   whyUnfit(): string | undefined {
     const { clock, freeBytes, engine } = this.#options;
     const { failure, position = 0 } = engine()?.checkpoints ?? {};
@@ -59,7 +63,7 @@ export class Fitness {
     return undefined;
   }
 
-  /** Time in which the process computes does not count: the same work would keep another server as busy. */
+  /** Measures stall time. CPU time does not count as a stall, because the same work would keep another server just as busy. */
   #watch(): void {
     const { clock, takeOverMs, usedMs } = this.#options;
     const begun = clock.elapsed();
@@ -68,7 +72,7 @@ export class Fitness {
       const tookMs = clock.elapsed() - begun;
       const stoodMs = Math.max(0, tookMs - TICK_MS - (usedMs() - usedBefore));
       const limitMs = TAKE_OVERS_LOST * takeOverMs;
-      // One long freeze says nothing about the time after it.
+      // Cap each sample, because one long freeze does not predict further ones.
       const added = Math.min(stoodMs, takeOverMs) - RUNNING_WEIGHT * (tookMs - stoodMs);
       this.#stoodMs = Math.min(limitMs, Math.max(0, this.#stoodMs + added));
       if (this.#stoodMs === limitMs) this.#slowUntil = clock.elapsed() + SLOW_MS;

@@ -1,4 +1,4 @@
-/** Requests that a server passes on, over real connections between two servers in this process. */
+/** Tests request forwarding over real connections between two servers in this process. */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -23,25 +23,25 @@ import { PeerClient, PeerServer } from "./peer-link.ts";
 const SECRET = Buffer.alloc(32, 7);
 const rules = { hosts: ["localhost"], refuseCrossSite: true, origins: [] };
 
-describe("a request to a server that follows", () => requestsToFollower(true));
-describe("a request to a server that follows a leader of an older version", () => requestsToFollower(false));
+describe("a request to a follower", () => requestsToFollower(true));
+describe("a request to a follower whose leader runs an older version", () => requestsToFollower(false));
 
 function requestsToFollower(hasLinks) {
-  /** Time that a test has skipped, ms. */
+  /** The time that the test has skipped, in ms. */
   let skippedMs;
-  /** The leaders have not begun to serve, or have stopped. */
+  /** True while the leaders are not serving, because they have not started or have stopped. */
   let isIdle;
-  /** Connections for calls that the leaders were asked for. */
+  /** The number of call link connections that the leaders were asked to open. */
   let dials;
-  /** What the server that follows would count. */
+  /** The rejections that the follower would count in its metrics. */
   let refusals;
-  /** While `held` is a list, it collects the pauses before a reconnect, and only the test ends them. */
+  /** While `held` is an array, it collects the reconnect timers, and only the test fires them. */
   let retries;
   let client;
   let watch;
   let front;
   let leaders;
-  /** Requests that the leaders have got. */
+  /** The requests that the leaders have received. */
   let seen;
   let handler;
 
@@ -55,7 +55,7 @@ function requestsToFollower(hasLinks) {
       elapsed: () => systemClock.elapsed() + skippedMs,
       after(ms, wake) {
         if (ms === RETRY_MS && own.held !== undefined) return (own.held.push(wake), () => {});
-        // The wait for a hand-over.
+        // Skip the wait for a handover.
         if (ms > 1_000 && ms <= 2_000) return systemClock.after(1, () => ((skippedMs += ms), wake()));
         return systemClock.after(ms, wake);
       },
@@ -115,7 +115,7 @@ function requestsToFollower(hasLinks) {
     return { status: answer.statusCode, text: (await Array.fromAsync(answer)).join("") };
   };
 
-  /** Ends the pauses before a reconnect, and waits until the next attempt has failed. */
+  /** Fires the held reconnect timers, and waits until the next attempt has failed. */
   const failRetry = async () => {
     await until(() => retries.held.length > 0);
     for (const wake of retries.held.splice(0)) wake();
@@ -127,7 +127,7 @@ function requestsToFollower(hasLinks) {
     for (const wake of held) wake();
   };
 
-  it("waits for a leader, and brings it everything, also many and long headers", async () => {
+  it("waits for a leader, and reaches it intact, even with many long headers", async () => {
     const answer = post({ "x-long": "x".repeat(40_000), authorization: "Bearer me" });
     await lead(1);
     assert.deepEqual(await answer, { status: 200, text: "done" });
@@ -138,7 +138,7 @@ function requestsToFollower(hasLinks) {
     assert.deepEqual([forwarded.client, forwarded.isRepeated], ["127.0.0.1", false]);
   });
 
-  it("goes to the next leader, with the same id, when the first one dies or freezes", async () => {
+  it("is retried on the next leader with the same ID when the first leader dies or freezes", async () => {
     for (const how of ["dies", "freezes"]) {
       seen = [];
       const first = await lead(how === "dies" ? 1 : 3);
@@ -153,7 +153,7 @@ function requestsToFollower(hasLinks) {
     }
   });
 
-  it("of an operator does not cost one server after the other the lead", async () => {
+  it("on the admin API does not bring down one leader after another", async () => {
     for (const [method, asked] of [
       ["GET", 2],
       ["POST", 1],
@@ -171,7 +171,7 @@ function requestsToFollower(hasLinks) {
     }
   });
 
-  it("ends at the leader when its client has gone", async () => {
+  it("is closed on the leader when its client disconnects", async () => {
     await lead(1);
     const closed = Promise.withResolvers();
     handler = (req, res) => res.on("close", closed.resolve);
@@ -190,13 +190,13 @@ function requestsToFollower(hasLinks) {
     await closed.promise;
   });
 
-  it("is checked before it is passed on", async () => {
+  it("is checked before it is forwarded", async () => {
     await lead(1);
     assert.equal((await post({ host: "evil.example" })).status, 421);
     assert.deepEqual(seen, []);
   });
 
-  it("that has waited for an hour gets its answer from the next leader", async () => {
+  it("that has waited for an hour gets its response from the next leader", async () => {
     const first = await lead(1);
     handler = (req, res, epoch) => epoch === 2 && say(res, "at last");
     const answer = post();
@@ -210,7 +210,7 @@ function requestsToFollower(hasLinks) {
     assert.deepEqual(await answer, { status: 200, text: "at last" });
   });
 
-  it("that may have been accepted is not told that nothing was started", async () => {
+  it("that may have been accepted never gets an error that claims nothing was started", async () => {
     const first = await lead(1);
     handler = () => undefined;
     const accepted = post();
@@ -226,7 +226,7 @@ function requestsToFollower(hasLinks) {
     );
   });
 
-  it("and its answer may have any size", async () => {
+  it("and its response can have any size", async () => {
     await lead(1);
     const limit = { bytesMax: 1_000_000, name: "limit", budget: new ReceiveBudget(10_000_000, "budget") };
     handler = (req, res) =>
@@ -238,7 +238,7 @@ function requestsToFollower(hasLinks) {
 
   if (!hasLinks) return;
 
-  it("shares one connection with all others, also in the search for a leader", async () => {
+  it("shares one connection with all other requests, even while waiting for a leader", async () => {
     const count = 60;
     isIdle = true;
     await lead(1);
@@ -258,7 +258,7 @@ function requestsToFollower(hasLinks) {
     assert.deepEqual([dials, seen.length], [1, 2 * count]);
   });
 
-  it("goes on to the next leader as a new one, if the last one has stopped to serve", async () => {
+  it("is sent to the next leader as a new request if the previous leader has stopped serving", async () => {
     await lead(1);
     await post();
     isIdle = true;
@@ -270,7 +270,7 @@ function requestsToFollower(hasLinks) {
     assert.equal(seen.at(-1).forwarded.isRepeated, false);
   });
 
-  it("that may have been accepted outlasts refusals of the next leader", async () => {
+  it("that may have been accepted is retried through transient rejections from the next leader", async () => {
     await lead(1);
     const errors = ["not-ready", "overloaded", "disk-full"];
     handler = (req, res, epoch) => {
@@ -284,7 +284,7 @@ function requestsToFollower(hasLinks) {
     assert.deepEqual(await answer, { status: 200, text: "done" });
   });
 
-  it("is counted as refused where it has arrived, unless its handler has failed", async () => {
+  it("is counted as rejected on the server that received it, unless its handler failed", async () => {
     await lead(1);
     handler = (req, res) =>
       sendError(res, new HoldfastError("overloaded", { reason: "busy" }), "ingress", assert.fail);
@@ -309,12 +309,12 @@ it("a server stops without waiting for a connection that is still in its handsha
   await once(silent, "connect");
   await turns(50);
   const closed = server.close();
-  // Node gives a handshake up by itself after two minutes.
+  // Node aborts a handshake by itself after two minutes, so time out before that.
   await until(() => silent.closed, "the connection is cut", { msMax: 30_000 });
   await closed;
 });
 
-it("who does not know the secret of the servers is not served", async () => {
+it("a client without the cluster secret is not served", async () => {
   const server = await PeerServer.listen({ host: "127.0.0.1", port: 0, secret: SECRET }, () => assert.fail());
   const stranger = new PeerClient(Buffer.alloc(32, 8));
   const sent = stranger.request({ host: "127.0.0.1", port: server.port }, { path: "/" });

@@ -1,6 +1,6 @@
 /**
- * Requests to a server that does not lead go to the one that does. If that dies, they go to the next one, with the same id, so that a call is
- * carried out once and its caller gets its result.
+ * Forwards requests from a follower to the leader. If the leader dies, a request is sent to the next leader with the same
+ * ID, so that the call executes once and its caller gets the result.
  */
 
 import { randomBytes } from "node:crypto";
@@ -19,19 +19,22 @@ import type { Lead, LeaderWatch } from "./leader-watch.ts";
 import { outOfReach } from "./node.ts";
 import type { PeerClient, PeerHandler } from "./peer-link.ts";
 
-/** How long a request waits for a leader, ms. */
+/** How long a request waits for a leader, in ms. */
 const PATIENCE_MS = 30_000;
-/** A leader that refuses for a moment may be about to hand over. That shows within this time, ms. */
+/** A leader that temporarily rejects requests may be about to hand over. This is how long to wait for the handover, in ms. */
 const HAND_OVER_MS = 2_000;
-/** Answers up to this size are sent when they are complete, so that one that breaks off can be asked for again. */
+/**
+ * Responses up to this size are buffered until they are complete, so that the request can be retried if the response is cut
+ * off.
+ */
 const KEPT_BYTES_MAX = 16 * 1024 * 1024;
-/** Says where the request came from, and is only believed on connections between servers. */
+/** Identifies the origin of a request. It is only trusted on connections between servers. */
 const FORWARDED_HEADER = "x-holdfast-forwarded";
 const UNAVAILABLE = 503;
 const BAD_REQUEST = 400;
-/** Besides those with the status 503, these refusals say that nothing was started, and go away by themselves. */
+/** Like status 503, these rejections are transient and mean that nothing was started. */
 const PASSING = new Set(["overloaded", "disk-full", "rate-limited"]);
-/** These belong to one connection, and not to the request. */
+/** Hop-by-hop headers, which belong to a connection and not to the request. */
 const HOP_HEADERS = new Set(["connection", "keep-alive", "transfer-encoding", "upgrade", "expect", "date"]);
 
 type Source = Extract<ErrorSource, "ingress" | "admin">;
@@ -50,35 +53,35 @@ type Request = {
   readonly req: HttpRequest;
   readonly res: HttpResponse;
   readonly body: Uint8Array;
-  /** Nobody waits for the answer any more. */
+  /** True once the client is no longer waiting for the response. */
   isOver: boolean;
-  /** Set by the attempt under way, and called when it is over. */
+  /** Aborts the attempt in flight, which sets it. Called when the client stops waiting. */
   giveUp: () => void;
 };
 
 type Answer = {
-  /** The server has refused the request for now, or was replaced before it could tell. */
+  /** True if the server rejected the request temporarily, or was replaced before it knew the outcome. */
   readonly isUnavailable: boolean;
-  /** Code of the server's own error, if it is known. */
+  /** The code of the server's own error, if known. */
   readonly refusal?: string | undefined;
-  /** False if the answer broke off before any of it was sent. */
+  /** Sends the response to the client. Returns false if the response was cut off before any of it was sent. */
   readonly passOn: () => Promise<boolean> | boolean;
   readonly drop?: () => void;
 };
 
-/** "unreachable": the leader has not got the request. "lost": it may have. */
+/** "unreachable": the leader did not receive the request. "lost": it may have received it. */
 type Outcome = Answer | "unreachable" | "lost";
-/** `until`: end of the wait for a connection, by `Clock.elapsed`. */
+/** `until` is the deadline for getting a connection, in `Clock.elapsed` time. */
 type Attempt = (lead: Lead, request: Request, forwarded: Forwarded, until: number) => Promise<Outcome>;
 
 export function forwarding(options: ForwardingOptions): HttpHandler {
   const { source, rules, limit, onDefect } = options;
-  // Operators are few, and some of their answers are streams.
+  // Admin requests use plain HTTP, because they are rare and some of their responses are streams.
   const attempt = source === "ingress" ? overLinks(options) : overHttp(options);
   return (req, res) => {
     const refuse = (error: unknown): void => sendError(res, error, source, onDefect);
     try {
-      // Here, because the leader may have other names.
+      // Check access here, because the leader may be configured with different host names.
       checkAccess(rules, req);
       const take = (body: Uint8Array): void => {
         const request: Request = { req, res, body: new Uint8Array(body), isOver: false, giveUp: () => {} };
@@ -101,14 +104,18 @@ async function forward(
   request: Request,
 ): Promise<void> {
   const { req, res } = request;
-  // Repeating a change that an operator has made could do something else the second time. What an operator only reads is asked for twice: if
-  // it has cost two servers the lead, because it keeps them busy for too long, it would do so with all of them.
+  // An admin write is never retried, because it could have a different effect the second time. An admin read is retried
+  // once. If it blocked two leaders for long enough to cost them their leadership, it would do the same to every other
+  // server.
   let repeats = source === "ingress" ? Infinity : req.method === "GET" ? 1 : 0;
   const origin = { requestId: randomBytes(10).toString("hex"), client: req.socket.remoteAddress };
   let until = clock.elapsed() + PATIENCE_MS;
   let after = 0;
   let isRepeated = false;
-  /** A leader may have accepted it. Its caller must then hear no refusal, after which clients send it again. */
+  /**
+   * True if a leader may have accepted the request. The caller must not get a rejection after that, because clients resend
+   * rejected requests.
+   */
   let mayBeAccepted = false;
   const notReady = (reason: string): HoldfastError =>
     mayBeAccepted ? lostAnswer() : new HoldfastError("not-ready", { reason });
@@ -135,7 +142,7 @@ async function forward(
     if (answer !== "lost" && (await answer.passOn())) return;
     if (repeats-- === 0) throw lostAnswer();
     mayBeAccepted = true;
-    // It may have waited for its result for days.
+    // Reset the deadline, because the request may have been waiting for its result for days.
     until = clock.elapsed() + PATIENCE_MS;
   }
 }
@@ -153,7 +160,7 @@ function headersOf({ req, body }: Request): IncomingHttpHeaders {
   return headers;
 }
 
-/** All requests on one connection. */
+/** Sends all requests over one shared connection. */
 function overLinks(options: ForwardingOptions): Attempt {
   const links = new WeakMap<Lead, CallLink>();
   const toOlderLeader = overHttp(options);
@@ -175,14 +182,14 @@ function overLinks(options: ForwardingOptions): Attempt {
     const { status, headers, refusal } = outcome;
     const passOn = (): boolean => {
       if (res.headersSent || res.destroyed) return true;
-      // This server counts the request, and so also its refusal.
+      // This server's metrics count the request, so they must also count its rejection.
       if (refusal !== undefined) res.refusal = refusal;
       res.writeHead(status, [...headers]);
       res.end(outcome.body);
       return true;
     };
     return {
-      // A pause holds under any leader, so its refusal waits for no other one.
+      // A pause applies under any leader, so a "paused" rejection does not wait for a handover.
       isUnavailable: status === UNAVAILABLE && refusal !== undefined && refusal !== "paused",
       refusal,
       passOn,
@@ -190,13 +197,13 @@ function overLinks(options: ForwardingOptions): Attempt {
   };
 }
 
-/** Each request on a connection of its own. */
+/** Sends each request over its own connection. */
 function overHttp({ source, clock, client }: ForwardingOptions): Attempt {
   return ({ node, over }, request, forwarded) =>
     new Promise((resolve) => {
       const { method = "GET", url: path = "/" } = request.req;
       const headers = { ...headersOf(request), [FORWARDED_HEADER]: JSON.stringify({ source, ...forwarded }) };
-      // A signal of its own, because Node warns of many listeners on one.
+      // Use a separate signal for each request, because Node warns about many listeners on one signal.
       const sent = client.request(node, { method, path, headers, signal: AbortSignal.any([over]) });
       request.giveUp = () => sent.destroy();
       const unreachable = (): void => void clock.after(RETRY_MS, () => resolve("unreachable"));
@@ -249,7 +256,7 @@ async function relay(answer: IncomingMessage, res: HttpResponse): Promise<boolea
   }
 }
 
-/** Serves the requests that other servers pass on. `handlerOf`: undefined while this server does not lead. */
+/** Serves the requests that other servers forward. `handlerOf` returns undefined while this server is not the leader. */
 export function receiveForwarded(
   handlerOf: (source: Source) => HttpHandler | undefined,
   onDefect: (error: unknown) => void,

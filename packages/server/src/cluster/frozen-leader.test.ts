@@ -1,4 +1,4 @@
-/** A leader stands still between the record of an attempt and the moment in which its connection takes the journal. */
+/** Tests a leader that freezes after it records an attempt, but before it writes the journal to the connection. */
 
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
@@ -34,12 +34,12 @@ async function leaderWith(wire, onHead = (_leader) => Promise.resolve()) {
   const logOf = (writer) => SharedLog.open({ store: new MemoryEntries(memory), writer, edition: 1 });
   let stoodMs = 0;
   const leader = {
-    /** Attempts that the handlers have got whole. */
+    /** The number of attempts that the handlers have received in full. */
     attempts: 0,
     isFenced: false,
     standStill: (isReplaced) => {
       stoodMs += 10_000;
-      // The memory takes the entry within this call.
+      // The in-memory log accepts the entry synchronously.
       if (isReplaced) void other.lead();
     },
     send: async (input) => {
@@ -56,7 +56,7 @@ async function leaderWith(wire, onHead = (_leader) => Promise.resolve()) {
   else {
     const take = async (req) => {
       await onHead(leader);
-      // A stream of HTTP/2 also ends when it is broken off.
+      // An HTTP/2 stream also emits "end" when it is aborted.
       req.on("end", () => req.aborted || (leader.attempts += 1)).resume();
     };
     const server = ((wire.restate ?? wire).http === "2" ? createHttp2Server : createServer)(
@@ -83,15 +83,15 @@ async function leaderWith(wire, onHead = (_leader) => Promise.resolve()) {
 }
 
 for (const [name, wire] of Object.entries(WIRES)) {
-  describe(`a leader that stands still while it connects (${name})`, () => {
-    it("sends the attempt if it still leads", async () => {
+  describe(`a leader that freezes while connecting (${name})`, () => {
+    it("sends the attempt if it is still the leader", async () => {
       await using leader = await leaderWith(wire);
       await leader.send("order");
       leader.standStill(false);
       await until(() => leader.attempts === 1);
     });
 
-    it("sends none if it was replaced", async () => {
+    it("sends no attempt if it was replaced", async () => {
       await using leader = await leaderWith(wire);
       await leader.send("order");
       leader.standStill(true);
@@ -103,7 +103,7 @@ for (const [name, wire] of Object.entries(WIRES)) {
 }
 
 for (const isReplaced of [false, true]) {
-  it(`a long journal that is on its way ${isReplaced ? "is not completed by a replaced leader" : "arrives whole"}`, async () => {
+  it(`a long journal in transit ${isReplaced ? "is not completed by a replaced leader" : "arrives whole"}`, async () => {
     await using leader = await leaderWith(WIRES["fetchHandler, HTTP/2"], async (frozen) => {
       await frozen.catchUp();
       frozen.standStill(isReplaced);

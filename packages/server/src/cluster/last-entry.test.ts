@@ -15,7 +15,7 @@ async function append(log, count) {
     await log.append({ position: log.tail() + 1, payload: Buffer.from([count]) }, log.tail());
 }
 
-test("a log that was set back while all servers were stopped is found out", async (t) => {
+test("a log that was rolled back while all servers were stopped is detected", async (t) => {
   const directory = temporaryDirectory(t);
   const memory = new EntryMemory();
   const log = await openLog(memory);

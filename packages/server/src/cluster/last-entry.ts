@@ -1,6 +1,7 @@
 /**
- * Where a server last saw the end of the shared log, in its data directory. If all servers were stopped, and the log's system has lost
- * entries or was set back meanwhile, nothing else shows it: their checkpoints may be older than what is gone.
+ * Records in the data directory where a server last saw the end of the shared log. This is the only way to detect that the
+ * log's backend lost entries or was rolled back while all servers were stopped, because their checkpoints may predate the
+ * lost entries.
  */
 
 import { readFileSync, writeFileSync } from "node:fs";
@@ -18,7 +19,7 @@ export function noteEntry(directory: string, log: SharedLog): void {
   writeFileSync(join(directory, FILE), `${position} ${mark}\n`, { mode: FILE_MODE });
 }
 
-/** Fails with `LogCorruptError` if the log has another history than the one that this server has seen. */
+/** Throws `LogCorruptError` if the log's history differs from the one that this server has seen. */
 export async function requireLastEntry(directory: string, log: SharedLog): Promise<void> {
   let text: string;
   try {
@@ -27,7 +28,7 @@ export async function requireLastEntry(directory: string, log: SharedLog): Promi
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return;
     throw error;
   }
-  // One that was cut off by a crash says nothing.
+  // Ignore a file that was truncated by a crash.
   const [, position, mark = ""] = TEXT.exec(text) ?? [];
   if (position !== undefined) await log.continues(Number(position), Buffer.from(mark, "hex"));
 }

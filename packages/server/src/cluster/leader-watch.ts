@@ -1,4 +1,4 @@
-/** Who leads, for requests that are on their way to the leader. */
+/** Tracks the current leader for requests that are being forwarded. */
 
 import type { Clock } from "../base/clock.ts";
 import type { MemberState } from "./member.ts";
@@ -7,7 +7,7 @@ import type { Node } from "./node.ts";
 export type Lead = {
   readonly node: Node;
   readonly epoch: number;
-  /** Aborts when another server leads. Whoever has not answered by then never will. */
+  /** Aborts when another server becomes the leader. A request that has no response by then will never get one. */
   readonly over: AbortSignal;
 };
 
@@ -26,7 +26,7 @@ export class LeaderWatch {
   }
 
   update({ leader, epoch }: Pick<MemberState, "leader" | "epoch">): void {
-    // Nobody may lead for a moment. The last leader may still answer what it has accepted.
+    // There may briefly be no leader. Do not abort, because the last leader may still respond to requests that it accepted.
     if (leader === undefined) {
       this.#lead = undefined;
       return;
@@ -40,7 +40,7 @@ export class LeaderWatch {
     for (const go of waiting) go();
   }
 
-  /** The leader does not answer, although it leads: whoever waits for it has to try again. */
+  /** Makes pending requests retry. Call this when the leader still leads but does not respond. */
   interrupt(): void {
     if (this.#lead === undefined) return;
     this.#over.abort();
@@ -48,7 +48,7 @@ export class LeaderWatch {
     this.#lead = { ...this.#lead, over: this.#over.signal };
   }
 
-  /** Waits until somebody leads, in a later epoch than `after`. Undefined if that takes longer than `ms`. */
+  /** Waits for a leader whose epoch is later than `after`. Returns undefined if that takes longer than `ms`. */
   async next(ms: number, after = 0): Promise<Lead | undefined> {
     const until = this.#clock.elapsed() + ms;
     for (;;) {

@@ -1,19 +1,19 @@
 /**
- * Messages on a connection between two servers. Each has the lengths of its head and of its body in four bytes each, then the head as JSON,
- * then the body. Only a server that knows the secret of the cluster can send one.
+ * Frames messages on a connection between two servers. Each message consists of the head length and the body length (four
+ * bytes each), the head as JSON, and the body. Only a server that knows the cluster secret can send messages.
  */
 
 import type { Socket } from "node:net";
 
-/** In the header `upgrade` of the request that opens such a connection. */
+/** The value of the `upgrade` header in the request that opens a link. */
 export const LINK_PROTOCOL = "holdfast-calls/1";
 const LENGTHS_BYTES = 8;
-/** Silence after which the operating system asks whether the other machine lives, ms. */
+/** The idle time after which the operating system sends TCP keepalive probes, in ms. */
 const KEEP_ALIVE_MS = 30_000;
 const EMPTY = new Uint8Array(0);
 
 export type LinkListener<Head> = {
-  /** `body` may be kept. */
+  /** The listener may retain `body`. */
   readonly onMessage: (head: Head, body: Uint8Array) => void;
   readonly onClosed: () => void;
 };
@@ -23,10 +23,10 @@ export class LinkSocket<Sent, Received> {
   readonly #listener: LinkListener<Received>;
   #chunks: Buffer[] = [];
   #bytes = 0;
-  /** Bytes without which no further message is complete. */
+  /** The number of buffered bytes needed before the next message can be complete. */
   #needed = LENGTHS_BYTES;
 
-  /** `begun`: what has arrived already. */
+  /** `begun` holds the bytes that have already been received. */
   constructor(socket: Socket, begun: Buffer, listener: LinkListener<Received>) {
     this.#socket = socket;
     this.#listener = listener;
@@ -38,7 +38,7 @@ export class LinkSocket<Sent, Received> {
     socket.on("close", listener.onClosed);
   }
 
-  /** Messages of one tick leave together. */
+  /** Sends a message. Messages sent in the same tick are flushed together. */
   send(head: Sent, body: Uint8Array = EMPTY): void {
     const socket = this.#socket;
     if (socket.destroyed) return;
@@ -72,7 +72,7 @@ export class LinkSocket<Sent, Received> {
         break;
       }
       const head = JSON.parse(rest.toString("utf8", LENGTHS_BYTES, bodyAt)) as Received;
-      // A copy, which does not keep the messages around it in memory.
+      // Copy the body, so that it does not keep the neighboring messages in memory.
       this.#listener.onMessage(head, new Uint8Array(rest.subarray(bodyAt, end)));
       rest = rest.subarray(end);
     }
