@@ -1,4 +1,4 @@
-/** The leader's end of a connection on which another server passes on the requests of its callers. `CallLink` is the other end. */
+/** The leader's end of the connection over which another server forwards its callers' requests. `CallLink` is the other end. */
 
 import type { IncomingHttpHeaders } from "node:http";
 
@@ -18,18 +18,18 @@ export type LinkedRequest = {
 
 export type LinkedAnswer = {
   readonly status: number;
-  /** Names and values alternately. */
+  /** Alternating names and values. */
   readonly headers: readonly string[];
-  /** Code of the error with which the server refuses the request. */
+  /** The error code, if the server rejected the request. */
   readonly refusal?: string | undefined;
 };
 
-/** Without `request`: the caller of this number has gone. */
+/** A message without `request` means that the caller of request `number` has disconnected. */
 export type ToLeader = { readonly number: number; readonly request?: LinkedRequest };
-/** Without `answer`: the server does not lead, and has not looked at the request. */
+/** A message without `answer` means that the server is not the leader and has not processed the request. */
 export type FromLeader = { readonly number: number; readonly answer?: LinkedAnswer };
 
-/** `ingress`: undefined while this server does not lead. */
+/** Accepts call links from other servers. `ingress` returns undefined while this server is not the leader. */
 export function receiveCalls(
   ingress: () => HttpHandler | undefined,
   onDefect: (error: unknown) => void,

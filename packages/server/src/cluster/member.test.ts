@@ -8,7 +8,7 @@ import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared"
 import type { Clock } from "../base/clock.ts";
 import { Member, type Standby } from "./member.ts";
 
-it("a server that cannot start says why, and what to do, once", async () => {
+it("a server that cannot start reports the reason and the suggested fix once", async () => {
   const damage = { file: SHARED_LOG, offset: 0, position: 1, witness: "" };
   for (const reason of [
     new HoldfastError("config-invalid", {}, { message: "The directory has data", hint: "Move it." }),
@@ -23,7 +23,7 @@ it("a server that cannot start says why, and what to do, once", async () => {
   }
 });
 
-/** Every pause is over at once. */
+/** Returns a clock whose timers fire immediately. */
 function hurriedClock(): Clock {
   let elapsed = 0;
   return {
@@ -48,7 +48,7 @@ function append(log: SharedLog): ReturnType<SharedLog["append"]> {
   return log.append({ position: log.tail() + 1, payload: new Uint8Array(9) }, log.tail());
 }
 
-/** Writes something whenever it shows that it is alive. */
+/** Returns a standby that appends an entry on every heartbeat. */
 function standbyOn(log: SharedLog): Standby {
   const { promise: failed, resolve: fail } = Promise.withResolvers<Error>();
   return {
@@ -77,13 +77,13 @@ function memberOn(memory: EntryMemory, changes: object): Member {
   });
 }
 
-it("a replaced leader does not follow a history that lacks what it had written", async () => {
+it("a replaced leader does not follow a history that lacks the entries it wrote", async () => {
   const memory = new EntryMemory();
   const { promise: ended, resolve: end } = Promise.withResolvers<Error>();
   const member = memberOn(memory, { onFailed: end });
   await member.start();
   while (memory.last < 6) await new Promise(setImmediate);
-  // A failover to a copy that lacked the newest entries, from which another server has gone on.
+  // Simulate a failover to a replica that lacks the newest entries, from which another server then continues.
   for (let position = memory.last; position > 3; position--) memory.entries.delete(position);
   const other = await openLog(memory, "two 10.0.0.2:1");
   assert.equal(await other.lead(), true);
@@ -92,7 +92,7 @@ it("a replaced leader does not follow a history that lacks what it had written",
   await member.close();
 });
 
-it("a server that is told to stop while it cannot begin to lead ends", async () => {
+it("a server that is stuck becoming the leader still stops when it is closed", async () => {
   const memory = new EntryMemory();
   const { promise: beginning, resolve: begin } = Promise.withResolvers<void>();
   let isAbandoned = false;
@@ -109,7 +109,7 @@ it("a server that is told to stop while it cannot begin to lead ends", async () 
   assert.ok(isAbandoned);
 });
 
-it("an unfit leader gives way once a minute while nobody takes over, and at once when somebody had", async () => {
+it("an unfit leader steps down once a minute if no server takes over, and immediately after another server has led", async () => {
   const memory = new EntryMemory();
   const clock = hurriedClock();
   const gaveWayAt: number[] = [];

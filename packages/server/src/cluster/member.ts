@@ -1,6 +1,7 @@
 /**
- * A server's part in a cluster. It follows the shared log until nobody leads, then leads until another one has taken over or it is told to
- * stop, and follows again. The clock decides only when it tries: the log decides whether it leads.
+ * Manages a server's role in a cluster. The server follows the shared log until there is no leader. It then leads until
+ * another server takes over or it is asked to stop, and then follows again. The clock only decides when the server tries to
+ * lead. The log decides whether it succeeds.
  */
 
 import { LogFailedError, LogTrimmedError, type LogBatch } from "@holdfast/storage";
@@ -9,66 +10,66 @@ import type { SharedLog } from "@holdfast/storage/shared";
 import type { Clock } from "../base/clock.ts";
 import { nodeOf, type Node } from "./node.ts";
 
-/** Time between two looks at the log, ms. */
+/** The interval between polls of the log, in ms. */
 const POLL_MS = 100;
-/** The leader writes at least this often, ms. */
+/** The leader writes to the log at least this often, in ms. */
 const BEAT_MS = 500;
-/** A server that has handed over leaves the lead to others for this long, ms. */
+/** After a handover, a server does not try to lead for this long, in ms. */
 const REST_MS = 3_000;
-/** An unfit server leaves the others this much time to go first, ms. */
+/** The head start that an unfit server gives the others, in ms. */
 const UNFIT_MS = 1_500;
-/** A server that gave way in vain, because no other one took over, tries again after this time, ms. */
+/** If an unfit server stepped down and no other server took over, it steps down again after this time, in ms. */
 const GIVE_WAY_MS = 60_000;
-/** Pause before something is tried again, ms. */
+/** The delay before a retry, in ms. */
 const RETRY_MS = 500;
-/** How long a server waits until the others know that it does not lead any more, ms. */
+/** How long a server waits for its resignation to be written to the log, in ms. */
 const RESIGN_MS = 2_000;
-/** Reasons why the log cannot be reached that have a line each. */
+/** The maximum number of distinct warnings about an unreachable log. */
 const WARNED_MAX = 10;
-/** Entries that are applied before others get their turn. */
+/** The number of entries to apply before yielding to the event loop. */
 const APPLIED_PER_TURN = 16;
 
 /** An engine that has read the log. */
 export interface Standby {
   follow(batch: LogBatch): void;
-  /** Begins to act, and to serve. Rejects if that fails. `hasCrashed`: the last leader did not say that it ends. */
+  /** Starts leading and serving. Rejects if that fails. `hasCrashed` is true if the previous leader did not resign. */
   lead(hasCrashed: boolean): Promise<void>;
   beat(): void;
-  /** Resolves when the engine can go on no more. */
+  /** Resolves when the engine has failed and cannot continue. */
   readonly failed: Promise<Error>;
-  /** Ends an engine that leads in order: what it has accepted becomes durable. */
+  /** Shuts down a leading engine gracefully. Everything that it has accepted becomes durable. */
   close(): Promise<void>;
-  /** Ends it at once. */
+  /** Stops the engine immediately. */
   abandon(): Promise<void>;
 }
 
 export type MemberOptions = {
   readonly clock: Clock;
   readonly node: Node;
-  /** Opens the log anew. */
+  /** Opens a new instance of the log. */
   readonly openLog: () => Promise<SharedLog>;
   readonly openStandby: (log: SharedLog) => Promise<Standby>;
-  /** Time without a sign of the leader after which this server tries to lead, ms. */
+  /** The time without a heartbeat from the leader after which this server tries to lead, in ms. */
   readonly takeOverMs: number;
   /** See `Fitness`. */
   readonly whyUnfit: () => string | undefined;
-  /** Whether a server follows that could lead well. */
+  /** Returns true if a follower is fit to lead. */
   readonly hasSuccessor: () => boolean;
   readonly onRole: (state: MemberState) => void;
   readonly onWarning: (message: string) => void;
-  /** The server can go on neither as leader nor as follower. Not called for a `start` that rejects. */
+  /** Called when the server can continue neither as leader nor as follower. Not called if `start` rejects. */
   readonly onFailed: (reason: Error) => void;
 };
 
 export type MemberState = {
   readonly role: "starting" | "following" | "leading";
-  /** From when it has this role, milliseconds since the Unix epoch. */
+  /** The time at which the server took this role, in epoch milliseconds. */
   readonly since: number;
-  /** Undefined while nobody leads, as far as this server knows. */
+  /** Undefined while this server knows of no leader. */
   readonly leader: Node | undefined;
   readonly epoch: number;
   readonly position: number;
-  /** Why the log cannot be reached. Undefined if it can. */
+  /** The reason why the log is unreachable, or undefined if it is reachable. */
   readonly trouble: string | undefined;
 };
 
@@ -78,7 +79,7 @@ export class Member {
   #role: MemberState["role"] = "starting";
   #since = 0;
   #trouble: string | undefined;
-  /** Reasons that were logged since the log was reached. */
+  /** The reasons that have been logged since the log was last reachable. */
   readonly #warned = new Set<string>();
   #restUntil = 0;
   #gaveWayAt = Number.NEGATIVE_INFINITY;
@@ -93,7 +94,7 @@ export class Member {
     this.#options = options;
   }
 
-  /** The log as this server follows or writes it. Undefined before it was opened. */
+  /** The log that this server follows or writes. Undefined until it has been opened. */
   get log(): SharedLog | undefined {
     return this.#log;
   }
@@ -102,7 +103,7 @@ export class Member {
     const end = this.#log?.end;
     const isLed = end !== undefined && end.epoch > 0 && (end.kind === "records" || end.kind === "begin");
     const leader = isLed ? nodeOf(end.writer) : undefined;
-    // What its own last life has written leads nobody.
+    // Entries from this server's previous incarnation do not make it the leader.
     const isPast = leader?.name === this.#options.node.name && this.#role !== "leading";
     return {
       role: this.#role,
@@ -114,18 +115,18 @@ export class Member {
     };
   }
 
-  /** Resolves when this server follows or leads. Rejects if the first attempt fails for a reason that will stay. */
+  /** Resolves once this server is a follower or the leader. Rejects if startup fails with a permanent error. */
   start(): Promise<void> {
     this.#running = this.#run();
     return this.#ready.promise;
   }
 
-  /** Lets another server lead. Does nothing if this one does not. */
+  /** Hands leadership over to another server. Does nothing if this server is not the leader. */
   handOver(): void {
     if (this.#role === "leading") this.#stop.resolve("hand over");
   }
 
-  /** From here on it leads only if it does already. Call it before the ports close. */
+  /** Prevents this server from becoming the leader. If it already leads, it continues to. Call this before the ports close. */
   retire(): void {
     this.#restUntil = Infinity;
   }
@@ -142,10 +143,10 @@ export class Member {
         await this.#live();
       } catch (error) {
         const reason = error instanceof Error ? error : new Error(String(error));
-        // Read too slowly: what comes next is in a checkpoint by now.
+        // This server fell behind and the log was trimmed. Start over from a checkpoint.
         if (reason instanceof LogTrimmedError) continue;
         if (isLasting(reason)) {
-          // The caller of `start` prints the reason, and what to do.
+          // The caller of `start` prints the reason and the suggested fix.
           if (!this.#hasStarted) this.#ready.reject(reason);
           else if (!this.#isClosing) this.#options.onFailed(reason);
           return;
@@ -156,11 +157,12 @@ export class Member {
     }
   }
 
-  /** From opening the log until this server no longer leads. */
+  /** Runs one cycle: opens the log, follows it, and leads until this server loses or gives up leadership. */
   async #live(): Promise<void> {
     const known = this.#log?.end;
     const log = await this.#options.openLog();
-    // Another leader may have gone on behind less than this server has read: the log's system has then forgotten entries.
+    // If the log's backend lost entries, another leader may have continued from an earlier position than this server has
+    // read.
     if (known !== undefined) await log.continues(known.position, Buffer.from(known.mark, "latin1"));
     this.#log = log;
     const standby = await this.#options.openStandby(log);
@@ -176,7 +178,10 @@ export class Member {
     await this.#lead(log, standby, last.kind !== "end");
   }
 
-  /** Applies what others write, until this server leads. Returns the entry before that; undefined if it closes. */
+  /**
+   * Applies the entries of other servers until this server becomes the leader. Returns the last entry before the takeover,
+   * or undefined if the member is closing.
+   */
   async #follow(log: SharedLog, standby: Standby): Promise<SharedLog["end"] | undefined> {
     const { clock, takeOverMs, node, whyUnfit } = this.#options;
     let seenAt = clock.elapsed();
@@ -195,7 +200,7 @@ export class Member {
           seenAt = clock.elapsed();
           this.#become("following");
           if (this.state.leader !== undefined) this.#gaveWayAt = Number.NEGATIVE_INFINITY;
-          // Fewer are what the leader has written since the last look.
+          // Keep reading while catching up. A smaller read is just what the leader wrote since the last poll.
           if (batches.length >= APPLIED_PER_TURN) continue;
           this.#started();
           await this.#pause(POLL_MS);
@@ -203,7 +208,8 @@ export class Member {
         }
         this.#started();
         const { end } = log;
-        // Its own last life ended without a word. No other process can use its directory.
+        // If this server wrote the last entry, its previous incarnation stopped without resigning. That process cannot still
+        // be running, because only one process can use the directory.
         const isFree = end.kind === "end" || nodeOf(end.writer)?.name === node.name;
         const overdueMs = clock.elapsed() - seenAt - (isFree ? 0 : takeOverMs);
         const isDue = overdueMs >= UNFIT_MS || (overdueMs >= 0 && whyUnfit() === undefined);
@@ -211,7 +217,7 @@ export class Member {
       } catch (error) {
         if (isLasting(error) || error instanceof LogTrimmedError) throw error;
         this.#note(error);
-        // Nobody can write to a log that cannot be reached: the leader gets its time anew.
+        // The leader cannot write to an unreachable log either, so restart its timeout.
         seenAt = clock.elapsed();
       }
       await this.#pause(POLL_MS);
@@ -238,9 +244,9 @@ export class Member {
         this.#become("leading");
         return this.#stop.promise;
       });
-      // From here on, because looking through a large store takes longer than the others wait.
+      // Start the heartbeat now, because scanning a large store takes longer than the followers' takeover timeout.
       beat();
-      // A log that is full, or cannot be reached, may never let it begin.
+      // If the log is full or unreachable, the engine may never finish starting.
       const givenUp = this.#stop.promise.then(() => this.#pause(RESIGN_MS));
       const why = await Promise.race([started, standby.failed, givenUp]);
       stopBeating();
@@ -257,7 +263,7 @@ export class Member {
       }
       this.#restUntil = Math.max(this.#restUntil, this.#options.clock.elapsed() + REST_MS);
       await standby.close();
-      // A log that cannot be reached is not waited for: the others notice the silence.
+      // Do not wait for an unreachable log. The other servers will notice the missing heartbeats.
       const resigning = log.resign().catch(() => undefined);
       await Promise.race([resigning, this.#pause(RESIGN_MS)]);
       void log.close();
@@ -316,7 +322,7 @@ function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : JSON.stringify(error);
 }
 
-/** Names of errors that another attempt does not remove. */
+/** The names of permanent errors, which a retry cannot fix. */
 const LASTING = new Set([
   "LogCorruptError",
   "LogVersionError",

@@ -1,13 +1,13 @@
-/** A server of a cluster, as it signs what it writes to the shared log: "name host:port". */
+/** The identity of a cluster server. It signs its entries in the shared log as "name host:port". */
 
 export type Node = {
   readonly name: string;
-  /** Address at which the other servers reach it. */
+  /** The address at which the other servers reach this server. */
   readonly host: string;
   readonly port: number;
 };
 
-/** Why requests for the leader stay here. */
+/** Returns the message that explains why requests cannot be forwarded to the leader. */
 export function outOfReach({ name, host, port }: Node): string {
   return `the leading server ${name} cannot be reached from here at ${host}:${port}`;
 }

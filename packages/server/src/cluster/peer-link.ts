@@ -1,6 +1,7 @@
 /**
- * Connections between the servers of a cluster. Both sides prove that they know a secret that is kept with the shared log (TLS with a
- * pre-shared key), so nobody else can send or read anything, and there are no certificates to care for.
+ * Connections between the servers of a cluster. They use TLS with a pre-shared key, which is stored with the shared log.
+ * Both sides prove that they know the key, so no third party can send or read anything, and there are no certificates to
+ * manage.
  */
 
 import { once } from "node:events";
@@ -11,19 +12,22 @@ import type { AddressInfo, Socket } from "node:net";
 import type { Node } from "./node.ts";
 
 const IDENTITY = "holdfast";
-/** With a key exchange, so that who learns the secret later cannot read what was recorded before. */
+/** The key exchange provides forward secrecy: a leaked secret cannot decrypt previously recorded traffic. */
 const CIPHERS = "ECDHE-PSK-CHACHA20-POLY1305";
 const TLS = { ciphers: CIPHERS, minVersion: "TLSv1.2", maxVersion: "TLSv1.2" } as const;
-/** Idle connections are closed by the client before the server does it. */
+/** The client closes idle connections before the server does. */
 const CLIENT_IDLE_MS = 20_000;
 const SERVER_IDLE_MS = 60_000;
-/** More than any server accepts from its clients. */
+/** Larger than the headers that any server accepts from its clients. */
 const HEADER_BYTES_MAX = 1024 * 1024;
 
 export type PeerHandler = (req: IncomingMessage, res: ServerResponse) => void;
 export type UpgradeHandler = (req: IncomingMessage, socket: Socket, begun: Buffer) => void;
 
-/** Sockets that end with their owner. Node's server and agent forget those that were upgraded, and know none in its handshake. */
+/**
+ * Tracks sockets so that their owner can close them. Node's server and agent do not track upgraded sockets or sockets that
+ * are still in their handshake.
+ */
 class OpenSockets {
   readonly #sockets = new Set<Socket>();
 
@@ -57,7 +61,7 @@ export class PeerServer {
         ...TLS,
         pskCallback: (_socket, identity) => (identity === IDENTITY ? secret : null),
         keepAliveTimeout: SERVER_IDLE_MS,
-        // Calls may take as long as they need, and clients of the other server may send slowly.
+        // Calls have no time limit, and the other server's clients may send slowly.
         requestTimeout: 0,
         requireHostHeader: false,
         maxHeaderSize: HEADER_BYTES_MAX,
@@ -102,7 +106,7 @@ export class PeerClient {
       keepAlive: true,
       timeout: CLIENT_IDLE_MS,
       pskCallback: () => ({ identity: IDENTITY, psk: secret }),
-      // The key identifies the server.
+      // The pre-shared key authenticates the server.
       checkServerIdentity: () => undefined,
     });
   }
@@ -111,7 +115,7 @@ export class PeerClient {
     return request({ ...options, host, port, agent: this.#agent, maxHeaderSize: HEADER_BYTES_MAX });
   }
 
-  /** `close` also ends this connection, which was upgraded. */
+  /** Tracks an upgraded connection, so that `close` also closes it. */
   keep(socket: Socket): void {
     this.#upgraded.add(socket);
   }

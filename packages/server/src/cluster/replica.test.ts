@@ -6,7 +6,7 @@ import { EntryMemory, MemoryEntries, SharedLog } from "@holdfast/storage/shared"
 
 import { openReplica } from "./replica.ts";
 
-test("a checkpoint that cannot be read at the moment is no reason to give up", async () => {
+test("a temporarily unreadable checkpoint is not a permanent error", async () => {
   const memory = new EntryMemory(10);
   const store = new MemoryEntries(memory);
   const log = await SharedLog.open({ store, writer: "one", edition: 1 });

@@ -1,6 +1,6 @@
 /**
- * The state that a server of a cluster keeps on its own disk. It is a copy: everything in it is in the shared log, or in one of the
- * checkpoints that all servers can read. If it is too old, damaged or missing, it is replaced.
+ * The state that a cluster server keeps on its own disk. It is only a copy: all of it is also in the shared log or in a
+ * shared checkpoint. If it is outdated, damaged or missing, it is replaced.
  */
 
 import { existsSync } from "node:fs";
@@ -15,12 +15,12 @@ import type { SharedFiles, SharedLog } from "@holdfast/storage/shared";
 import { LOG_MARK_KEY } from "../partition/checkpointer.ts";
 import { checkpointNames } from "./shared-checkpoints.ts";
 
-/** Where a server keeps it. This process has locked it. */
+/** The location of a server's replica. This process holds its lock. */
 export type ReplicaPlace<Store extends CheckpointStore> = {
-  /** For messages. */
+  /** The name to use in messages. */
   readonly name: string;
   open(): Promise<Store>;
-  /** Puts a shared checkpoint in the place of what is there. */
+  /** Replaces the replica with a shared checkpoint. */
   replace(checkpoint: AsyncIterable<Uint8Array>): Promise<void>;
   remove(): void;
 };
@@ -32,7 +32,7 @@ export type ReplicaOptions<Store extends CheckpointStore> = {
   readonly onNotice: (message: string) => void;
 };
 
-/** Fails if the directory belongs to a server that shares nothing. */
+/** Returns the replica location in `directory`. Throws if the directory belongs to a standalone server. */
 export function replicaDirectory(
   directory: string,
   onNotice: (message: string) => void,
@@ -40,14 +40,15 @@ export function replicaDirectory(
   if (existsSync(join(directory, "log"))) throw hasOwnLog(directory);
   return {
     name: directory,
-    // Every row is checked when it is read. What is damaged here is intact elsewhere, and the others wait for this server.
+    // Skip the integrity check, because the other servers are waiting. Every row is verified when it is read, and damaged
+    // data is intact elsewhere.
     open: () => SqliteStore.open({ dir: directory, checkedBytesMax: 0, onNotice }),
     replace: (checkpoint) => replaceStore(checkpoint, directory),
     remove: () => removeStore(directory),
   };
 }
 
-/** Opens the store, from which the shared log goes on. Fails if there is no such store anywhere. */
+/** Opens a store from which the shared log continues. Throws if neither the local copy nor a shared checkpoint provides one. */
 export async function openReplica<Store extends CheckpointStore>(
   options: ReplicaOptions<Store>,
 ): Promise<Store> {
@@ -64,7 +65,7 @@ export async function openReplica<Store extends CheckpointStore>(
     try {
       await place.replace(files.read(name));
     } catch (error) {
-      // There is an older one, which the log still reaches.
+      // Fall back to the older checkpoint, which the log still covers.
       onNotice(`The shared checkpoint ${name} cannot be used: ${String(error)}`);
       if (error instanceof Error && !(error instanceof BackupDamagedError)) unread = error;
       continue;
@@ -72,7 +73,7 @@ export async function openReplica<Store extends CheckpointStore>(
     const store = await openIfUsable(options);
     if (store !== undefined) return store;
   }
-  // It may be there in a moment.
+  // The read error may be transient, so let the caller retry.
   if (unread !== undefined) throw unread;
   const message = `The shared log begins at ${log.head()}, and there is no checkpoint from which it goes on`;
   throw new HoldfastError("config-invalid", {}, { message, hint: HINT_LOST });

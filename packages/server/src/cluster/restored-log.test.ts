@@ -12,7 +12,7 @@ import { LocalClient } from "../embedded/local-client.ts";
 import { Engine } from "../engine/engine.ts";
 import { registration } from "../partition/testing/partition-harness.ts";
 
-it("handlers that have served a later leader than that of a restored log are named in health, with the way out", async (t) => {
+it("health reports handlers that served a later epoch than the restored log's, and suggests a fix", async (t) => {
   const greeter = service("greeter", { greet: async () => "hello" });
   const served = await serve({ services: [greeter], port: 0 });
   t.after(() => served.close());

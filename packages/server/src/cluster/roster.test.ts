@@ -18,7 +18,7 @@ const hurried: Clock = {
 };
 const follower = { name: "two", host: "127.0.0.1", port: 2 };
 
-test("a server that cannot reach the leader says so once, and when it can", async () => {
+test("a server reports once that the leader is unreachable, and again when it is reachable", async () => {
   const roster = new Roster(systemClock, () => 9);
   const listen = (port: number): Promise<PeerServer> =>
     PeerServer.listen(
@@ -50,7 +50,7 @@ test("a server that cannot reach the leader says so once, and when it can", asyn
   await second.close();
 });
 
-test("clocks that differ by more than a report can take are a problem", () => {
+test("clock skew that exceeds a report's transit time is reported as a problem", () => {
   const now = 1_000_000_000_000;
   const roster = new Roster({ ...systemClock, now: () => now }, () => 0);
   for (const [name, aheadMs] of [
@@ -73,7 +73,7 @@ test("clocks that differ by more than a report can take are a problem", () => {
   );
 });
 
-test("a follower that could not lead well is a problem, and no successor", () => {
+test("an unfit follower is reported as a problem, and does not count as a successor", () => {
   const roster = new Roster(systemClock, () => 50_000);
   const report = (name, more) => {
     const said = { name, address: "one:1", version: "1.0.0", since: 0, position: 50_000, ...more };

@@ -1,4 +1,4 @@
-/** The servers that follow, as the leader knows them: each one tells it every second how far it has read. */
+/** The leader's view of its followers. Every second, each follower reports how far it has read the log. */
 
 import { formatDuration, shownBytes } from "@holdfast/protocol";
 
@@ -9,16 +9,22 @@ import { writerOf, type Node } from "./node.ts";
 import type { PeerClient, PeerHandler } from "./peer-link.ts";
 
 const INTERVAL_MS = 1_000;
-/** A server that has not reported for so long is gone, or cut off, ms. */
+/** A server that has not reported for this long is considered down or partitioned, in ms. */
 const SILENT_MS = 5_000;
 const REPORT_MS = 2_000;
-/** Lost reports in a row after which the connection to the leader counts as broken. */
+/** The number of consecutive lost reports after which the connection to the leader counts as broken. */
 const LOST_MAX = 3;
-/** Lost reports in a row after which operators hear of it. Until then, another server may be about to lead. */
+/**
+ * The number of consecutive lost reports after which operators are notified. Until then, another server may be about to take
+ * over.
+ */
 const SILENT_COUNT = 5;
-/** More than a report takes on its way, ms. */
+/** The clock skew above which a problem is reported, in ms. It exceeds a report's transit time. */
 const CLOCKS_DIFFER_MS = 5_000;
-/** Entries that a server reads in about a second. With more, callers would wait for it after a hand-over. */
+/**
+ * The number of entries that a server reads in about a second. With a larger lag, callers would have to wait after a
+ * handover.
+ */
 const BEHIND_MAX = 10_000;
 const REPORT_HEADER = "x-holdfast-report";
 
@@ -27,21 +33,21 @@ export type Report = {
   /** "host:port" */
   readonly address: string;
   readonly version: string;
-  /** From when it follows, milliseconds since the Unix epoch. */
+  /** The time at which the server became a follower, in epoch milliseconds. */
   readonly since: number;
-  /** Up to where it has read the log. */
+  /** The position up to which the server has read the log. */
   readonly position: number;
-  /** Its wall clock. Older versions do not tell. */
+  /** The server's wall clock. Older versions omit it. */
   readonly now?: number;
-  /** Why it should not lead, as part of a sentence. */
+  /** The reason why the server should not lead, as a sentence fragment. */
   readonly unfit?: string;
-  /** What is left on its disk, if that is nearly full. */
+  /** The free space on the server's disk. Present only if the disk is nearly full. */
   readonly lastFreeBytes?: number;
 };
 
-/** `behind`: entries that it had not read when it reported. */
+/** `behind` is the number of entries that the follower had not read when it reported. */
 type Follower = Omit<Report, "now" | "lastFreeBytes"> & { readonly behind: number };
-/** `at`: when it came. `clockAheadMs`: its clock, compared with this server's. */
+/** `at` is the time at which the report arrived. `clockAheadMs` is how far the follower's clock is ahead of this server's. */
 type Received = {
   readonly follower: Follower;
   readonly at: number;
@@ -54,13 +60,13 @@ export class Roster {
   readonly #end: () => number;
   readonly #reports = new Map<string, Received>();
 
-  /** `end`: position of the newest entry. */
+  /** `end` returns the position of the newest entry. */
   constructor(clock: Clock, end: () => number) {
     this.#clock = clock;
     this.#end = end;
   }
 
-  /** False if the request is no report. */
+  /** Records a follower's report. Returns false if the request is not a report. */
   take(headers: Readonly<Record<string, unknown>>): boolean {
     const text = headers[REPORT_HEADER];
     if (typeof text !== "string") return false;
@@ -71,17 +77,17 @@ export class Roster {
     return true;
   }
 
-  /** Those that have reported lately, by name. */
+  /** The followers that have reported recently, sorted by name. */
   get present(): readonly Follower[] {
     return this.#fresh().map(({ follower }) => follower);
   }
 
-  /** One of them could lead well, and at once. */
+  /** True if some follower is fit to lead and has caught up. */
   get hasSuccessor(): boolean {
     return this.present.some(({ unfit, behind }) => unfit === undefined && behind <= BEHIND_MAX);
   }
 
-  /** `own`: name of this server. */
+  /** Returns the followers' clock and fitness problems. `own` is the name of this server. */
   problems(own: string): readonly Problem[] {
     return [...this.#clockProblems(own), ...this.#fresh().flatMap(fitnessProblems)];
   }
@@ -120,7 +126,7 @@ export function unfitProblem(name: string, reason: string): Problem {
   return { code: "server-unfit", message };
 }
 
-/** Requests between servers that are reports. */
+/** Returns a handler that records reports, and passes all other peer requests to `others`. */
 export function receiveReports(roster: Roster, others: PeerHandler): PeerHandler {
   return (req, res) => {
     if (roster.take(req.headers)) res.end();
@@ -128,14 +134,17 @@ export function receiveReports(roster: Roster, others: PeerHandler): PeerHandler
   };
 }
 
-/** Reports to whoever leads, until the returned function is called. `own`: undefined while this server leads itself. */
+/**
+ * Sends reports to the current leader until the returned function is called. `own` returns undefined while this server is
+ * the leader.
+ */
 export function keepReporting(options: {
   readonly node: Node;
   readonly version: string;
   readonly watch: LeaderWatch;
   readonly client: PeerClient;
   readonly own: () => Omit<Report, "name" | "address" | "version"> | undefined;
-  /** Called with the leader when it has not answered for seconds, and with undefined when it does again. */
+  /** Called with the leader when it has not responded for several seconds, and with undefined when it responds again. */
   readonly onSilent: (leader: Node | undefined) => void;
 }): () => void {
   const { node, version, watch, client, onSilent } = options;
@@ -147,7 +156,7 @@ export function keepReporting(options: {
     const { lead } = watch;
     if (lead !== undefined && own !== undefined) {
       const value = JSON.stringify({ name: node.name, address, version, ...own } satisfies Report);
-      // A reason may have any character, and a header may not.
+      // A reason can contain characters that are not allowed in a header.
       const headers = { [REPORT_HEADER]: value.replaceAll(/[^ -~]/g, "?") };
       const sent = client.request(lead.node, { headers, signal: AbortSignal.timeout(REPORT_MS) });
       sent.on("error", () => {
@@ -162,7 +171,7 @@ export function keepReporting(options: {
       });
       sent.end();
     }
-    // At once to one that has begun to lead.
+    // Report immediately when there is a new leader.
     void watch.next(INTERVAL_MS, watch.lead?.epoch).then(() => {
       if (!isOver) report();
     });

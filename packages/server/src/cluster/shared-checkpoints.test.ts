@@ -9,7 +9,7 @@ import { SharedCheckpoints } from "./shared-checkpoints.ts";
 
 const SPEED = 100;
 
-test("a log with little space gets its checkpoints before it is full", async () => {
+test("a small log is checkpointed before it fills up", async () => {
   const { files } = new MemoryEntries(new EntryMemory());
   const checkpoints = new SharedCheckpoints({
     clock: { ...systemClock, after: (ms, wake) => systemClock.after(ms / SPEED, wake) },

@@ -1,6 +1,6 @@
 /**
- * Checkpoints that outlive every server. The leader writes them, and the log is trimmed only behind the older of the two newest, so that a
- * damaged one does no harm.
+ * Checkpoints in shared storage, which outlive any server. The leader writes them. The log is trimmed only up to the older
+ * of the two newest checkpoints, so one damaged checkpoint is harmless.
  */
 
 import type { PackedBackup } from "@holdfast/storage/backup";
@@ -10,19 +10,22 @@ import type { Clock } from "../base/clock.ts";
 
 const KEPT = 2;
 /**
- * Of the log's space, what is logged before the next checkpoint. The log goes back behind two of them, is trimmed when the third begins, and
- * grows while that is written.
+ * The fraction of the log's capacity that is written between checkpoints. The log must cover two checkpoints, is trimmed
+ * when the third starts, and keeps growing while the third is written.
  */
 const SPACE_SHARE = 1 / 8;
 const NAME = /^checkpoint-(\d{16})\.tar$/;
-/** How often the leader looks whether one is due, and how long it waits after a failure, ms. */
+/** How often the leader checks whether a checkpoint is due, and how long it waits after a failure, in ms. */
 const LOOK_MS = 1_000;
 const RETRY_MS = 30_000;
 
 export type DueLimits = {
-  /** A checkpoint is due when this many bytes were logged since the last one, and at least half of its size, */
+  /**
+   * A checkpoint is due once this many bytes, and at least half the size of the last checkpoint, have been logged since the
+   * last one.
+   */
   readonly logBytes: number;
-  /** or this many entries. A new server reads some ten thousand in a second. */
+  /** A checkpoint is also due after this many entries. A new server reads on the order of ten thousand entries per second. */
   readonly entries: number;
 };
 
@@ -32,22 +35,22 @@ export type SharedCheckpointsOptions = {
   readonly clock: Clock;
   readonly files: SharedFiles;
   readonly limits?: DueLimits;
-  /** Space of the log. Once it is full, no checkpoint can be written that would make room. */
+  /** The capacity of the log. Once the log is full, the checkpoint that would free space can no longer be written. */
   readonly logBytesMax?: number | undefined;
   readonly onWarning: (message: string) => void;
 };
 
-/** What the leader writes checkpoints of. */
+/** The source from which the leader writes checkpoints. */
 export type Checkpointed = {
-  /** Position up to which the log is durable. */
+  /** The position up to which the log is durable. */
   readonly progress: number;
-  /** Bytes that this process has logged. */
+  /** The number of bytes that this process has logged. */
   readonly loggedBytes: number;
-  /** `position`: what the checkpoint reflects. */
+  /** `position` is the log position that the checkpoint reflects. */
   readonly backUp: () => Promise<PackedBackup & { readonly position: number }>;
 };
 
-/** Names of the checkpoints, the oldest first. */
+/** Returns the names of the checkpoints, oldest first. */
 export async function checkpointNames(files: SharedFiles): Promise<readonly string[]> {
   return (await files.list()).filter((name) => NAME.test(name)).toSorted();
 }
@@ -72,12 +75,12 @@ export class SharedCheckpoints {
     this.#limits = options.limits ?? defaultDueLimits;
   }
 
-  /** The log may be trimmed up to here. */
+  /** The position up to which the log may be trimmed. */
   get trimMax(): number {
     return this.#positions.length < KEPT ? 0 : (this.#positions[0] ?? 0);
   }
 
-  /** Position of the newest one; 0 if there is none. */
+  /** The position of the newest checkpoint, or 0 if there is none. */
   get newest(): number {
     return this.#positions.at(-1) ?? 0;
   }
@@ -86,7 +89,7 @@ export class SharedCheckpoints {
     this.#positions = (await checkpointNames(this.#options.files)).map(positionOf).slice(-KEPT);
   }
 
-  /** Writes checkpoints while this server leads. The returned function ends that, and gives up one that is being written. */
+  /** Writes checkpoints while this server leads. The returned function stops this, and aborts any checkpoint in progress. */
   keep(subject: Checkpointed): () => void {
     let isOver = false;
     let stop = (): void => {};
@@ -122,7 +125,7 @@ export class SharedCheckpoints {
     );
   }
 
-  /** Writes one now. */
+  /** Writes a checkpoint, and removes the old ones. */
   async #make(subject: Checkpointed): Promise<void> {
     const { files } = this.#options;
     await using backup = await subject.backUp();

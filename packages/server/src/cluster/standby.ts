@@ -1,15 +1,15 @@
-/** What a member of a cluster does with its engine. */
+/** Adapts an engine to the `Standby` interface that a cluster member controls. */
 
 import type { Engine } from "../engine/engine.ts";
 import type { Standby } from "./member.ts";
 
 export type StandbyOptions = {
   readonly engine: Engine;
-  /** Resolves when the engine can go on no more. */
+  /** Resolves when the engine has failed and cannot continue. */
   readonly failed: Promise<Error>;
-  /** Everything that has to be closed after the engine. */
+  /** The resources to close after the engine. */
   readonly opened: AsyncDisposableStack;
-  /** The engine leads, and callers may reach it from here on. */
+  /** Called once the engine leads and may accept callers. */
   readonly serve: () => Promise<void> | void;
   readonly stopServing: () => void;
 };

@@ -1,4 +1,7 @@
-/** Values that earlier versions accepted and this one rejects: whatever already has them keeps running, with a warning. */
+/**
+ * Tests values that earlier versions accepted and this version rejects. Anything that already uses them keeps running, with
+ * a warning.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -14,7 +17,7 @@ function jobs(schedule?) {
   return service("jobs", { work: handler(schedule === undefined ? {} : { schedule }, async () => {}) });
 }
 
-/** Writes the record of a version that did not check the value. */
+/** Writes the record that a version without this validation would have written. */
 async function storeUnchecked({ engine }, name: string, fields): Promise<void> {
   const settings = { ...fields, service: "jobs", handler: "work" };
   const change = { op: "create", settings, replace: false, paused: false };
@@ -63,7 +66,7 @@ for (const [fields, span, runs] of [
     await assert.rejects(createTestEngine({ services: [jobs(fields)] }), /"jobs\/work" is invalid/);
   });
 
-test("an engine reopens with the code that declared a rejected expression, and warns of all such schedules", async (context) => {
+test("an engine reopens with the code that declared a rejected expression, and warns about all such schedules", async (context) => {
   const dir = temporaryDirectory(context);
   const warnings: string[] = [];
   const open = (code) => Holdfast.open({ dir, services: [code], onWarning: (text) => warnings.push(text) });

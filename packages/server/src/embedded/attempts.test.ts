@@ -1,4 +1,4 @@
-/** Attempts: what becomes of one that fails, hangs, or finds another journal than its code would write. */
+/** Tests attempts that fail, hang, or replay a journal that does not match their code. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -10,7 +10,7 @@ import { createTestEngine } from "./test-engine.ts";
 import { eventsOf, Gate, journalOf, request, rowOf, start, statusOf } from "./testing/semantics-harness.ts";
 
 describe("an attempt that fails", () => {
-  it("is tried again after growing intervals with a cap", async () => {
+  it("is retried with capped exponential backoff", async () => {
     const times: number[] = [];
     await using started = await start(
       (_ctx, clock) => {
@@ -22,14 +22,14 @@ describe("an attempt that fails", () => {
     await started.engine.advance("1h");
     const waits = times.slice(1).map((time, i) => time - (times[i] ?? 0));
     assert.equal(times.length, 7);
-    // Up to a third is added so that what failed together does not come back together.
+    // Up to a third is added as jitter, so that invocations that failed together do not retry together.
     for (const [i, least] of [10_000, 20_000, 40_000, 60_000, 60_000, 60_000].entries()) {
       const wait = waits[i] ?? Number.NaN;
       assert.ok(wait >= least && wait <= (least * 4) / 3 + 1, `wait ${i} was ${wait}`);
     }
   });
 
-  it("is seen while it backs off: the error and its step, when it is tried next, how often it failed", async () => {
+  it("shows its error, its step, the next retry time and the failure count during backoff", async () => {
     await using started = await start((ctx) =>
       ctx.run("resize", () => Promise.reject(new TypeError("no memory"))),
     );
@@ -42,7 +42,7 @@ describe("an attempt that fails", () => {
     assert.deepEqual([lastFailure.relatedCommandName, lastFailure.relatedCommandIndex], ["resize", 1]);
   });
 
-  it("too often pauses the invocation with the reason; a resume goes on where it stopped", async () => {
+  it("too often pauses the invocation with the reason, and a resume continues where it stopped", async () => {
     let isFixed = false;
     let steps = 0;
     await using started = await start(
@@ -68,7 +68,7 @@ describe("an attempt that fails", () => {
     assert.equal(steps, 1);
   });
 
-  it("too often ends the invocation where its policy says so", async () => {
+  it("too often fails the invocation if the retry policy specifies that", async () => {
     await using started = await start(
       () => {
         throw new Error("down");
@@ -80,8 +80,8 @@ describe("an attempt that fails", () => {
   });
 });
 
-describe("code that changed under a journal", () => {
-  it("is noticed, named with both sides, and no new side effect is recorded", async () => {
+describe("code that no longer matches its journal", () => {
+  it("is detected and reported with both commands, and no new side effect is recorded", async () => {
     let effects = 0;
     const before = service("flow", {
       go: async (ctx) => {
@@ -119,7 +119,7 @@ describe("code that changed under a journal", () => {
 });
 
 describe("an attempt that hangs", () => {
-  it("is cut off after the abort timeout, and tried again", async () => {
+  it("is aborted after the abort timeout, and retried", async () => {
     const gate = new Gate();
     const reasons: unknown[] = [];
     await using started = await start(
@@ -139,7 +139,7 @@ describe("an attempt that hangs", () => {
     assert.equal(await started.outcome(), "second try");
   });
 
-  it("is not cut off while it executes a step, unless an abort timeout is set", async () => {
+  it("is not aborted while it executes a step, unless an abort timeout is set", async () => {
     const gate = new Gate();
     await using started = await start((ctx) =>
       ctx.run("build", async () => {
@@ -153,7 +153,7 @@ describe("an attempt that hangs", () => {
     assert.deepEqual([gate.arrivals, rowOf(started.engine, started.id).attempt], [1, 1]);
   });
 
-  it("outside of a step is cut off by default", async () => {
+  it("outside of a step is aborted by default", async () => {
     const gate = new Gate();
     await using started = await start(async () => {
       if (gate.arrivals === 0) await gate.pass();
@@ -164,7 +164,7 @@ describe("an attempt that hangs", () => {
     assert.equal(await started.outcome(), "second try");
   });
 
-  it("that makes progress is not cut off, however long it takes in all", async () => {
+  it("but keeps making progress is not aborted, however long it takes in total", async () => {
     await using started = await start(
       async (ctx, clock) => {
         for (let i = 0; i < 20; i++) {

@@ -28,7 +28,7 @@ async function addIn(dir: string): Promise<number> {
   return await engine.call(counter.add, "a");
 }
 
-test("a backup of a running engine has the calls before it, and none after it", async (t) => {
+test("a backup of a running engine contains the calls made before it, and none made after it", async (t) => {
   const folder = temporaryDirectory(t);
   const [file, restored] = [join(folder, "backup.tar"), join(folder, "restored")];
   await using engine = await Holdfast.open({ dir: join(folder, "data"), services: [counter] });
@@ -49,7 +49,7 @@ test("a backup of a running engine has the calls before it, and none after it", 
   await assert.rejects(backUpDirectory(join(folder, "data")), DirectoryLockedError);
 });
 
-test("a backup of a closed directory restores into an empty directory only", async (t) => {
+test("a backup of a closed directory can only be restored into an empty directory", async (t) => {
   const folder = temporaryDirectory(t);
   const [data, restored] = [join(folder, "data"), join(folder, "restored")];
   await addIn(data);

@@ -1,4 +1,4 @@
-/** Services, objects and workflows: what may run at the same time as what, and what runs once for a key. */
+/** Tests services, objects and workflows: which handlers may run concurrently, and which run once per key. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -10,7 +10,7 @@ import { z } from "zod";
 import { createTestEngine } from "./test-engine.ts";
 import { Gate, rowOf, statusOf } from "./testing/semantics-harness.ts";
 
-describe("a caller without types", () => {
+describe("an untyped caller", () => {
   const greeter = service("greeter", { greet: async () => "hello" });
   const counter = object("counter", { add: async () => 1 });
 
@@ -23,7 +23,7 @@ describe("a caller without types", () => {
     ["a reference of an unknown kind", { service: "greeter", handler: "greet", kind: "virtual" }],
     ["a reference whose names are no texts", { service: 1, handler: 2, kind: "plain" }],
   ] as const) {
-    it(`that passes ${what} as the handler is told so, and the engine goes on`, async () => {
+    it(`that passes ${what} as the handler gets an error, and the engine keeps running`, async () => {
       await using engine = await createTestEngine({ services: [greeter, counter] });
       const handler = passed as unknown as typeof greeter.greet;
       const refused = { code: "request-invalid", message: /is not a handler.* for example greeter\.greet/ };
@@ -34,7 +34,7 @@ describe("a caller without types", () => {
     });
   }
 
-  it("that passes no key where there must be one is told so", async () => {
+  it("that omits a required key gets an error", async () => {
     await using engine = await createTestEngine({ services: [greeter, counter] });
     for (const key of [undefined, "", 5, {}]) {
       await assert.rejects(engine.send(counter.add, key as string), { code: "key-missing" });
@@ -42,7 +42,7 @@ describe("a caller without types", () => {
     assert.equal(await engine.call(counter.add, "k"), 1);
   });
 
-  it("that passes options of other types is refused, and the engine goes on", async () => {
+  it("that passes options of the wrong type is rejected, and the engine keeps running", async () => {
     await using engine = await createTestEngine({ services: [greeter, counter] });
     const options = { idempotencyKey: {} as string };
     await assert.rejects(engine.send(greeter.greet, undefined, options), { code: "request-invalid" });
@@ -50,8 +50,8 @@ describe("a caller without types", () => {
   });
 });
 
-describe("a call of a handler with a key of megabytes", () => {
-  it("fails, and says why", async () => {
+describe("a call from a handler with a multi-megabyte key", () => {
+  it("fails with a descriptive error", async () => {
     const shelf = object("shelf", { look: async () => 1 });
     const reader = service("reader", { read: (ctx) => ctx.call(shelf.look, "x".repeat(2_000_000)) });
     await using engine = await createTestEngine({ services: [shelf, reader] });
@@ -63,7 +63,7 @@ describe("a call of a handler with a key of megabytes", () => {
 });
 
 describe("a service", () => {
-  it("passes on a failure with message, code and data", async () => {
+  it("propagates a failure with its message, code and data", async () => {
     const shop = service("shop", {
       buy: async () => {
         throw new TerminalError("sold out", { code: "sold-out", status: 410, data: { left: 0 } });
@@ -95,7 +95,7 @@ describe("a service", () => {
     assert.deepEqual(shown, { trace: "t", key: "k1", attempt: 1 });
   });
 
-  it("that is not registered is refused by name", async () => {
+  it("that is not registered is rejected with an error that names it", async () => {
     await using engine = await createTestEngine({ services: [] });
     const greeter = service("greeter", { greet: async () => "hello" });
     await assert.rejects(engine.call(greeter.greet), { code: "service-not-found", message: /"greeter"/ });
@@ -103,7 +103,7 @@ describe("a service", () => {
 });
 
 describe("an object", () => {
-  it("runs its exclusive handlers one at a time for each key, in the order of the calls", async () => {
+  it("runs its exclusive handlers one at a time for each key, in call order", async () => {
     const order: string[] = [];
     let running = 0;
     const account = object("account", {
@@ -128,7 +128,7 @@ describe("an object", () => {
     );
   });
 
-  it("runs shared handlers beside an exclusive one; they read its state and cannot write it", async () => {
+  it("runs shared handlers concurrently with an exclusive one, with read-only access to its state", async () => {
     const gate = new Gate();
     const account = object("account", {
       fill: async (ctx) => {
@@ -168,7 +168,7 @@ describe("a workflow", () => {
     },
   );
 
-  it("runs once per key, and a second start is told so", async () => {
+  it("runs once per key, and rejects a second start", async () => {
     await using engine = await createTestEngine({ services: [order] });
     const handle = await engine.send(order, "o1", "book");
     await assert.rejects(engine.send(order, "o1", "pen"), { code: "workflow-already-started" });
@@ -181,7 +181,7 @@ describe("a workflow", () => {
     assert.equal(await other.attach(), "shipped pen");
   });
 
-  it("is found by its key, whether it has begun or not", async () => {
+  it("can be addressed by its key, whether or not it has started", async () => {
     await using engine = await createTestEngine({ services: [order] });
     const run = engine.workflow(order, "o1", { scope: "acme" });
     const missing = { code: "invocation-not-found", message: /"order" has not been started for key "o1"/ };
@@ -203,7 +203,7 @@ describe("a workflow", () => {
     assert.throws(() => engine.workflow(order.handlers.item, "o1"), /is not a workflow/);
   });
 
-  it("keeps outcome and state for attach and output until its retention ends, and may then start again", async () => {
+  it("keeps its outcome and state for attach and output until retention expires, and can then start again", async () => {
     const looker = service("looker", {
       output: async (ctx, key: string) => (await ctx.output({ workflow: order, key }))?.value,
       attach: async (ctx, key: string) => ctx.attach({ workflow: order, key }),
@@ -226,14 +226,14 @@ describe("a workflow", () => {
     assert.equal(await engine.call(order.handlers.item, "o1"), "pen");
   });
 
-  it("called by a handler a second time, tells the caller that it was started", async () => {
+  it("that a handler calls a second time fails that call as already started", async () => {
     const caller = service("caller", { start: async (ctx) => ctx.call(order, "o1", "pen") });
     await using engine = await createTestEngine({ services: [order, caller] });
     await engine.send(order, "o1", "book");
     await assert.rejects(engine.call(caller.start), { status: 409, message: /already started/ });
   });
 
-  it("takes its key from its input where the definition says so", async () => {
+  it("derives its key from its input if the definition specifies that", async () => {
     const deploy = workflow(
       "deploy",
       { input: z.object({ app: z.string() }), key: ({ app }) => `app:${app}` },
@@ -261,7 +261,7 @@ describe("an idempotency key", () => {
     charge: async (ctx, cents: number) => `${ctx.key} charged ${cents}`,
   });
 
-  it("makes calls of the same handler one call, at the same time and later", async () => {
+  it("deduplicates both concurrent and later calls to the same handler", async () => {
     runs = 0;
     await using engine = await createTestEngine({ services: [pay] });
     const options = { idempotencyKey: "order 1" };
@@ -273,7 +273,7 @@ describe("an idempotency key", () => {
     assert.equal((await engine.send(pay.charge, 5, options)).invocationId, first.invocationId);
   });
 
-  it("with another input is a conflict, not the old answer", async () => {
+  it("with a different input causes a conflict instead of returning the old response", async () => {
     await using engine = await createTestEngine({ services: [pay] });
     await engine.call(pay.charge, 5, { idempotencyKey: "order 1" });
     await assert.rejects(engine.call(pay.charge, 6, { idempotencyKey: "order 1" }), {
@@ -283,7 +283,7 @@ describe("an idempotency key", () => {
     });
   });
 
-  it("belongs to one handler and one key", async () => {
+  it("is scoped to one handler and one key", async () => {
     await using engine = await createTestEngine({ services: [pay, account] });
     const options = { idempotencyKey: "order 1" };
     assert.equal(await engine.call(pay.charge, 5, options), "charged 5");
@@ -293,7 +293,7 @@ describe("an idempotency key", () => {
   });
 });
 
-it("a call that waits for its caller's lock fails at once, names the holder, and frees the lock", async () => {
+it("a call that would wait for its caller's lock fails immediately, names the holder, and frees the lock", async () => {
   const box = object("box", { callSelf: (ctx) => ctx.call(box.pass, ctx.key), pass: async () => "passed" });
   await using engine = await createTestEngine({ services: [box] });
   const { invocationId, attach } = await engine.send(box.callSelf, "k");

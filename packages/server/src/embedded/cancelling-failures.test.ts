@@ -1,4 +1,4 @@
-/** Cancellations of handlers that fail, from each source of a cancellation. */
+/** Tests the cancellation of failing handlers, from every source of cancellation. */
 
 import assert from "node:assert/strict";
 import { it } from "node:test";
@@ -12,7 +12,7 @@ import { CANCELLED, statusOf } from "./testing/semantics-harness.ts";
 const SLOW_RETRY = { retry: { initial: "10d", max: "10d" } } as const;
 const log = (): void => {};
 
-/** Reserves something, and then throws in every attempt. */
+/** Returns a handler that makes a reservation, and then throws in every attempt. */
 function failing(undone: string[], error = new Error("bug")): (ctx: Context) => Promise<void> {
   return async (ctx) => {
     await ctx.run("reserve", () => "seat", { undo: (seat) => void undone.push(String(seat)) });
@@ -65,7 +65,7 @@ it("a schedule with overlap cancel replaces a run that keeps failing", async () 
   assert.ok(undone.length >= 2, String(undone.length));
 });
 
-it("the cancellation of a workflow ends its failing callee, also across a restart of the engine", async () => {
+it("cancelling a workflow cancels its failing callee, even across an engine restart", async () => {
   const undone: string[] = [];
   const seats = service("seats", SLOW_RETRY, { book: failing(undone) });
   const trip = workflow("trip", SLOW_RETRY, async (ctx) => {
@@ -96,7 +96,7 @@ it("a failure that is in flight when the cancellation arrives does not back off"
 });
 
 for (const order of ["before", "after"] as const) {
-  it(`a step that begins just ${order} a pause is undone if it has run`, async () => {
+  it(`a step that starts just ${order} a pause is undone if it has run`, async () => {
     const [waiting, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const effects = { run: 0, undone: 0 };
     let pause: (() => void) | undefined;

@@ -1,4 +1,7 @@
-/** Which version of the code a handler runs on. What may be registered and removed when is tested with the fold's records. */
+/**
+ * Tests which version of the code a handler runs on. The rules for registering and removing deployments are tested with the
+ * state machine's records.
+ */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -9,7 +12,7 @@ import { endpointsOf } from "../invoker/own-endpoints.ts";
 import { TestEngine } from "./test-engine.ts";
 import { request, rowOf, statusOf } from "./testing/semantics-harness.ts";
 
-/** A service whose handler tells which version of it ran, before and after an hour. */
+/** Returns a service whose handler reports which version ran it, before and after a one-hour sleep. */
 function version(name: string) {
   return service("app", {
     go: async (ctx) => {
@@ -22,7 +25,7 @@ function version(name: string) {
 
 const app = version("any");
 
-/** An engine in which an invocation sleeps on "v1", while "v2" has been deployed. */
+/** Opens an engine in which an invocation sleeps on "v1" and "v2" has since been deployed. */
 async function open() {
   const endpoints = new Map();
   const engine = await TestEngine.open({ services: [], log: () => {} }, { endpoints });
@@ -53,7 +56,7 @@ async function open() {
 }
 
 describe("an invocation", () => {
-  it("stays on the deployment that started it; what starts later runs on the newest", async () => {
+  it("stays on the deployment that started it, while later invocations run on the newest", async () => {
     await using world = await open();
     const young = await world.engine.send(app.go);
     await world.engine.advance("2h");
@@ -61,7 +64,7 @@ describe("an invocation", () => {
     for (const handle of [young, world.delayed]) assert.deepEqual(await handle.attach(), ["v2", "v2"]);
   });
 
-  it("pauses when its deployment is removed by force, and is resumed on another with what it has", async () => {
+  it("pauses when its deployment is force-removed, and resumes on another with its journal intact", async () => {
     await using world = await open();
     const { engine, id } = world;
     await request(engine, { kind: "remove-deployment", id: world.v1, force: true });
@@ -72,7 +75,7 @@ describe("an invocation", () => {
     assert.deepEqual(await world.old.attach(), ["v1", "v2"]);
   });
 
-  it("that no deployment serves when it starts waits for one", async () => {
+  it("waits for a deployment if none serves it when it starts", async () => {
     await using world = await open();
     const { engine, delayed } = world;
     for (const id of [world.v1, world.v2])

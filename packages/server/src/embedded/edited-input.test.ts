@@ -1,4 +1,4 @@
-/** A restart with an edited input does what is missing with the new values, and moves no money twice. */
+/** Tests that a restart with an edited input runs the remaining steps with the new values, and never moves money twice. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -13,7 +13,7 @@ import { rowOf, statusOf } from "./testing/semantics-harness.ts";
 const ORDER = { account: "ada", address: { zip: "bad", town: "Ulm" } };
 const MENDED = { ...FROM_FAILED, patch: { address: { zip: "89073" } } };
 
-/** One run of `order`, which has ended. */
+/** Sets up an engine with one completed run of `order`. */
 async function ran(t, order, input = ORDER) {
   const bank = new Bank();
   const shipped = [];
@@ -78,7 +78,7 @@ const WAYS = {
 };
 
 for (const [name, order] of Object.entries(WAYS)) {
-  test(`the mended address is shipped to, and the card is charged once: ${name}`, async (t) => {
+  test(`the order ships to the corrected address, and the card is charged once: ${name}`, async (t) => {
     const { bank, shipped, again, id } = await ran(t, order);
     assert.equal(await again(id, MENDED), "value");
     assert.equal(await again(id, MENDED), "value", "asking twice restarts once");
@@ -87,7 +87,7 @@ for (const [name, order] of Object.entries(WAYS)) {
   });
 }
 
-test("a refused charge gets a new key; one whose outcome is unknown keeps its key, whatever the edit", async (t) => {
+test("a declined charge gets a new key, and one with an unknown outcome keeps its key regardless of the edit", async (t) => {
   const { bank, send, again } = await ran(
     t,
     ({ bank: own }) =>
@@ -103,7 +103,7 @@ test("a refused charge gets a new key; one whose outcome is unknown keeps its ke
   assert.deepEqual(bank.charged, ["bob", "cy", "cy"]);
 });
 
-test("an item of a list may be mended in its place, but not take the place of one that was paid", async (t) => {
+test("a list item can be corrected in place, but cannot take the position of one that was paid", async (t) => {
   const pays =
     ({ bank }) =>
     async (ctx, { to }) => {
@@ -128,7 +128,7 @@ test("an item of a list may be mended in its place, but not take the place of on
   assert.deepEqual(bank.charged, ["ada", "dan", "cy"]);
 });
 
-test("calls that only their inputs tell apart are not given other inputs", async (t) => {
+test("calls that differ only in their inputs are not given different inputs", async (t) => {
   const twice =
     ({ parts }) =>
     (ctx, order) =>
@@ -141,7 +141,7 @@ test("calls that only their inputs tell apart are not given other inputs", async
   await assert.rejects(again(id, { action: "restart", patch: MENDED.patch }), /cannot be told from others/);
 });
 
-test("a kept command with the old value is refused, and one with a computed value pauses before anything runs", async (t) => {
+test("a kept command with the old value is rejected, and one with a computed value pauses before anything runs", async (t) => {
   const plain = await ran(t, WAYS["a call that succeeded with the old input"]);
   await assert.rejects(
     plain.again(plain.id, { ...MENDED, fromCommand: 1 }),
@@ -160,7 +160,7 @@ test("a kept command with the old value is refused, and one with a computed valu
   assert.deepEqual([computed.bank.asked, computed.shipped], [["ada"], []]);
 });
 
-test("one patch mends many, each keeps its own fields, and what the schema refuses is left as it is", async (t) => {
+test("one patch fixes many invocations, each keeps its other fields, and those the schema rejects are left unchanged", async (t) => {
   const input = z.object({ account: z.string(), address: z.object({ zip: z.string(), town: z.string() }) });
   const { engine, bank, shipped, send } = await ran(t, (given) => handler({ input }, WAYS.steps(given)));
   await send({ account: "bob", address: { zip: "bad", town: "Neu-Ulm" } });
@@ -186,7 +186,7 @@ test("one patch mends many, each keeps its own fields, and what the schema refus
 
 const OTHER_ACCOUNT = { ...FROM_FAILED, patch: { account: "bob", ...MENDED.patch } };
 
-/** What the handler does before it fails to ship, the request, and why that is refused. */
+/** Each case lists what the handler does before shipping fails, the restart request, and the expected rejection. */
 const UNSAFE = {
   "a step that has charged would get another name": [
     async (ctx, order, { parts, bank }) => [
@@ -227,19 +227,19 @@ const beforeShipping = (first) => (given) => async (ctx, order) =>
   void [await first(ctx, order, given), await given.ship(ctx, order.address)];
 
 for (const [name, [first, request, message]] of Object.entries(UNSAFE)) {
-  test(`an edit is refused if ${name}`, async (t) => {
+  test(`an edit is rejected if ${name}`, async (t) => {
     const { again, id } = await ran(t, beforeShipping(first));
     await assert.rejects(again(id, request), { code: "restart-unsafe", message });
   });
 }
 
-test("a sender and what it has sent are mended by asking twice, and the refunded charge is made anew, once", async (t) => {
+test("two restart requests fix a sender and the call it sent, and the refunded charge is repeated once", async (t) => {
   const { engine, bank } = await ran(t, beforeShipping(UNSAFE["what was sent has refunded its charge"][0]));
   for (const done of [1, 1, 0]) assert.equal((await restartFailures(engine, { request: MENDED })).done, done);
   assert.deepEqual(bank.charged, ["ada", "ada"]);
 });
 
-test("a send that was cancelled before its time is made with the edited input", async (t) => {
+test("a delayed send that was cancelled before it ran is sent again with the edited input", async (t) => {
   const { engine, bank, again, id } = await ran(
     t,
     beforeShipping(UNSAFE["a send with the old input is still to come"][0]),
@@ -251,7 +251,7 @@ test("a send that was cancelled before its time is made with the edited input", 
   assert.deepEqual(bank.charged, ["bob"]);
 });
 
-test("a callee that takes another way with the edited input knows its steps by their names", async (t) => {
+test("a callee that takes a different path with the edited input matches its steps by name", async (t) => {
   const { bank, again, id } = await ran(
     t,
     beforeShipping((ctx, order, { parts }) => ctx.call(parts.checked, order)),
@@ -264,7 +264,7 @@ for (const [name, charge] of Object.entries({
   step: (ctx, { account }, { bank }) => bank.charge(ctx, account),
   call: (ctx, { account }, { wallet }) => ctx.call(wallet.charge, account),
 })) {
-  test(`a ${name} that is named after the account takes another one after a refusal, but not after silence`, async (t) => {
+  test(`a ${name} named after the account can switch accounts after a decline, but not after an unknown outcome`, async (t) => {
     const first = async (ctx, ...rest) => [await ctx.run("reserve", () => 1), await charge(ctx, ...rest)];
     const { bank, send, again } = await ran(t, beforeShipping(first), null);
     bank.refused.add("ada");
@@ -277,7 +277,7 @@ for (const [name, charge] of Object.entries({
   });
 }
 
-test("an item that is taken out of an object, or switched off, leaves its payment to no other", async (t) => {
+test("an item that is removed from an object or disabled does not pass its payment to another item", async (t) => {
   const pays =
     ({ bank }) =>
     async (ctx, { to }) => {

@@ -9,7 +9,7 @@ import { temporaryDirectory, until } from "@holdfast/testkit";
 
 import { Holdfast } from "./holdfast.ts";
 
-it("a duplicate that waits through a restart and an outage starts nothing after the retention", async (t) => {
+it("a duplicate row delayed by a restart and an outage starts nothing, even after the retention period", async (t) => {
   const folder = temporaryDirectory(t);
   const path = join(folder, "shop.db");
   const calls = [];

@@ -1,4 +1,4 @@
-/** The outbox of an engine inside a program. */
+/** The outbox of an embedded engine. */
 
 import { parseDuration } from "@holdfast/protocol";
 
@@ -8,19 +8,19 @@ import { defaultCallLimits } from "../ingress/ingress-settings.ts";
 import { OUTBOX_DEFAULTS } from "../outbox/outbox-address.ts";
 import { Outbox } from "../outbox/outbox.ts";
 
-/** Like the server's settings `outbox.*`. */
+/** The outbox options. They correspond to the server's `outbox.*` settings. */
 export type OutboxOptions = {
-  /** "postgres://…", "mysql://…" or "sqlite:PATH". */
+  /** The database URL: "postgres://…", "mysql://…" or "sqlite:PATH". */
   readonly url: string;
-  /** Default "holdfast_outbox". */
+  /** The name of the outbox table. Default: "holdfast_outbox". */
   readonly table?: string;
-  /** Time between two looks at an empty table. Default "200ms". */
+  /** The polling interval while the table is empty. Default: "200ms". */
   readonly interval?: string;
-  /** What happens to a row whose input has an integer that JavaScript would round. Default "reject". */
+  /** How to handle a row whose input contains an integer that JavaScript would round. Default: "reject". */
   readonly largeIntegers?: "reject" | "accept";
 };
 
-/** `onWarning` learns once of each problem, and of its end. */
+/** Opens the outbox, if one is configured. `onWarning` is called once when a problem starts, and once when it is resolved. */
 export async function openOutbox(
   engine: Engine,
   options: OutboxOptions | undefined,

@@ -1,4 +1,7 @@
-/** Handlers that encrypt: what lies on the disk, what becomes of moved and unreadable values, and of a change of keys. */
+/**
+ * Tests handlers that encrypt their values: what is stored on disk, how moved and unreadable values are handled, and key
+ * rotation.
+ */
 
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
@@ -103,7 +106,7 @@ class World {
     return world;
   }
 
-  /** The same handlers at the same address, with other keys. */
+  /** Restarts the same handlers at the same address with different keys. */
   async restart(codec: ValueCodec): Promise<void> {
     const { port } = this.endpoint;
     await this.endpoint.close();
@@ -111,7 +114,7 @@ class World {
   }
 
   async start(key: string, card: string): Promise<string> {
-    // What a caller with the key sends: the encrypted value is JSON.
+    // Encrypt the input as a caller that has the key would. The encrypted value is JSON.
     const bytes = before.encode(card, "input", { kind: "input", service: "order", handler: "run", key });
     const { invocationId } = await this.client.send(
       order,
@@ -125,7 +128,7 @@ class World {
     return this.engine.tables.invocations.get(id)?.status ?? "gone";
   }
 
-  /** Whether it has come to where it waits for its approval. */
+  /** Returns true once the invocation is waiting for its approval. */
   waits(id: string): boolean {
     const open = this.engine.tables.invocations.get(id)?.open.values() ?? [];
     return [...open].some(({ kind }) => kind === "promise");
@@ -152,7 +155,7 @@ function filesIn(dir: string): string[] {
     .map((entry) => join(entry.parentPath, entry.name));
 }
 
-test("nothing that was encrypted can be read in any file of the data directory, and nobody else can read the outcome", async (t) => {
+test("no encrypted value is readable in the data directory, and the outcome is unreadable without the key", async (t) => {
   const world = await World.open(t, before);
   const id = await world.start("first", CANARY);
   await until(() => world.waits(id), "the wait for approval");
@@ -169,7 +172,7 @@ test("nothing that was encrypted can be read in any file of the data directory, 
     files.some((file) => file.endsWith("checkpoint.db")) && files.some((file) => file.includes("/log/")),
   );
   for (const file of files) assert.ok(!readFileSync(file).includes(CANARY), file);
-  // The search can find something: names are in clear.
+  // Verify that the search works: names are stored in plaintext.
   assert.ok(files.some((file) => readFileSync(file).includes("charge")));
 });
 
@@ -178,7 +181,7 @@ function sealedPromise(key: string, value: string): unknown {
   return JSON.parse(Buffer.from(bytes).toString());
 }
 
-test("keys change while an invocation waits: what was recorded is read with the old one, what follows is written with the new one", async (t) => {
+test("after a key rotation, a waiting invocation reads with the old key and writes with the new one", async (t) => {
   const world = await World.open(t, before);
   const id = await world.start("rotated", "a");
   await until(() => world.waits(id), "the wait for approval");
@@ -192,7 +195,7 @@ test("keys change while an invocation waits: what was recorded is read with the 
   assert.match(JSON.stringify(output), /"v1","new"/);
 });
 
-test("a missing key pauses, past every try and catch of the handler, and with the key back the invocation goes on", async (t) => {
+test("a missing key pauses the invocation, bypassing the handler's try/catch, and it resumes once the key is restored", async (t) => {
   const world = await World.open(t, before);
   const id = await world.start("lost", "a");
   await until(() => world.waits(id), "the wait for approval");
@@ -211,14 +214,14 @@ test("a missing key pauses, past every try and catch of the handler, and with th
   );
 });
 
-test("a value in clear is not believed: the invocation pauses and says what to do", async (t) => {
+test("a plaintext value is not trusted: the invocation pauses with a suggested fix", async (t) => {
   const world = await World.open(t, before);
   const { invocationId: id } = await world.client.send(order, "clear", "in clear");
   await until(() => world.status(id) === "paused", "the pause");
   assert.match(world.reason(id), /input of order\/run is not encrypted.*acceptPlain/s);
 });
 
-test("state that was swapped between two keys in the engine does not open there", async (t) => {
+test("state that was swapped between two object keys in the engine cannot be decrypted", async (t) => {
   const world = await World.open(
     t,
     aesGcmCodec({ keys: { old: KEYS.old }, current: "old", acceptPlain: ["input"] }),
@@ -240,7 +243,7 @@ test("state that was swapped between two keys in the engine does not open there"
   assert.match(world.reason(id), /state "kept" cannot be decrypted.*moved here from another place/s);
 });
 
-test("two calls with one idempotency key and one input are one invocation, though the input is encrypted", async (t) => {
+test("two calls with the same idempotency key and input are one invocation, even though the input is encrypted", async (t) => {
   const world = await World.open(
     t,
     aesGcmCodec({ keys: { old: KEYS.old }, current: "old", acceptPlain: ["input"] }),

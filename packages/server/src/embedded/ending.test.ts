@@ -1,4 +1,7 @@
-/** Cancel, kill, pause and restart as running handlers see them. Who may be acted on when is tested with the fold's records. */
+/**
+ * Tests cancel, kill, pause and restart as running handlers see them. The rules for when each action is allowed are tested
+ * with the state machine's records.
+ */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -43,7 +46,7 @@ describe("cancelling", () => {
     },
   ];
   for (const { name, status, body } of waits) {
-    it(`ends at once an invocation that ${name}, and lets it clean up`, async () => {
+    it(`immediately interrupts an invocation that ${name}, and lets it clean up`, async () => {
       let cleanups = 0;
       const options = { inactivityTimeout: "10s", retry: { initial: "10d", max: "10d" } } as const;
       const worker = service("worker", {
@@ -70,7 +73,7 @@ describe("cancelling", () => {
     });
   }
 
-  it("ends at once what is paused, queued or scheduled", async () => {
+  it("immediately completes paused, queued and scheduled invocations", async () => {
     const worker = object("worker", { go: async (ctx) => ctx.sleep("10d") });
     await using engine = await createTestEngine({ services: [worker] });
     const paused = await engine.send(worker.go, "k");
@@ -86,7 +89,7 @@ describe("cancelling", () => {
     assert.equal(checkTables(engine.engine.tables).timers, 0);
   });
 
-  it("reaches the callees that are waited for, and theirs, but not one-way sends", async () => {
+  it("propagates to awaited callees and their callees, but not to one-way sends", async () => {
     const leaf = service("leaf", { go: async (ctx) => ctx.sleep("10d") });
     const middle = service("middle", { go: async (ctx) => ctx.call(leaf.go) });
     const top = service("top", {
@@ -136,7 +139,7 @@ describe("cancelling", () => {
     await assert.rejects(engine.call(canceller.itself), CANCELLED);
   });
 
-  it("of what has completed or is unknown is refused", async () => {
+  it("a completed or unknown invocation is rejected", async () => {
     const worker = service("worker", { go: async () => "done" });
     await using engine = await createTestEngine({ services: [worker] });
     const handle = await engine.send(worker.go);
@@ -151,7 +154,7 @@ describe("cancelling", () => {
 });
 
 describe("a second cancel", () => {
-  it("ends a handler that swallowed the first, after an hour and not before, with its undo", async () => {
+  it("stops a handler that swallowed the first and runs its undo, but only after an hour", async () => {
     let undone = 0;
     const { engine, id, outcome } = await start(async (ctx) => {
       await ctx.run("subscribe", () => {}, { undo: () => void undone++ });
@@ -185,7 +188,7 @@ describe("a second cancel", () => {
   });
 });
 
-describe("a clean-up after a cancel", () => {
+describe("a cleanup after a cancel", () => {
   function rental() {
     const gate = new Gate();
     const done: string[] = [];
@@ -209,7 +212,7 @@ describe("a clean-up after a cancel", () => {
     return { gate, done, shop, agency, services: [depot, shop, agency] };
   }
 
-  it("goes on through further cancels, live and after a crash", async () => {
+  it("continues through further cancels, both live and after a crash", async () => {
     const { gate, done, shop, services } = rental();
     await using engine = await createTestEngine({ services });
     const handle = await engine.send(shop.rent);
@@ -226,7 +229,7 @@ describe("a clean-up after a cancel", () => {
     assert.deepEqual([gate.arrivals, ...done], [1, "shelved", "billed"]);
   });
 
-  it("goes on when its caller is cancelled as well", async () => {
+  it("continues when its caller is also cancelled", async () => {
     const { gate, done, agency, services } = rental();
     await using engine = await createTestEngine({ services });
     const caller = await engine.send(agency.book);
@@ -240,7 +243,7 @@ describe("a clean-up after a cancel", () => {
     assert.deepEqual(done, ["shelved", "billed"]);
   });
 
-  it("that an earlier edition has interrupted is replayed as it went", async () => {
+  it("that an earlier edition interrupted is replayed as it originally ran", async () => {
     const went: string[] = [];
     const stubborn = service("stubborn", {
       go: async (ctx) => {
@@ -267,7 +270,7 @@ describe("a clean-up after a cancel", () => {
 });
 
 describe("killing", () => {
-  it("aborts the attempt: its signals fire, and what it still does counts for nothing", async () => {
+  it("aborts the attempt: its signals fire, and anything it does afterward is ignored", async () => {
     const gate = new Gate();
     const aborted: string[] = [];
     const worker = service("worker", {
@@ -294,7 +297,7 @@ describe("killing", () => {
 });
 
 describe("pausing", () => {
-  it("cuts off a running attempt, whose interrupted step runs again after the resume", async () => {
+  it("aborts a running attempt, whose interrupted step runs again after the resume", async () => {
     const gate = new Gate();
     const runner = service("runner", {
       go: async (ctx) => ctx.run("long", ({ signal }) => gate.pass(signal)),
@@ -312,7 +315,7 @@ describe("pausing", () => {
   });
 });
 
-describe("restarting what has completed", () => {
+describe("restarting a completed invocation", () => {
   for (const [name, fromCommand, again] of [
     ["from the start repeats every step, with other random numbers", 0, ["first", "second"]],
     ["behind a prefix keeps its results, and the random numbers that they may depend on", 1, ["second"]],

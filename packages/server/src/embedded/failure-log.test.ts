@@ -1,4 +1,4 @@
-/** Attempts that the engine fails are logged where those are logged that the handler's code fails. */
+/** Tests that attempts failed by the engine go to the same log as attempts failed by the handler's code. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -14,7 +14,7 @@ const mail = service("mail", { send: async () => "sent" });
 const shop = service("shop", {
   call: async (ctx) => ctx.call(mail.send),
   send: async (ctx) => {
-    // Not awaited: the handler has returned before the engine refuses the command.
+    // Not awaited, so the handler returns before the engine rejects the command.
     void ctx.send(mail.send);
   },
 });
@@ -23,7 +23,7 @@ const MISSING =
 
 describe("a service that is not in `services`", () => {
   for (const how of ["call", "send"] as const) {
-    it(`is named in the log of a test engine (${how}), and the invocation goes on once it is there`, async () => {
+    it(`is named in the log of a test engine (${how}), and the invocation continues once it is registered`, async () => {
       const logged: LogEntry[] = [];
       const first = await createTestEngine({ services: [shop], log: (entry) => logged.push(entry) });
       const { invocationId } = await first.send(shop[how]);
@@ -64,7 +64,7 @@ describe("a service that is not in `services`", () => {
   });
 });
 
-it("one reason is logged once a minute, however many invocations fail for it", async () => {
+it("each failure reason is logged once a minute, however many invocations it affects", async () => {
   const logged: LogEntry[] = [];
   await using engine = await createTestEngine({ services: [shop], log: (entry) => logged.push(entry) });
   for (let i = 0; i < 5; i++) await engine.send(shop.call);
@@ -86,7 +86,7 @@ it("a log that throws does not affect the engine", async () => {
   assert.equal(await engine.handle(invocationId).attach(), "sent");
 });
 
-it("a paused invocation is logged with the call that continues it, also in a program that starts again", async () => {
+it("a paused invocation is logged with the call that resumes it, including after a program restart", async () => {
   using directory = new TemporaryDirectory();
   const logged: string[] = [];
   const open = (total: unknown): Promise<Holdfast> => {
@@ -114,11 +114,11 @@ it("a paused invocation is logged with the call that continues it, also in a pro
   assert.equal(await run(mended).attach(), 42);
 });
 
-it("a program without a data directory is told which option is missing", async () => {
+it("opening without a data directory throws an error that names the missing option", async () => {
   await assert.rejects(Holdfast.open({ services: [mail] } as never), /^TypeError: dir takes the path/);
 });
 
-it("what the engine refuses is logged before the pause", async () => {
+it("a command that the engine rejects is logged before the pause", async () => {
   const logged: string[] = [];
   const plain = service("plain", {
     read: async (ctx) => (ctx as unknown as ObjectContext).state.get("count"),
