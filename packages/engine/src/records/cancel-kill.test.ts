@@ -28,7 +28,7 @@ function cancel(w: World, id: string): string[] {
 
 const CANCELLED = 'failure 409 "cancelled"';
 
-test("a cancel ends a scheduled or queued invocation at once", () => {
+test("a cancel completes a scheduled or queued invocation immediately", () => {
   const w = world();
   const scheduled = w.invoke("mail/send", { delayMs: 1_000 });
   w.invoke("cart/ada/add");
@@ -49,7 +49,7 @@ test("a running attempt is notified of a cancel, and decides how it ends", () =>
   assert.equal(outcome(w, id), '"finished all the same"');
 });
 
-test("a cancel starts an attempt of a suspended, backing-off or paused invocation at once", () => {
+test("a cancel immediately starts an attempt of a suspended, backing-off or paused invocation", () => {
   const w = world();
   const suspended = w.invoke("mail/send", { as: "s" });
   w.attempt(suspended).suspend([w.attempt(suspended).sleep(10_000)], { signals: [1] });
@@ -64,7 +64,7 @@ test("a cancel starts an attempt of a suspended, backing-off or paused invocatio
   assert.deepEqual(cancel(w, paused), ["start-attempt p#2 on dp1: 2 entries"]);
 });
 
-test("a cancel of a completed or unknown invocation is refused", () => {
+test("a cancel of a completed or unknown invocation is rejected", () => {
   const w = world();
   const id = w.invoke("mail/send");
   w.attempt(id).return("sent");
@@ -100,7 +100,7 @@ test("a cancel reaches the callees that the handler waits for, but not its sends
   assert.equal(row(w, below).cancelledInAttempt, 1);
 });
 
-test("a cancel of a handler behind Restate's SDK is passed on by that handler, and reaches each callee once", () => {
+test("a Restate SDK handler propagates a cancel itself, and the cancel reaches each callee once", () => {
   const w = new World();
   w.register([service("theirs", ["go"])], { restate: RESTATE });
   w.register([service("mail", ["send"])]);
@@ -113,7 +113,7 @@ test("a cancel of a handler behind Restate's SDK is passed on by that handler, a
   assert.deepEqual([callee, below].map(cancels), before, "nobody else was told");
   for (let time = 0; time < 2; time++) {
     w.attempt(root).cancel(callee);
-    // Below it there is a handler of ours, which leaves that to the fold.
+    // The callee uses the Holdfast SDK, which leaves propagation to the state machine.
     assert.deepEqual(
       [callee, below].map(cancels),
       before.map((length) => length + 1),
@@ -121,7 +121,7 @@ test("a cancel of a handler behind Restate's SDK is passed on by that handler, a
   }
 });
 
-test("a handler behind Restate's SDK cancels its callees itself, whatever happened to its deployment", () => {
+test("a Restate SDK handler cancels its callees itself, regardless of what happened to its deployment", () => {
   type Step = (w: World, caller: string) => void;
   const remove: Step = (w, caller) =>
     void w.must({ kind: "remove-deployment", id: row(w, caller).deployment ?? "", force: true });
@@ -160,7 +160,7 @@ test("a handler behind Restate's SDK cancels its callees itself, whatever happen
   }
 });
 
-test("a cancel of a paused handler reaches its callees if its deployment uses Holdfast's SDK now", () => {
+test("a cancel of a paused handler reaches its callees if its deployment now uses the Holdfast SDK", () => {
   const w = new World({ services: [service("mail", ["send"])] });
   w.register([service("theirs", ["go"])], { url: "http://theirs", restate: RESTATE });
   const caller = w.invoke("theirs/go");
@@ -180,7 +180,7 @@ test("a callee shared by two cancelled callers is cancelled once", () => {
   assert.equal(row(w, "ik:mail//send/shared").journalLength, 2);
 });
 
-test("a kill ends an invocation in any state, and all callees that it waits for", () => {
+test("a kill terminates an invocation in any state, along with all callees that it waits for", () => {
   const w = world();
   const root = w.invoke("mail/send", { as: "root" });
   const below = w.attempt(root).call("cart/ada/add", { as: "below" }).id;
@@ -200,7 +200,7 @@ test("a kill ends an invocation in any state, and all callees that it waits for"
   assert.equal(row(w, root).journalLength, 3, "nothing is told to who is dead");
 });
 
-test("a kill of a handler behind Restate's SDK also ends its sends, and everything that these started", () => {
+test("a kill of a Restate SDK handler also terminates its sends and everything that they started", () => {
   const w = new World();
   w.register([service("theirs", ["go"])], { restate: RESTATE });
   w.register([service("mail", ["send"])]);
@@ -215,7 +215,7 @@ test("a kill of a handler behind Restate's SDK also ends its sends, and everythi
   const below = w.attempt(sent).sendTo("theirs/go", { as: "below" });
   const onItsOwn = w.attempt(ours).sendTo("mail/send", { as: "onItsOwn" });
   w.attempt(done).return("done");
-  // From the store as well, and although nobody knows the deployment any more.
+  // The kill must also work on rows loaded from the store, and after the deployment is removed.
   w.checkpoint();
   w.restart();
   w.must({ kind: "remove-deployment", id: row(w, root).deployment ?? "", force: true });
@@ -265,7 +265,7 @@ test("a kill works in every status", () => {
   }
 });
 
-test("of the handler's end and a cancel or kill, the first in the log wins", () => {
+test("when a completion races with a cancel or kill, the first record in the log wins", () => {
   const w = world();
   const id = w.invoke("mail/send");
   w.attempt(id).return("sent");
@@ -282,7 +282,7 @@ function cancelsOf(w: World, id: string): number {
   return w.tables.journal(row(w, id)).filter(({ cause }) => cause === "cancel").length;
 }
 
-test("a second cancel reaches neither the handler nor what it has called to clean up, and ends a pause", () => {
+test("a second cancel reaches neither the handler nor its cleanup calls, but resumes a paused invocation", () => {
   const w = world();
   const id = w.invoke("mail/send");
   cancel(w, id);
@@ -293,7 +293,7 @@ test("a second cancel reaches neither the handler nor what it has called to clea
   assert.deepEqual([row(w, id).status, cancelsOf(w, id), cancelsOf(w, cleaner)], ["running", 1, 0]);
 });
 
-test("the log of an earlier edition has every cancel in the journal", () => {
+test("in earlier editions, every cancel is appended to the journal", () => {
   const w = new World({ settings: { edition: 4 }, services: [service("mail", ["send"])] });
   const id = w.invoke("mail/send");
   cancel(w, id);
@@ -301,7 +301,7 @@ test("the log of an earlier edition has every cancel in the journal", () => {
   assert.equal(cancelsOf(w, id), 2);
 });
 
-test("a handler behind Restate's SDK gets a second cancel when it waits for nothing that it began since the first", () => {
+test("a Restate SDK handler gets a second cancel once it waits for nothing that it started after the first", () => {
   const w = new World();
   w.register([service("theirs", ["go"])], { restate: RESTATE });
   const id = w.invoke("theirs/go");
@@ -329,7 +329,7 @@ test("a handler behind Restate's SDK gets a second cancel when it waits for noth
   assert.deepEqual([row(w, id).status, cancelsOf(w, id)], ["running", 2]);
 });
 
-test("an attempt that fails before it has seen a cancellation is followed by one more attempt immediately", () => {
+test("an attempt that fails before it has seen a cancellation is retried once without delay", () => {
   const statusAfter = (edition: number, error: Partial<ErrorMessage>, failures: number): string => {
     const w = new World({ services: [service("mail", ["send"])], settings: { edition } });
     const id = w.invoke("mail/send");

@@ -1,4 +1,7 @@
-/** Changes limit rules. They hold for what waits too, which starts if the new limits allow it. Running attempts go on. */
+/**
+ * Changes limit rules. The new rules also apply to waiting invocations, which start if the new limits allow it. Running
+ * attempts continue.
+ */
 import { HANDLER_RULE, ruleOptionsOf, serviceOfRule, type RuleLimits } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
@@ -42,7 +45,10 @@ function queuedBuckets(tables: Tables): string[] {
   return [...bucketsBelow(tables, ROOT_BUCKET), ...bucketsBelow(tables, HANDLERS_BUCKET)];
 }
 
-/** Claims were made under the old rules. Without them no bucket is parked, and nothing that waits has a slot. */
+/**
+ * Drops all claims, because they were made under the old rules. Afterward no bucket is parked and no waiting invocation
+ * holds a slot.
+ */
 function dropClaims(fold: Fold): void {
   const { tables } = fold;
   if (tables.limits.services.size === 0) return;
@@ -50,16 +56,16 @@ function dropClaims(fold: Fold): void {
   for (const row of rows.sort(byAge)) dropClaim(fold, row);
 }
 
-/** True if calls may count in another bucket after the change: see `handlerBucketOf`. */
+/** Returns true if calls may belong to a different bucket after the change. See `handlerBucketOf`. */
 function movesCalls(tables: Tables, { pattern, rule }: LimitRuleChange): boolean {
   if (!pattern.startsWith(HANDLER_RULE)) return false;
   const before = tables.limitRules.get(pattern);
   if (hasBucket(before) !== hasBucket(rule)) return true;
-  // The pause of one handler takes its calls back from the rules of their keys.
+  // Pausing one handler moves its calls out of the buckets of per-key rules.
   return !pattern.endsWith("/*") && (before?.concurrency === 0) !== (rule?.concurrency === 0);
 }
 
-/** Counts a running attempt in the bucket that its handler has now. */
+/** Moves a running attempt's slot to its handler's current bucket. */
 function recount(tables: Tables, id: string): void {
   const known = tables.invocations.get(id);
   if (known?.status !== "running") return;
@@ -73,7 +79,10 @@ function recount(tables: Tables, id: string): void {
   returnSlots(tables, before);
 }
 
-/** Moves the ready invocations of these services to the queues that they have now. This reads all that wait there and in scopes. */
+/**
+ * Moves the ready invocations of these services to their new queues. Reads every invocation that waits for one of these
+ * services or in any scope.
+ */
 function requeue(fold: Fold, services: ReadonlySet<string>): void {
   const { tables } = fold;
   const tops = [ROOT_BUCKET, ...[...services].map((service) => `${HANDLERS_BUCKET}/${service}`)];
@@ -90,7 +99,7 @@ function requeue(fold: Fold, services: ReadonlySet<string>): void {
   }
 }
 
-/** Invocations of one millisecond keep the order of their line. */
+/** Orders by arrival time. Invocations that arrived in the same millisecond keep their queue order. */
 function byArrival(a: Readonly<Invocation>, b: Readonly<Invocation>): number {
   const earlier = Math.max(a.createdAt, a.scheduledAt) - Math.max(b.createdAt, b.scheduledAt);
   if (earlier !== 0) return earlier;
@@ -98,7 +107,7 @@ function byArrival(a: Readonly<Invocation>, b: Readonly<Invocation>): number {
   return byCodeUnit(one.bucket, other.bucket) || byCodeUnit(one.line, other.line) || one.seq - other.seq;
 }
 
-/** Number of rules after the change. Removed rules do not make place for new ones of the same change. */
+/** Returns the number of rules after the change. Rules that the change removes do not make room for rules that it adds. */
 function countWith(rules: ReadonlyMap<string, LimitRule>, changes: readonly LimitRuleChange[]): number {
   const added = changes.filter(({ pattern, rule }) => rule !== undefined && !rules.has(pattern));
   return rules.size + new Set(added.map(({ pattern }) => pattern)).size;
@@ -120,7 +129,7 @@ function changeRule(
   return after;
 }
 
-/** A rule keeps its version if its limit is the same, even if the description has changed. */
+/** Builds the updated rule. A rule keeps its version if its limits are unchanged, even if the description has changed. */
 function changed(
   { rules, version }: LimitRulesRow,
   rule: Omit<LimitRule, "version" | "modifiedAt">,
@@ -131,7 +140,7 @@ function changed(
   const changedAt = isSame
     ? { version: before.version, modifiedAt: before.modifiedAt }
     : { version, modifiedAt };
-  // In the order in which a stored rule is read back.
+  // Use the same property order as a decoded rule.
   const { pattern, concurrency, description, disabled, ...rest } = rule;
   return { pattern, concurrency, description, disabled, ...changedAt, ...rest };
 }

@@ -1,4 +1,4 @@
-/** Applies what operators and programs do to a schedule. The server has checked the settings. */
+/** Applies schedule changes requested by operators and programs. The server has already validated the settings. */
 import type { ScheduleSettings } from "@holdfast/protocol";
 
 import type { Outcome } from "../effect.ts";
@@ -54,7 +54,7 @@ export function changeSchedule(fold: Fold, { name, change }: ChangeScheduleRecor
   }
 }
 
-/** The same creation again is accepted, so a program may repeat it. */
+/** Creates a schedule. Repeating an identical request succeeds, so a program can safely retry it. */
 function create(
   fold: Fold,
   name: string,
@@ -123,7 +123,7 @@ function replaceSet(fold: Fold, row: ScheduleRow, set: Partial<ScheduleSettings>
   return OK;
 }
 
-/** What is set at run time after an update. `cron` and `every` replace each other. */
+/** Returns the runtime settings after an update. Setting `cron` removes `every`, and vice versa. */
 export function updatedSet(
   { declared, set: before, formerZone }: Pick<ScheduleRow, "declared" | "set" | "formerZone">,
   { set, unset }: Pick<ScheduleChange & { op: "update" }, "set" | "unset">,

@@ -42,7 +42,7 @@ function refuseBeforeRun(tables: Tables, promise: PromiseName): Refusal | undefi
   };
 }
 
-/** Refuses promises that the workflow does not declare, because no handler could read them. */
+/** Rejects promises that the workflow does not declare, because no handler could read them. */
 function refuseUnknown(tables: Tables, promise: PromiseName): Refusal | undefined {
   const { service, name } = promise;
   const known = tables.service(service);
@@ -64,9 +64,9 @@ function refuseUnknown(tables: Tables, promise: PromiseName): Refusal | undefine
 }
 
 /**
- * Names of the promises that a workflow may have, with what their schemas are certain to refuse. Undefined: any name. They are
- * those of the newest revision, and those of the deployment that its run is pinned to, which may wait for promises that the
- * newest revision no longer has.
+ * Returns the promise names that a workflow accepts, each with the `CertainSchema` that identifies definitely invalid
+ * values. Returns undefined if any name is accepted. The result covers both the newest revision and the deployment that the
+ * run is pinned to, because the run may wait for a promise that the newest revision no longer declares.
  */
 export function declaredPromises(
   tables: Tables,

@@ -1,4 +1,4 @@
-/** Gives a step of a paused invocation the result that an operator has for it. */
+/** Completes a step of a paused invocation with a result supplied by an operator. */
 import { MessageType } from "@holdfast/protocol";
 
 import type { Outcome } from "../effect.ts";
@@ -10,14 +10,14 @@ import { hasCompleted, notFound } from "../rules/refusals.ts";
 import type { Tables } from "../tables/tables.ts";
 import { resumeInvocation } from "./resume.ts";
 
-/** A paused invocation has no attempt whose messages count, so no result of the step's function can come beside this one. */
+/** Messages from a paused invocation's attempts are rejected, so the step's own result cannot race with this one. */
 export function completeStep(fold: Fold, record: ActionRecords["complete-step"]): Outcome {
   const outcome = previewCompleteStep(fold.tables, record);
   if (!outcome.ok) return outcome;
   const { id, completionId, result, staysPaused } = record;
   const row = fold.tables.invocations.edit(id);
   row.open.delete(completionId);
-  // From here on only an operator lets it go on, as after a pause by request.
+  // From now on only an operator can resume the invocation, as after a manual pause.
   row.awaiting = undefined;
   notify(fold, row, { type: MessageType.RunCompletion, completionId, result }, "admin");
   if (staysPaused) return outcome;

@@ -12,12 +12,12 @@ function configure(w: World, name: string, options: ServiceOverrides): string {
   return outcome.ok ? "" : outcome.code;
 }
 
-/** Of the deployment that serves what starts now. */
+/** Returns the handler's settings on the deployment that serves new calls. */
 function settings(w: World, name: string, handler: string) {
   return w.tables.handlerSettings(w.tables.service(name)?.deployment, name, handler);
 }
 
-test("what is set holds for all handlers of a service, over what its manifest says, also after a crash", () => {
+test("overrides apply to all handlers of a service, take precedence over the manifest, and survive a crash", () => {
   const w = new World();
   w.register([MAIL, object("cart", ["add"])], { id: "dp1" });
   assert.equal(settings(w, "mail", "send").journalRetentionMs, 5_000);
@@ -39,7 +39,7 @@ test("what is set holds for all handlers of a service, over what its manifest sa
   check();
 });
 
-test("invocations that are pinned to the deployment follow it with their next attempt", () => {
+test("overrides also apply to invocations that are already pinned to the deployment", () => {
   const w = new World();
   w.register([MAIL], { id: "dp1" });
   const id = w.invoke("mail/send");
@@ -48,7 +48,7 @@ test("invocations that are pinned to the deployment follow it with their next at
   assert.equal(w.tables.invocations.get(id), undefined, "nothing of it is kept");
 });
 
-test("registering the same again keeps what was set; replacing it or a newer revision does not", () => {
+test("an identical registration keeps the overrides, but a replacement or a newer revision does not", () => {
   const w = new World();
   w.register([MAIL], { id: "dp1", url: "http://a" });
   configure(w, "mail", { journalRetentionMs: 7 });
@@ -62,7 +62,7 @@ test("registering the same again keeps what was set; replacing it or a newer rev
   assert.equal(w.tables.handlerSettings("dp1", "mail", "send").journalRetentionMs, 7);
 });
 
-test("an unknown service, and a workflow's option for another kind of service, are refused", () => {
+test("an unknown service, or a workflow option for a non-workflow service, is rejected", () => {
   const w = new World();
   w.register([MAIL, workflow("flow", ["ask"])], { id: "dp1" });
   assert.equal(configure(w, "nobody", { abortTimeoutMs: 1 }), "service-not-found");

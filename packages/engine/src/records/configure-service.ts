@@ -4,8 +4,8 @@ import type { ConfigureServiceRecord } from "../record.ts";
 import type { Fold } from "../rules/fold.ts";
 
 /**
- * The options belong to the revision: a newer revision starts with those of its manifest, and so does this one if its deployment
- * is replaced. Running attempts keep the options with which they started.
+ * The overrides belong to the revision. A newer revision starts with the options in its manifest, and so does this revision
+ * if its deployment is replaced. Running attempts keep the options that they started with.
  */
 export function configureService(fold: Fold, record: ConfigureServiceRecord): Outcome {
   const { tables } = fold;

@@ -1,4 +1,4 @@
-/** Applies the settings with which the engine has started. They are valid for all later records. */
+/** Applies the settings that the engine started with. They apply to all later records. */
 import { isFifthEdition, isThirdEdition } from "../limits.ts";
 import type { EngineStartedRecord } from "../record.ts";
 import { followDeclaredSchedules } from "../rules/declared-schedules.ts";

@@ -12,14 +12,14 @@ function world(options: HandlerOptions = {}): World {
   return new World({ services: [service("mail", ["send"], options), workflow("flow", [], options)] });
 }
 
-/** An invocation that has completed. */
+/** Creates a completed invocation and returns its id. */
 function done(w: World, address = "mail/send", options: InvokeOptions = {}): string {
   const id = w.invoke(address, options);
   w.attempt(id).return("sent");
   return id;
 }
 
-/** What is left of an invocation. */
+/** Describes how much of an invocation is still stored. */
 function left(w: World, id: string): string {
   const row = w.tables.invocations.get(id);
   if (row === undefined) return "nothing";
@@ -31,7 +31,7 @@ function expire(w: World, ids: readonly string[], budget = false): number | unde
   return detail?.removed;
 }
 
-test("journal and outcome are kept for a day, and gone after it", () => {
+test("the journal and the outcome are kept for a day and then removed", () => {
   const w = world();
   const ids = [done(w), done(w, "mail/send", { idempotencyKey: "k" }), done(w, "flow/k/run")];
   w.now += DAY_MS - 1;
@@ -46,7 +46,7 @@ test("journal and outcome are kept for a day, and gone after it", () => {
   w.checkStore();
 });
 
-test("a journal may go before the outcome that a key stands for", () => {
+test("a journal can expire before an outcome that a key refers to", () => {
   const w = world({ journalRetentionMs: 10, idempotencyRetentionMs: 100, workflowRetentionMs: 200 });
   const ids = [done(w), done(w, "mail/send", { idempotencyKey: "k" }), done(w, "flow/k/run")];
   const at = (ms: number): string[] => {
@@ -66,7 +66,7 @@ test("a journal may go before the outcome that a key stands for", () => {
   assert.ok(again.ok && again.detail?.existed === false, "a new invocation under the key");
 });
 
-test("when space is short, an invocation that a key stands for keeps its outcome and loses only its journal", () => {
+test("when space is low, an invocation that a key refers to loses only its journal", () => {
   const w = world({ journalRetentionMs: 1_000, idempotencyRetentionMs: 1_000, workflowRetentionMs: 1_000 });
   const running = w.invoke("mail/send");
   const ids = [done(w), done(w, "mail/send", { idempotencyKey: "k" }), done(w, "flow/k/run"), running];
@@ -81,7 +81,7 @@ test("when space is short, an invocation that a key stands for keeps its outcome
   w.checkStore();
 });
 
-test("an invocation without retention is deleted by the record that ends it, and its waiters still get the outcome", () => {
+test("an invocation without retention is deleted when it completes, and its waiters still get the outcome", () => {
   const w = world({ journalRetentionMs: 0 });
   const id = w.invoke("mail/send");
   const { id: callee, completionId } = w.attempt(id).call("mail/send");
@@ -111,7 +111,7 @@ test("a purge removes a completed invocation, or only its journal", () => {
   assert.deepEqual(codes, ["invocation-not-found", "invocation-not-completed"]);
 });
 
-test("a client that attached before the end gets the outcome, however short the retention", () => {
+test("a client that attached before completion gets the outcome, however short the retention", () => {
   const w = world({ journalRetentionMs: 0, idempotencyRetentionMs: 0 });
   const target = w.invoke("mail/send", { idempotencyKey: "k" });
   const waiter = w.attempt(w.invoke("flow/k/run"));

@@ -35,7 +35,7 @@ export function invoke(fold: Fold, record: InvokeRecord): Outcome {
   return { ok: true, detail: row.result === undefined ? detail : { ...detail, result: row.result } };
 }
 
-/** The id in the record was chosen for another kind of handler: a workflow's run takes no idempotency key. */
+/** The id in the record was chosen for a different kind of handler, because a workflow run does not use an idempotency key. */
 function refuseChangedKind({ service, handler, kind }: Target): Outcome {
   return {
     ok: false,

@@ -5,7 +5,7 @@ import { documentKey } from "../tables/tables.ts";
 import { service } from "../testing/handlers.ts";
 import { World } from "../testing/world.ts";
 
-test("documents are kept with the change that they belong to, and only with one", () => {
+test("documents are stored only if their record is accepted and changes something", () => {
   const w = new World({ services: [service("mail", ["send"])] });
   const textOf = (name: string): string | undefined => w.tables.documents.get(documentKey(name))?.text;
   const keep = (body: Parameters<World["apply"]>[0], key: string, text?: string): void =>

@@ -1,4 +1,4 @@
-/** Keeps texts for the server around the engine. */
+/** Stores and removes documents on behalf of the server. */
 import type { DocumentChange } from "../record.ts";
 import { documentKey, type Tables } from "../tables/tables.ts";
 

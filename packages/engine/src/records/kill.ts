@@ -10,8 +10,8 @@ import { createdBy } from "../rules/restate.ts";
 import type { Tables } from "../tables/tables.ts";
 
 /**
- * Ends an invocation without informing its handler, and the invocations that it called and waits for. For Restate handlers this
- * includes those that it only sent.
+ * Terminates an invocation without notifying its handler, along with the callees that it waits for. For Restate handlers,
+ * this also includes the invocations started by sends.
  */
 export function killInvocation(fold: Fold, id: string): Outcome {
   const outcome = previewKill(fold.tables, id);

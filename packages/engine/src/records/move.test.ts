@@ -6,7 +6,7 @@ import { World } from "../testing/world.ts";
 
 const mail = [service("mail", ["send"])];
 
-/** An invocation that sleeps on dp1, and the record that moves it as it is now. */
+/** Creates an invocation that sleeps on dp1, and a move record that matches its current state. */
 function sleeping() {
   const w = new World({ services: mail });
   const id = w.invoke("mail/send");
@@ -19,14 +19,14 @@ function sleeping() {
   return { w, id, move, where: () => [row().deployment, row().status] };
 }
 
-test("a move binds a sleeping invocation to the deployment, and starts an attempt there", () => {
+test("a move pins a sleeping invocation to the deployment and starts an attempt there", () => {
   const { w, move, where } = sleeping();
   w.must(move);
   assert.deepEqual(where(), ["dp2", "running"]);
   assert.deepEqual([w.tables.deployments.get("dp1").live, w.tables.deployments.get("dp2").live], [0, 1]);
 });
 
-test("a move does nothing if the invocation went on, runs, or the code was replaced since the verdict", () => {
+test("a move does nothing if the invocation has progressed or is running, or the code changed since the check", () => {
   const { w, id, move, where } = sleeping();
   const unchanged = { ok: true, detail: { unchanged: true } };
   assert.deepEqual(w.apply({ ...move, revision: 1 }).outcome, unchanged);

@@ -1,6 +1,7 @@
 /**
- * Binds an invocation to a deployment whose code has judged its journal. The verdict holds for that journal and that code. If either
- * has changed since, or an attempt runs that could still add to the journal, nothing happens.
+ * Pins an invocation to a deployment against which its journal was replay-checked. The verdict is valid only for that
+ * journal and that code. The move does nothing if either has changed since, or if a running attempt could still append to
+ * the journal.
  */
 import type { Outcome } from "../effect.ts";
 import type { MoveRecord } from "../record.ts";
@@ -37,7 +38,10 @@ export function previewMove(tables: Tables, record: MoveRecord): Outcome {
   return changes ? { ok: true } : { ok: true, detail: { unchanged: true } };
 }
 
-/** A suspended one gets an attempt too, because the new code may wait for more than the old one did. */
+/**
+ * A suspended invocation also gets a new attempt, because the new code may wait for more notifications than the old code
+ * did.
+ */
 function starts({ status }: Readonly<Invocation>, { resumes }: MoveRecord): boolean {
   return status === "suspended" || status === "backing-off" || (status === "paused" && resumes);
 }

@@ -23,7 +23,7 @@ function state(w: World): string {
   return describeValue(w.tables.objects.get(KEY)?.state);
 }
 
-test("a patch replaces the whole state and says which version that made", () => {
+test("a patch replaces the whole state and returns the new version", () => {
   const w = world();
   assert.deepEqual(patch(w, [["a", "1"]]), { ok: true, detail: { version: 1 } });
   assert.deepEqual(patch(w, [["b", "2"]]), { ok: true, detail: { version: 2 } });
@@ -32,7 +32,7 @@ test("a patch replaces the whole state and says which version that made", () => 
   w.restart();
 });
 
-test("a patch that expects another version changes nothing", () => {
+test("a patch that expects a different version changes nothing", () => {
   const w = world();
   patch(w, [["a", "1"]]);
   const outcome = patch(w, [], 0);
@@ -52,7 +52,7 @@ test("a patch that names a key twice counts it once", () => {
   w.restart();
 });
 
-test("a patch keeps to the limits of state, and to services that have any", () => {
+test("a patch is rejected if it exceeds the state limits or the service has no state", () => {
   const w = world({ stateValueBytesMax: 4, stateBytesMax: 8 });
   const codes = [
     patch(w, [["a", "12345"]]),
@@ -67,7 +67,7 @@ test("a patch keeps to the limits of state, and to services that have any", () =
   assert.equal(w.tables.objects.get(KEY), undefined);
 });
 
-test("a patch is refused while an attempt that may write the state is running, and accepted once it waits", () => {
+test("a patch is rejected while an attempt that may write the state is running, and accepted once it suspends", () => {
   const w = world();
   const id = w.invoke("cart/ada/add");
   const refused = patch(w, [["a", "1"]]);

@@ -7,8 +7,8 @@ import { editObject } from "../rules/locks.ts";
 import { objectKeyOf } from "../tables/tables.ts";
 
 /**
- * Refused while an attempt runs that may write the state: it works with the state that it started with, and would overwrite the
- * change without having seen it.
+ * Rejected while an attempt that may write the state is running. That attempt uses the state it started with, so it would
+ * overwrite the change without having seen it.
  */
 export function patchState(fold: Fold, record: PatchStateRecord): Outcome {
   const { service, key } = record;
@@ -40,7 +40,7 @@ export function patchState(fold: Fold, record: PatchStateRecord): Outcome {
     };
   }
   const { stateValueBytesMax, stateBytesMax } = fold.tables.settings;
-  // If a name occurs twice, only the last value counts.
+  // If a name occurs twice, the last value wins.
   const state = new Map(record.entries);
   let total = 0;
   for (const [name, value] of state) {
@@ -68,7 +68,7 @@ export function patchState(fold: Fold, record: PatchStateRecord): Outcome {
   return { ok: true, detail: { version: changed.stateVersion } };
 }
 
-/** The invocation with a running attempt that may write the state. */
+/** Returns the id of the running invocation that may write the state, if there is one. */
 function runningWriter(fold: Fold, object: Readonly<ObjectRow> | undefined): string | undefined {
   const id = object?.holder ?? object?.runId;
   return id !== undefined && fold.tables.invocations.get(id)?.status === "running" ? id : undefined;

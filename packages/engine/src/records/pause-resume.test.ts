@@ -18,7 +18,7 @@ function code(w: World, body: Parameters<World["apply"]>[0]): string {
   return outcome.ok ? "" : outcome.code;
 }
 
-test("a pause ends a running attempt, and its later messages are refused", () => {
+test("a pause aborts a running attempt, and the attempt's later messages are rejected", () => {
   const w = world();
   const id = w.invoke("mail/send", { as: "a" });
   const attempt = w.attempt(id);
@@ -34,7 +34,7 @@ test("a pause ends a running attempt, and its later messages are refused", () =>
   );
 });
 
-test("a paused invocation stays paused whatever arrives, and gets it when it is resumed", () => {
+test("a paused invocation stays paused when notifications arrive, and receives them when it is resumed", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -59,7 +59,7 @@ test("a pause of a backing-off invocation removes its timer", () => {
   assert.deepEqual(again, { ok: true, detail: { unchanged: true } });
 });
 
-test("a resume starts a backing-off or suspended invocation at once", () => {
+test("a resume starts a backing-off or suspended invocation immediately", () => {
   const w = world();
   const failing = w.invoke("mail/send");
   w.attempt(failing).error("no");

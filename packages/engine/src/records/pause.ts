@@ -6,7 +6,8 @@ import { notFound, hasCompleted, notStarted } from "../rules/refusals.ts";
 import type { Tables } from "../tables/tables.ts";
 
 /**
- * Pauses an invocation, and aborts its running attempt. Recorded results stay; a step that was running will be executed again.
+ * Pauses an invocation and aborts its running attempt. Recorded results are kept. A step that was running will be executed
+ * again.
  */
 export function pauseRunning(fold: Fold, id: string): Outcome {
   const outcome = previewPause(fold.tables, id);

@@ -1,4 +1,4 @@
-/** Removes a completed invocation, or only its journal, when an operator asks for it. */
+/** Removes a completed invocation, or only its journal, at an operator's request. */
 import type { Outcome } from "../effect.ts";
 import type { ActionRecords } from "../record.ts";
 import { forgetInvocation } from "../rules/completion.ts";

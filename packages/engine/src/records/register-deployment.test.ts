@@ -14,7 +14,7 @@ function code(outcome: Outcome): string {
   return outcome.ok ? "" : outcome.code;
 }
 
-/** Registers under an id and an address of its own. */
+/** Registers a deployment with its own id and address. */
 function register(
   w: World,
   id: string,
@@ -28,7 +28,7 @@ function remove(w: World, id: string, force = false): Outcome {
   return w.apply({ kind: "remove-deployment", id, force }).outcome;
 }
 
-test("registering the same at the same address twice changes nothing", () => {
+test("repeating an identical registration at the same address changes nothing", () => {
   const w = new World();
   register(w, "dp1", [MAIL], { url: "http://a" });
   const again = register(w, "dp2", [MAIL], { url: "http://a" });
@@ -36,7 +36,7 @@ test("registering the same at the same address twice changes nothing", () => {
   assert.equal(w.tables.service("mail")?.revision, 1);
 });
 
-test("a deployment whose services others have taken over serves them again when it is registered by force", () => {
+test("a forced registration makes a superseded deployment serve its services again", () => {
   const w = new World();
   register(w, "dp1", [MAIL], { url: "http://a" });
   register(w, "dp2", [MAIL], { url: "http://b" });
@@ -48,7 +48,7 @@ test("a deployment whose services others have taken over serves them again when 
   assert.deepEqual(again, { ok: true, detail: { id: "dp1", existed: true, unchanged: true } });
 });
 
-test("an embedded deployment takes no service over by starting again", () => {
+test("restarting an embedded deployment does not take back any service", () => {
   const w = new World();
   register(w, "dp1", [MAIL], { url: "in-process:mail", force: true });
   register(w, "dp2", [MAIL], { url: "http://b" });
@@ -56,7 +56,7 @@ test("an embedded deployment takes no service over by starting again", () => {
   assert.equal(w.tables.service("mail")?.deployment, "dp2");
 });
 
-test("the same address with something else is refused, and replaced by force", () => {
+test("a different manifest at the same address is rejected, unless force is set", () => {
   const w = new World();
   register(w, "dp1", [MAIL], { url: "http://a" });
   const id = w.invoke("mail/send");
@@ -85,7 +85,7 @@ test("the newest revision serves new invocations; those that have started stay o
   assert.equal(w.tables.service("mail")?.deployment, "dp2");
 });
 
-test("a handler that would disappear or change its kind is refused unless it may break", () => {
+test("removing a handler or changing its kind is rejected, unless breaking changes are allowed", () => {
   const w = new World();
   register(w, "dp1", [MAIL, object("cart", ["add", "shared show"])]);
   const fewer = register(w, "dp2", [service("mail", ["send"])]);
@@ -110,7 +110,7 @@ test("replacing a deployment must not lose a service that only it serves", () =>
   assert.equal(w.tables.service("report"), undefined);
 });
 
-test("a dry run says what would happen and does nothing", () => {
+test("a dry run reports what would happen and changes nothing", () => {
   const w = new World();
   register(w, "dp1", [MAIL]);
   const dry = register(w, "dp2", [service("mail", ["send"])], { dryRun: true, breaking: true });
@@ -122,7 +122,7 @@ test("a dry run says what would happen and does nothing", () => {
   assert.ok(w.tryInvoke("mail/list").ok);
 });
 
-test("a deployment with live invocations is removed by force only, then older code serves again", () => {
+test("removing a deployment with in-flight invocations requires force, and older code then serves again", () => {
   const w = new World();
   register(w, "dp1", [MAIL]);
   register(w, "dp2", [MAIL]);
@@ -145,7 +145,7 @@ test("a deployment with live invocations is removed by force only, then older co
   w.restart();
 });
 
-test("a deployment is removed without force when it is drained, and the refusal says what would be lost", () => {
+test("a deployment can be removed without force once drained; until then the error lists what would be lost", () => {
   const w = new World();
   register(w, "dp1", [MAIL, service("old", ["go"])]);
   const why = (id: string): string => {
@@ -170,7 +170,7 @@ test("a deployment is removed without force when it is drained, and the refusal 
   assert.equal(why("dp1"), "");
 });
 
-test("an invocation that starts when nothing serves it waits for a deployment", () => {
+test("an invocation that starts when no deployment serves it waits for one", () => {
   const w = new World();
   register(w, "dp1", [MAIL]);
   const id = w.invoke("mail/send", { delayMs: 1_000 });
@@ -186,7 +186,7 @@ test("an invocation that starts when nothing serves it waits for a deployment", 
   assert.equal(w.tables.invocations.get(id)?.deployment, "dp2");
 });
 
-test("options of handler, service and engine hold in this order", () => {
+test("handler options take precedence over service options, which take precedence over engine settings", () => {
   const w = new World({ settings: { journalRetentionMs: 1, inactivityTimeoutMs: 1, abortTimeoutMs: 1 } });
   const handler = { name: "send", kind: "plain", journalRetentionMs: 3 } as const;
   const manifest = { ...MAIL, handlers: [handler], journalRetentionMs: 2, abortTimeoutMs: 2 };
@@ -200,7 +200,7 @@ test("options of handler, service and engine hold in this order", () => {
   assert.deepEqual([retryPolicy.maxAttempts, retryPolicy.factor], [2, 2]);
 });
 
-test("what JSON cannot carry of a manifest is gone when it is applied, not only when it is replayed", () => {
+test("manifest values that JSON cannot represent are dropped when the record is first applied, as in replay", () => {
   const w = new World({ settings: { journalRetentionMs: 5 } });
   const odd = {
     retryPolicy: { maxAttempts: Number.POSITIVE_INFINITY, factor: undefined },
@@ -215,7 +215,7 @@ test("what JSON cannot carry of a manifest is gone when it is applied, not only 
   assert.equal(before.journalRetentionMs, 5);
 });
 
-test("settings hold from the record that brings them, also after a checkpoint", () => {
+test("settings apply from the record that carries them, and survive a checkpoint", () => {
   const w = new World({ services: [MAIL] });
   const settings = { ...w.tables.settings, inboxMax: 7 };
   w.must({ kind: "engine-started", epoch: 2, settings });
@@ -224,7 +224,7 @@ test("settings hold from the record that brings them, also after a checkpoint", 
   assert.deepEqual([w.tables.meta.epoch, w.tables.settings.inboxMax], [2, 7]);
 });
 
-test("other headers for the same address are refused, and taken over by force", () => {
+test("different headers for the same address are rejected, unless force is set", () => {
   const w = new World();
   const registration = (token: string, force: boolean): Outcome =>
     w.apply({
@@ -244,7 +244,7 @@ test("other headers for the same address are refused, and taken over by force", 
   assert.deepEqual(deploymentAt(w.tables, "http://a")?.headers, { authorization: "new" });
 });
 
-test("the same services on a newer SDK or runtime are no other deployment: they keep revision and overrides", () => {
+test("the same services on a newer SDK or runtime keep their deployment, revision and overrides", () => {
   const w = new World();
   const registration = (sdk: string, type: string, dryRun = false): Outcome => {
     const certain = { input: { schema: { type }, isRequired: true } };
@@ -279,7 +279,7 @@ test("the same services on a newer SDK or runtime are no other deployment: they 
 });
 
 for (const ability of ["signalsToNewest", "tellsAwaited", "keepsKeys", "takesPassed"] as const) {
-  test(`the same services are registered again without force when their SDK has gained ${ability}`, () => {
+  test(`the same services can be registered again without force when their SDK has gained ${ability}`, () => {
     const w = new World({ settings: { edition: 4 } });
     const registration = (gained: object): Outcome =>
       w.apply({

@@ -16,7 +16,8 @@ export function registerDeployment(fold: Fold, record: RegisterDeploymentRecord)
   const manifest = asStored(record.manifest);
   if (known !== undefined && !isRollBack(tables, known, record)) {
     const isSame = isSameRegistration(known, record, manifest);
-    // The same services were started again with a newer runtime or SDK, which may describe the same schemas in more detail.
+    // The same services may have been restarted with a newer runtime or SDK, which can describe the same schemas in more
+    // detail.
     const shown = isFifthEdition(tables.settings) ? withoutAbilities : withoutSdk;
     if (isSame || (isThirdEdition(tables.settings) && isSameRegistration(known, record, manifest, shown))) {
       if (!isSame && !record.dryRun) {
@@ -95,7 +96,10 @@ function isSameRegistration(
   return JSON.stringify(before) === JSON.stringify([shown(manifest), record.headers, record.metadata]);
 }
 
-/** The manifest without SDK, runtime and certain schemas. To be compared as JSON, which leaves out undefined values. */
+/**
+ * Returns the manifest without its `sdk`, `runtime` and `certain` fields. Compare the result as JSON, which omits undefined
+ * values.
+ */
 function withoutSdk(manifest: EndpointManifest): object {
   const services = manifest.services.map((service) => ({
     ...service,
@@ -104,7 +108,10 @@ function withoutSdk(manifest: EndpointManifest): object {
   return { ...manifest, sdk: undefined, runtime: undefined, services };
 }
 
-/** Also without what the SDK says that it can do, and without the release name, which only the release history compares. */
+/**
+ * Like `withoutSdk`, but also omits the SDK's capability flags and the release name, which only the release history
+ * compares.
+ */
 function withoutAbilities(manifest: EndpointManifest): object {
   return {
     ...withoutSdk(manifest),
@@ -117,8 +124,8 @@ function withoutAbilities(manifest: EndpointManifest): object {
 }
 
 /**
- * True for a forced registration of a deployment that others have replaced: it becomes the newest again. An embedded server
- * forces a registration at every start, which does not count.
+ * Returns true for a forced registration of a superseded deployment, which makes it the newest again. This excludes embedded
+ * servers, which force a registration at every start.
  */
 function isRollBack(
   tables: Tables,
@@ -146,7 +153,10 @@ function breakingChanges(tables: Tables, service: ServiceManifest): string[] {
   return changes;
 }
 
-/** Services that would disappear, because their newest revision is on this deployment and the new manifest does not have them. */
+/**
+ * Lists the services that would disappear because their newest revision is on this deployment and the new manifest omits
+ * them.
+ */
 function lostServices(tables: Tables, deployment: string, manifest: EndpointManifest): string[] {
   const lost: string[] = [];
   for (const [name, service] of tables.services) {

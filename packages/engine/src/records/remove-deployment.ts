@@ -21,10 +21,10 @@ export function removeDeployment(fold: Fold, record: RemoveDeploymentRecord): Ou
   return { ok: true };
 }
 
-/** Most services that a message names. */
+/** The maximum number of services named in a message. */
 const NAMES_MAX = 5;
 
-/** Describes what uses a deployment, what would happen without it, and what to do first. Undefined if nothing uses it. */
+/** Describes what uses a deployment, what removing it would cause, and what to do first. Returns undefined if it is unused. */
 function describeUse(tables: Tables, { id, live }: Readonly<DeploymentRow>): string | undefined {
   const uses: string[] = [];
   const losses: string[] = [];

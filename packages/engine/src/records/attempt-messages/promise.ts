@@ -48,7 +48,7 @@ export function getPromise(
   return undefined;
 }
 
-/** Completes the command with the promise's outcome: now if it has one, otherwise when it is settled. */
+/** Completes the command with the promise's outcome, either immediately or when the promise is settled. */
 export function waitForPromise(
   context: CommandContext,
   { key, completionId }: Pick<GetPromiseCommand, "key" | "completionId">,

@@ -1,4 +1,4 @@
-/** The command that changes the start of a delayed send. */
+/** The command that changes the start time of a delayed send. */
 import { MessageType, type RescheduleCommand, type Result } from "@holdfast/protocol";
 
 import type { Refusal } from "../../rules/fold.ts";
@@ -22,7 +22,7 @@ export function rescheduleCommand(
     : {
         kind: "failure",
         failure: {
-          // 404 like attaching to an unknown invocation. In all other cases the request came too late.
+          // 404 matches attaching to an unknown invocation. Any other error means that the request came too late.
           code: outcome.code === "invocation-not-found" ? 404 : 409,
           message: outcome.message,
           metadata: [["holdfast.code", outcome.code]],

@@ -1,9 +1,10 @@
 /**
- * What a handler sends counts for the invocation of its session and for no other. Every field of every message is set to
- * what belongs to somebody else, and the tables are compared: nothing outside the sender's own rows may change, except what
- * the command is there to change, on the one that it names.
+ * Checks that a handler's messages affect only the invocation of its own session. Each field of each message is set to
+ * values that belong to other invocations, and the tables are compared before and after. Nothing outside the sender's own
+ * rows may change, except for the command's intended effect on the invocation that it names.
  *
- * Messages and fields are enumerated by type: one that is added to the protocol does not compile here until it has a sample.
+ * Messages and fields are enumerated by type, so this file does not compile until a new protocol message or field has a
+ * sample.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -35,7 +36,7 @@ type Samples = { readonly [Type in SdkMessage["type"]]: Sample<Type> };
 const meta = { name: "name", callSite: "file:1:1", inputHash: 1 };
 const callee = { service: "mail", handler: "send", key: "", parameter: bytesOf("1"), headers: [] };
 
-/** Every message with every field that it can have. Completion ids from 50 on are the sender's next ones. */
+/** A sample of every message, with all of its fields set. Completion ids from 50 upward are unused by the sender. */
 const samples: Samples = {
   [MessageType.Output]: { ...meta, type: MessageType.Output, result: value },
   [MessageType.GetLazyState]: { ...meta, type: MessageType.GetLazyState, key: "x", completionId: 50 },
@@ -148,7 +149,7 @@ const samples: Samples = {
   [MessageType.End]: { type: MessageType.End },
 };
 
-/** What belongs to others, to be put where a text or a number stands. */
+/** Values that belong to other invocations, to substitute for string and number fields. */
 const TEXTS = [
   VICTIM,
   SCHEDULED,
@@ -167,19 +168,19 @@ const TEXTS = [
 ];
 const NUMBERS = [0, 1, 2, 3, 4, 5, 17, 18];
 
-/** Which fields of a row that the command names it is there to change. `undefined`: nothing of anybody else's. */
+/** The fields that each command may change in the row that it names. `undefined` means that it may not change any other row. */
 const PURPOSE: Partial<Record<SdkMessage["type"], RegExp>> = {
   [MessageType.Call]: /^(waiters)/,
   [MessageType.OneWayCall]: /^$/,
   [MessageType.AttachInvocation]: /^waiters/,
-  // A signal may wake its receiver: then it runs again, from a suspension or a back-off.
+  // A signal may wake its receiver from a suspension or a backoff, which starts a new attempt.
   [MessageType.SendSignal]:
     /^(journalLength|commandCount|journalBytes|lastEntryAt|modifiedAt|settledSignals|namedSignals|cancelledInAttempt|status|attempt|awaiting|timer|scheduledAt|result|completedAt|nextRemovalAt|keptUntil|events|open|waiters|startedAt)/,
   [MessageType.CompleteAwakeable]: /^(journalLength|journalBytes|lastEntryAt|modifiedAt|settledSignals)/,
   [MessageType.Reschedule]: /^(scheduledAt|timer|modifiedAt|status|attempt|startedAt|deployment)/,
 };
 
-/** A partition in which others are at work, and the sender has a step under way. */
+/** Builds a partition with other in-flight invocations, in which the sender has a step in flight. */
 function populated(): World {
   const world = new World({
     services: [
@@ -209,7 +210,7 @@ function populated(): World {
 
 type Path = ReadonlyArray<string | number>;
 
-/** Where texts and numbers stand in a message, except those that say what the message is. */
+/** Returns the paths of all strings and numbers in a message, except for the `type` and `kind` discriminators. */
 function leaves(node: unknown, path: Path = []): Path[] {
   if (typeof node === "string" || typeof node === "number")
     return ["type", "kind"].includes(String(path.at(-1))) ? [] : [path];
@@ -234,7 +235,7 @@ function withLeaf<Node>(node: Node, [step, ...rest]: Path, leaf: string | number
   return { ...node, [step]: changed };
 }
 
-/** The message as it is, and with each field replaced by each thing of others'. */
+/** Yields the original message, then a copy for each combination of a field and a foreign value. */
 function* forgeries(sample: SdkMessage): Generator<SdkMessage> {
   yield sample;
   for (const path of leaves(sample)) {
@@ -243,7 +244,7 @@ function* forgeries(sample: SdkMessage): Generator<SdkMessage> {
   }
 }
 
-/** Several fields at a time, for what only a whole address reaches. */
+/** Messages with several fields replaced together, for targets that can only be reached by a complete address. */
 const addressed: readonly SdkMessage[] = [
   { ...samples[MessageType.Call], service: "bank", key: "v", handler: "pay" },
   {
@@ -277,7 +278,7 @@ const addressed: readonly SdkMessage[] = [
   },
 ];
 
-/** Ids of what the shell would find or create, as the invoker does. */
+/** Returns the ids that the invoker would look up or create for this message. */
 function childIdsOf(world: World, message: SdkMessage): string[] {
   if (message.type === MessageType.Call || message.type === MessageType.OneWayCall) {
     const { idempotencyKey } = message;
@@ -292,7 +293,7 @@ function childIdsOf(world: World, message: SdkMessage): string[] {
   return [target.idempotencyKey === IDEMPOTENCY_KEY ? VICTIM : "nobody"];
 }
 
-/** Rows of others that are changed: "row field". New rows count as what the command created. */
+/** Lists the changes to other invocations' rows, as "row field". New rows are attributed to the command. */
 function changesOfOthers(before: Dump, after: Dump, created: ReadonlySet<string>): string[] {
   const changes: string[] = [];
   for (const [row, fields] of before) {
@@ -316,11 +317,14 @@ function changesOfOthers(before: Dump, after: Dump, created: ReadonlySet<string>
 
 function isOwn(row: string, fields: ReadonlyMap<string, string>): boolean {
   if (row === `invocation ${SENDER}` || row === `journal ${SENDER}` || row === "object bank/own") return true;
-  // Timers and places in a queue say whose they are.
+  // Timer and inbox rows contain the id of their owner.
   return /^(timer|inbox) /.test(row) && fields.get("id") === JSON.stringify(SENDER);
 }
 
-/** What may change in the one that the command names: its row by the purpose, its journal and queue by growing. */
+/**
+ * Returns true if the change is an intended effect on the named target: a field listed in `PURPOSE`, or growth of its
+ * journal or queue.
+ */
 function isPurpose(change: string, message: SdkMessage, named: ReadonlySet<string>): boolean {
   const purpose = PURPOSE[message.type];
   if (purpose === undefined) return false;
@@ -328,7 +332,7 @@ function isPurpose(change: string, message: SdkMessage, named: ReadonlySet<strin
   if (kind === "journal")
     return named.has(id) && message.type !== MessageType.Call && message.type !== MessageType.OneWayCall;
   if (kind === "invocation") return named.has(id) && purpose.test(field);
-  // A call lines up behind whoever holds the key, and takes room in the scope that it names.
+  // A call queues for the lock of its key, and counts in the buckets of the scope that it names.
   const isCall = message.type === MessageType.Call || message.type === MessageType.OneWayCall;
   if (isCall) return /^object \S+ inbox|^bucket /.test(change);
   return (
@@ -346,7 +350,7 @@ function namedBy(message: SdkMessage, childIds: readonly string[]): ReadonlySet<
 
 for (const [type, sample] of Object.entries(samples)) {
   const [typeName = type] = Object.entries(MessageType).find(([, code]) => code === Number(type)) ?? [];
-  test(`${typeName}: whatever stands in its fields, it changes nothing of others but what it is there for`, () => {
+  test(`${typeName}: has only its intended effect on other invocations, whatever its fields contain`, () => {
     let tried = 0;
     const messages = [...forgeries(sample), ...addressed.filter((message) => message.type === sample.type)];
     for (const message of messages) {
@@ -358,7 +362,7 @@ for (const [type, sample] of Object.entries(samples)) {
       try {
         encoded = sessionMessage(message);
       } catch {
-        // It has no form on the wire, so nobody can send it.
+        // The message cannot be encoded, so it can never be sent.
         continue;
       }
       const { attempt } = world.tables.invocations.get(SENDER) ?? assert.fail("the sender is there");
@@ -377,7 +381,7 @@ for (const [type, sample] of Object.entries(samples)) {
   });
 }
 
-test("the comparison sees what a command changes in others: it is not blind", () => {
+test("the comparison detects a command's changes to other invocations", () => {
   const world = populated();
   const before = dumpTables(world.tables);
   const { attempt } = world.tables.invocations.get(SENDER) ?? assert.fail("the sender is there");

@@ -7,7 +7,7 @@ import { Partition } from "../../apply.ts";
 import type { RecordBody } from "../../record.ts";
 import { Tables } from "../../tables/tables.ts";
 
-/** A partition with a service `s` whose handlers `caller` and `callee` are driven by hand. */
+/** Creates a partition with a service `s`, whose handlers `caller` and `callee` are driven manually. */
 function partition(): (body: RecordBody) => void {
   const world = new Partition(new Tables({ get: () => undefined, scan: () => [] }));
   const apply = (body: RecordBody): void => {
@@ -46,7 +46,7 @@ function message(sent: Message): { type: number; body: Uint8Array; message: Mess
   return { type: sent.type, body: encodeMessage(sent), message: sent };
 }
 
-test("a cancelled caller that passes the cancel on does not cancel its callee a second time", () => {
+test("a cancelled caller that propagates the cancel does not cancel its callee a second time", () => {
   const apply = partition() as ((body: RecordBody) => void) & { tables: Tables };
   const input = encodeMessage({ type: MessageType.Input, headers: [], value: new Uint8Array(0) });
   const target = { service: "s", handler: "caller", key: "", kind: "plain" } as const;

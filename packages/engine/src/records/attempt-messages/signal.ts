@@ -13,10 +13,7 @@ import { cancelsCallees } from "../../rules/restate.ts";
 import { sendSignal } from "../signal.ts";
 import type { CommandContext } from "./context.ts";
 
-/**
- * Sends a signal. If the invocation is unknown or has completed, the signal is dropped, because its end does not concern the
- * sender.
- */
+/** Sends a signal. If the target is unknown or has completed, the signal is dropped and the sender is unaffected. */
 export function sendSignalCommand(
   context: CommandContext,
   command: SendSignalCommand,

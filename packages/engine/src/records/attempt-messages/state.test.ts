@@ -23,12 +23,12 @@ function state(w: World, key = KEY): string {
   return describeValue(w.tables.objects.get(key)?.state);
 }
 
-/** Why an invocation's newest attempt failed. */
+/** Returns the error code of the invocation's last failed attempt. */
 function failure(w: World, id: string): string | undefined {
   return w.tables.invocations.get(id)?.lastFailure?.code;
 }
 
-test("state is written with the command, and stays when the attempt fails", () => {
+test("state is written with the command, and persists when the attempt fails", () => {
   const w = world();
   const id = w.invoke("cart/ada/add");
   const a = w.attempt(id);
@@ -44,7 +44,7 @@ test("state is written with the command, and stays when the attempt fails", () =
   w.restart();
 });
 
-test("the next attempt starts with the state that was recorded, in full", () => {
+test("the next attempt starts with the full recorded state", () => {
   const w = world();
   const id = w.invoke("cart/ada/add");
   w.attempt(id).set("a", "1");
@@ -55,7 +55,7 @@ test("the next attempt starts with the state that was recorded, in full", () => 
   assert.equal(started, `start-attempt ${id}#2 on dp1: 3 entries, state [["a", "1"], ["b", "2"]]`);
 });
 
-test("clearing all of what is not there changes no version and leaves no row", () => {
+test("clearing empty state does not change the version and leaves no row", () => {
   const w = world();
   const id = w.invoke("cart/ada/add");
   w.attempt(id).clearAll();
@@ -74,7 +74,7 @@ test("clear all removes everything and counts as one change", () => {
   assert.deepEqual([state(w), stateVersion, stateBytes], ["[]", 3, 0]);
 });
 
-test("shared handlers read state and may not write it, plain services have none", () => {
+test("shared handlers can read state but not write it, and plain services have no state", () => {
   const w = world();
   const reader = w.invoke("cart/ada/show");
   w.attempt(reader).getLazy("a");
@@ -98,7 +98,7 @@ test("a workflow's run writes state that its shared handlers see", () => {
   assert.match(w.journal(looker.id).at(-1), /result="built"/);
 });
 
-test("lazy reads answer with what is there when they are recorded, keys in order", () => {
+test("lazy reads return the state at the time they are recorded, with keys sorted", () => {
   const w = world({}, { lazyState: true });
   const id = w.invoke("cart/ada/add");
   const a = w.attempt(id);

@@ -1,4 +1,4 @@
-/** The commands for state. Writes take effect with the command's entry, whatever happens to the attempt afterwards. */
+/** The state commands. A write takes effect when its entry is appended, regardless of how the attempt ends. */
 import {
   MessageType,
   type ClearStateCommand,
@@ -142,7 +142,7 @@ export function getLazyStateKeys(
   return undefined;
 }
 
-/** Records an eager read, which the SDK answered from the state that came with Start. The entry contains the answer. */
+/** Records an eager read, which the SDK served from the state in the Start message. The entry contains the result. */
 export function readEagerState(context: CommandContext, record: () => void): Refusal | undefined {
   const refusal = refuseRead(context.row);
   if (refusal !== undefined) return refusal;

@@ -12,7 +12,7 @@ function world(): World {
   return new World({ services: [service("mail", ["send"])] });
 }
 
-test("a step's first result is its result: proposed again it is acknowledged and nothing else", () => {
+test("a step's first result wins, and a duplicate proposal is only acknowledged", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -38,7 +38,7 @@ test("a step's first result is its result: proposed again it is acknowledged and
   assert.deepEqual(w.journal(id), before);
 });
 
-test("a result of a step that was never begun is not acknowledged: nothing of it is recorded", () => {
+test("a result for a step that never started is neither acknowledged nor recorded", () => {
   const w = world();
   const id = w.invoke("mail/send");
   w.attempt(id).propose(1, "sent");

@@ -15,7 +15,10 @@ export function openOperation(
   row.open.set(completionId, { ...operation, failures: 0, lastFailure: "", nextTryAt: 0 });
 }
 
-/** Refuses a completion id that is in use. Only open ids can be recognized here, but the SDK never reuses one. */
+/**
+ * Rejects a completion id that is in use. Only the ids of open operations can be detected here, but the SDK never reuses an
+ * id.
+ */
 export function refuseReusedId(row: Invocation, completionId: number): Refusal | undefined {
   if (completionId > 0 && !row.open.has(completionId)) return undefined;
   return { code: "protocol-violation", message: `Completion id ${completionId} is not free` };
