@@ -5,9 +5,12 @@ import type { ReleaseCause } from "@holdfast/protocol";
 /** Outcomes of invocations on one release. Cancelled and killed invocations are not counted. */
 export type OutcomeCounts = {
   succeeded: number;
-  /** Completed with a terminal error. */
+  /** Invocations that completed with a terminal error. */
   failed: number;
-  /** Had a retryable error, and have not made progress on this release since. Moving or killing them does not lower the count. */
+  /**
+   * Invocations that had a retryable error and have not made progress on this release since. Moving or killing them does not
+   * lower the count.
+   */
   stalled: number;
 };
 
@@ -17,16 +20,16 @@ export type HandlerOutcomes = OutcomeCounts & {
   suspended: number;
   /** The counts as of the latest of the first `OPENING_SUCCESSES` successes. A later outage does not change them. */
   opening: OutcomeCounts;
-  /** Invocations that have failed or stalled since the last success. */
+  /** The number of invocations that have failed or stalled since the last success. */
   streak: number;
-  /** When the streak began, and when it last grew. 0 before the first failure. */
+  /** The times at which the streak started and last grew. 0 before the first failure. */
   streakSince: number;
   lastFailureAt: number;
 };
 
 /** One version of the service's code at one deployment. The deployment's newest release is the code that it serves now. */
 export type StoredRelease = {
-  /** Counts from 1 within the service, in the order in which the code was registered. */
+  /** The release's number within the service, starting at 1, in registration order. */
   readonly number: number;
   readonly deployment: string;
   readonly registeredAt: number;
@@ -34,12 +37,15 @@ export type StoredRelease = {
   readonly label?: string;
   /** The name that the SDK reported at registration. */
   readonly reported?: string;
-  /** Derived from a deployment that was registered before histories were kept. Its earlier outcomes are not counted. */
+  /**
+   * Set if the release was derived from a deployment registered before release histories existed. Its earlier outcomes are
+   * not counted.
+   */
   readonly reconstructed?: true;
   readonly handlers: HandlerOutcomes[];
 };
 
-/** From `at` on, new calls went to the release with this number. */
+/** Records that new calls were routed to release number `release`, starting at `at`. */
 export type StoredReleaseChange = {
   readonly at: number;
   readonly release: number;

@@ -27,9 +27,9 @@ export type Target = {
   /** "" for plain services. */
   readonly key: string;
   readonly kind: HandlerKind;
-  /** Scope: keys and idempotency keys are separate in each one, and limit rules apply to it. */
+  /** The scope. Keys and idempotency keys are separate in each scope, and limit rules apply to it. */
   readonly scope?: string;
-  /** "a" or "a/b": divides the scope, for limit rules only. */
+  /** "a" or "a/b". Subdivides the scope, for limit rules only. */
   readonly limitKey?: string;
 };
 
@@ -44,19 +44,19 @@ export type JournalEntry = {
   /** Deployment that issued the command; "" for notifications and the input. */
   readonly deployment: string;
   /**
-   * Origin of a notification: "timer", "ingress", "admin", an invocation id, or one of `step-cause.ts`. For the input, the stamp of
-   * `schema-stamp.ts`; "" for other commands.
+   * The origin of a notification: "timer", "ingress", "admin", an invocation id, or a cause from `step-cause.ts`. For the
+   * input, the stamp from `schema-stamp.ts`. "" for other commands.
    */
   readonly cause: string;
 };
 
-/** A command that waits for its completion, by completion id. Removed when the completion is appended. */
+/** A command that is waiting for its completion, keyed by completion id. Removed when the completion is appended. */
 export type OpenOperation = {
   readonly kind: "run" | "sleep" | "call" | "promise" | "attach";
   /** Name of the step or promise, or id of the called or attached invocation. */
   readonly detail: string;
   readonly since: number;
-  /** Key of the timer of a sleep. */
+  /** The timer key, for a sleep. */
   readonly timer: string;
   /** Number of failed executions of a step, and the last failure. */
   failures: number;
@@ -73,7 +73,10 @@ export type Waiter = {
 
 export type InvocationSource = {
   readonly kind: "ingress" | "invocation" | "restart" | "schedule" | "outbox";
-  /** The calling invocation, the restarted one, the schedule, or the row's id. For the ingress, the principal; "" without authentication. */
+  /**
+   * The id of the calling invocation, the restarted invocation, the schedule or the outbox row. For the ingress, the
+   * principal, or "" without authentication.
+   */
   readonly id: string;
 };
 
@@ -81,75 +84,78 @@ export type InvocationSource = {
 export type InvocationEvent = {
   readonly kind: "attempt-failed" | "paused" | "resumed" | "suspended" | "cancel-requested" | "restarted";
   readonly at: number;
-  /** Journal length at that time. */
+  /** The journal length when the event occurred. */
   readonly afterEntry: number;
-  /** Error code of the catalogue, or another reason; for a restart, the id of the new invocation. */
+  /** An error code from the catalog, or another reason. For a restart, the id of the new invocation. */
   readonly code: string;
   readonly message: string;
   readonly stacktrace: string;
   readonly relatedCommandIndex: number;
   readonly relatedCommandName: string;
-  /** Number of times that the event happened in a row. */
+  /** The number of consecutive occurrences of the event. */
   count: number;
 };
 
-/** A time in which an invocation that had begun had no attempt. */
+/** A period during which a started invocation had no attempt. */
 export type Break = {
   readonly why: "suspended" | "ready" | "backing-off" | "paused";
   readonly from: number;
-  /** 0 while it lasts. */
+  /** 0 while the break is ongoing. */
   readonly to: number;
 };
 
-/** What an invocation takes over from an earlier one whose work it goes on with, so that nothing is done twice. */
+/** The data that an invocation inherits from an earlier one whose work it continues, so that no work is repeated. */
 export type Inheritance = {
   readonly keys: KeptKeys;
-  /** Calls and sends of the earlier one that this one has not made again yet. */
+  /** The earlier invocation's calls and sends that this one has not yet repeated. */
   readonly calls: readonly InheritedCall[];
-  /** Seed of the earlier one, if the random numbers are to be the same. */
+  /** The earlier invocation's seed, if the random numbers must be the same. */
   readonly seedId?: string;
-  /** Awakeables and signals that are addressed to the earlier one reach this one. */
+  /** If set, awakeables and signals addressed to the earlier invocation are delivered to this one. */
   readonly takesSignals?: true;
 };
 
 /** A call or send of the earlier invocation. */
 export type InheritedCall = {
-  /** Hashes of its handler and key, and of its input. */
+  /** The hash of the call's handler and key, and the hash of its input. */
   readonly target: number;
   readonly input: number;
-  /** A call with another input stands for it too. */
+  /** True if a call with a different input also matches. */
   readonly takesAnyInput: boolean;
-  /** A call with the same input joins this invocation, if it is still there. */
+  /** The original callee. A call with the same input joins it, if it still exists. */
   readonly callee?: string;
-  /** What a new callee inherits otherwise. */
+  /** The data that a new callee inherits if the call does not join the original one. */
   readonly inherited: Inheritance;
 };
 
 /**
- * What only some calls have. The record `invoke` stores it as one JSON object, and `submit` copies it to the invocation. Every field is
- * optional and survives JSON; its name is on disk.
+ * Optional call fields. The `invoke` record stores them as one JSON object, and `submit` copies them to the invocation.
+ * Every field must be optional and survive a JSON round trip. Field names are stored on disk.
  */
 export type CallExtras = {
-  /** In an invocation, with the defaults that limit rules gave it when it was created. */
+  /** In an invocation row, this includes the defaults from the limit rules at the time of creation. */
   readonly queueing?: Queueing;
 };
 
-/** What only some invocations have, stored like `CallExtras`. `setExtras` in rules/fold.ts changes it. */
+/** Optional invocation fields, stored like `CallExtras`. Change them with `setExtras` in rules/fold.ts. */
 export type InvocationExtras = CallExtras & {
-  /** Fields of the input by which people find it: see `rules/tags.ts`. Never empty. The store searches for their JSON. */
+  /**
+   * Input fields by which operators can search for the invocation (see `rules/tags.ts`). Never empty. The store searches
+   * their JSON.
+   */
   readonly tags?: Tags;
-  /** Key of the timer that ends it if it has not begun by then. */
+  /** The key of the timer that expires the invocation if it has not started in time. */
   readonly expiry?: string;
-  /** Key of the bucket of its handler, while it has a slot there or waits for one. */
+  /** The key of the handler's bucket, while the invocation holds or waits for a slot in it. */
   readonly handlerBucket?: string;
   readonly claim?: Claim;
-  /** Number of the release that counts it as stalled: see `rules/release-outcomes.ts`. */
+  /** The number of the release that counts the invocation as stalled. See `rules/release-outcomes.ts`. */
   readonly stalledOn?: number;
 };
 
-/** The second place of an invocation that waits for its handler and its scope: see `rules/limit-queues.ts`. */
+/** The second queue position of an invocation that waits for both its handler and its scope. See `rules/limit-queues.ts`. */
 export type Claim = {
-  /** Key of the bucket that takes no turns meanwhile. */
+  /** The key of the bucket that is excluded from round-robin scheduling while the claim exists. */
   readonly parked: string;
   readonly bucket: string;
   readonly seq: number;
@@ -163,8 +169,8 @@ export type Invocation = {
   /** Hash of the input's bytes. Two calls with the same idempotency key must have the same hash. */
   readonly inputHash: number;
   /**
-   * Text from which the handler's random seed is derived: its id, or the seed of the invocation whose work it continues. An id that
-   * can be used again has a suffix: see `rules/identity.ts`.
+   * The string from which the handler's random seed is derived: the invocation's id, or the seed of the invocation whose
+   * work it continues. A reusable id gets a suffix. See `rules/identity.ts`.
    */
   readonly seedId: string;
   inherited: Inheritance | undefined;
@@ -173,69 +179,67 @@ export type Invocation = {
   readonly createdAt: number;
   modifiedAt: number;
   status: InvocationStatus;
-  /** Time of a delayed start; 0 without a delay. */
+  /** The start time of a delayed invocation, or 0 if there is no delay. */
   scheduledAt: number;
   startedAt: number;
   completedAt: number;
-  /** Deployment on which its attempts run, chosen at the first attempt. */
+  /** The deployment that runs the invocation's attempts, chosen at the first attempt. */
   deployment: string | undefined;
   /**
-   * Version of Restate's service protocol for its attempts, chosen at the first one; 0 if the deployment uses another protocol.
-   * The handler's random numbers depend on it, so it does not change with the deployment's manifest.
+   * The Restate service protocol version for all attempts, chosen at the first one. 0 if the deployment uses another
+   * protocol. The handler's random numbers depend on the version, so it does not change with the deployment's manifest.
    */
   restateVersion: number;
-  /** Number of the newest attempt; messages of any other are refused. */
+  /** The number of the latest attempt. Messages from any other attempt are rejected. */
   attempt: number;
   /** Failed attempts since the last stored command or step result. */
   retryCount: number;
   /**
-   * Failed attempts since the newest command was stored, including those with a delay of their own. Restate's SDKs count the
-   * executions of a step by this. Unlike `retryCount`, the result of a step does not reset it.
+   * Failed attempts since the last command was stored, including those that specified their own retry delay. Restate's SDKs
+   * use this to count the executions of a step. Unlike `retryCount`, it is not reset by a step result.
    */
   failuresSinceCommand: number;
   nextRetryAt: number;
   /** Key of the timer for a scheduled start or a retry; "" if there is none. */
   timer: string;
-  /** True if it occupies a concurrency slot in the buckets of its scope and its handler. */
+  /** True if the invocation holds a concurrency slot in the buckets of its scope and its handler. */
   hasSlot: boolean;
-  /** Place in the inbox: of its object while queued, of its bucket while ready; 0 otherwise. */
+  /** The sequence number in the object's inbox while queued, or in the bucket's inbox while ready. 0 otherwise. */
   inboxSeq: number;
   /**
-   * Notifications that start the next attempt: while suspended, and while backing off if the handler waits for something beside
-   * the failed step.
+   * The notifications that start the next attempt. Set while suspended, and while backing off if the handler also waits for
+   * something other than the failed step.
    */
   awaiting: AwaitingSet | undefined;
   /**
-   * The newest failure, and how many in a row had its code. Progress clears it. A crash of the engine stays here through attempts
-   * that could not reach the handler.
+   * The last failure, with the number of consecutive failures that had the same code. Progress clears it. Attempts that
+   * could not reach the handler do not overwrite an engine crash.
    */
   lastFailure: InvocationEvent | undefined;
   events: InvocationEvent[];
   readonly open: Map<number, OpenOperation>;
   readonly waiters: Waiter[];
-  /** Indexes of the awakeables that have an outcome, and that of the cancel while one is held (`rules/cancel-signal.ts`). */
+  /** The signal indexes of settled awakeables, plus the cancel's index while a cancel is held (`rules/cancel-signal.ts`). */
   readonly settledSignals: Set<number>;
   /** Number of signals in the journal, by name. */
   readonly namedSignals: Map<string, number>;
-  /** Attempt in which the newest cancel was appended; 0 without a cancel. */
+  /** The attempt during which the last cancel was appended, or 0 if there was no cancel. */
   cancelledInAttempt: number;
-  /**
-   * Result in the newest Output command of the journal, whichever attempt recorded it, because a replay does not send it again.
-   */
+  /** The result of the journal's last Output command, from any attempt. It is kept because a replay does not send it again. */
   output: Result | undefined;
   result: Result | undefined;
-  /** In order. Of many, some are joined. */
+  /** In chronological order. When there are too many, some are merged. */
   readonly breaks: Break[];
   /**
-   * Time at which retention next removes something: the end of the journal or `keptUntil`, whichever is first. 0 until it completes.
-   * `retain` in rules/completion.ts sets both.
+   * The time of the next retention removal: the end of the journal's retention or `keptUntil`, whichever is earlier. 0 until
+   * the invocation completes. `retain` in rules/completion.ts sets both fields.
    */
   nextRemovalAt: number;
-  /** Time until which the outcome is kept for attaching and idempotency; 0 until it completes. */
+  /** The time until which the outcome is kept for attaching and idempotency. 0 until the invocation completes. */
   keptUntil: number;
-  /** Deployment that recorded the newest command; "" before the first. */
+  /** The deployment that recorded the last command, or "" before the first command. */
   recordedOn: string;
-  /** Number of attempts in a row that failed without the handler's fault (no connection, engine restart). */
+  /** The number of consecutive attempts that failed through no fault of the handler (no connection, engine restart). */
   lostAttempts: number;
   /** Number of entries in the journal, and of commands among them. */
   journalLength: number;
@@ -243,11 +247,11 @@ export type Invocation = {
   journalBytes: number;
   lastEntryAt: number;
   /**
-   * Newest entries of the journal, which the store does not have yet. The first `journalLength - tail.length` entries are in
+   * The most recent journal entries, which are not in the store yet. The first `journalLength - tail.length` entries are in
    * `chunks`.
    */
   tail: JournalEntry[];
-  /** Number of first entries of `tail` that a running checkpoint is storing. Not part of the stored row. */
+  /** The number of leading `tail` entries that a checkpoint in progress is storing. Not part of the stored row. */
   storing: number;
   /** First index of each chunk of the journal in the store, ascending. */
   readonly chunks: number[];
@@ -271,57 +275,63 @@ export type ObjectRow = {
   stateBytes: number;
   /** Increases by one with every change of `state`. */
   stateVersion: number;
-  /** For a workflow: the invocation of `run`, and after a restart the newest one. */
+  /** For a workflow: the id of the `run` invocation, or of its latest restart. */
   runId: string | undefined;
   readonly promises: Map<string, PromiseRow>;
 };
 
 export type InboxRow = { readonly id: string };
 
-/** The places of an inbox: head <= n < tail, with gaps for invocations that left before their turn. */
+/** The sequence numbers of an inbox: head <= n < tail, with gaps for invocations that left the queue early. */
 export type Places = { head: number; tail: number; length: number };
 
 /**
- * A scope, or the part of it that a limit key selects: `s`, `s/a`, `s/a/b`. An invocation counts in the bucket of its scope and
- * limit key, and in all buckets above. Rules for services and handlers have buckets too: see `rules/limit-rules.ts`.
+ * A scope, or the part of it that a limit key selects: `s`, `s/a`, `s/a/b`. An invocation counts in the bucket of its scope
+ * and limit key, and in all ancestor buckets. Service and handler rules also have buckets. See `rules/limit-rules.ts`.
  */
 export type BucketRow = {
-  /** Number of invocations with a slot, in this bucket and below. */
+  /** The number of invocations that hold a slot in this bucket or its descendants. */
   running: number;
-  /** Number of ready invocations, in this bucket and below. */
+  /** The number of ready invocations in this bucket and its descendants. */
   waiting: number;
-  /** Ready invocations of this bucket itself: `begun` have had an attempt; `fresh` have not. */
+  /** The ready invocations of this bucket itself. Those in `begun` have had an attempt, and those in `fresh` have not. */
   readonly begun: Places;
   readonly fresh: Places;
   /**
-   * Where invocations wait, in the order of their turns: buckets below, by the last part of their name; "" for this bucket's own
-   * inbox.
+   * The round-robin order of the queues that have waiting invocations. A child bucket is listed by the last part of its
+   * name, and this bucket's own inbox as "".
    */
   readonly turns: Set<string>;
-  /** Like `fresh`: the lines of other priorities, and that of claims. None is empty. */
+  /** Additional queues like `fresh`: one for each other priority, and one for claims. None of them is empty. */
   readonly lines: Map<string, Places>;
-  /** Starts that it has had since its turn came. */
+  /** The number of starts in this bucket's current round-robin turn. */
   startsInTurn: number;
-  /** Consecutive turns of its own lines that went to retries and resumptions. 0 while those lines are empty. */
+  /**
+   * The number of consecutive starts from this bucket's own queues that were retries or resumptions. 0 while those queues
+   * are empty.
+   */
   resumeStreak: number;
-  /** It takes no turns, because an invocation in it has a claim. */
+  /** True if the bucket is excluded from round-robin scheduling because one of its invocations holds a claim. */
   isParked: boolean;
-  /** Number of invocations that have a slot here and still wait for their handler. The rate keeps a start for each. */
+  /**
+   * The number of invocations that hold a slot here but still wait for their handler. The rate limit reserves a start for
+   * each.
+   */
   promised: number;
   debt: Debt | undefined;
-  /** Key of the timer for its debt; "" if there is none. */
+  /** The key of the timer for the bucket's debt, or "" if there is none. */
   timer: string;
 };
 
-/** The starts that time has not made up for yet, as of `at`: see `rules/limit-rates.ts`. */
+/** The rate allowance that has been used and not yet replenished, as of `at`. See `rules/limit-rates.ts`. */
 export type Debt = { readonly amount: number; readonly at: number; readonly rate: Rate };
 
-/** The calls of a group with `debounce` or `singleton` that have not ended, by id; "" for none. */
+/** The ids of the in-flight calls in a `debounce` or `singleton` group. "" means none. */
 export type GroupRow = {
-  /** It waits for its start, and the first that it has superseded came at `since`. */
+  /** The call that is waiting out its debounce, and the arrival time of the first call in its series. */
   debounced: string;
   since: number;
-  /** The singleton, and the one that starts when it has ended. */
+  /** The current singleton, and the call that starts when it completes. */
   active: string;
   next: string;
 };
@@ -329,11 +339,11 @@ export type GroupRow = {
 type Described = RuleLimits & { readonly description: string; readonly disabled: boolean };
 
 export type RuleContent = Described & {
-  /** For the server, in a rule that is a pause: the rule that takes its place at the end of the pause, or `null`. */
+  /** Used by the server in a pause rule: the rule to restore when the pause ends, or `null` if there is none. */
   readonly afterPause?: Described | null;
 };
 
-/** Limits how many invocations run at the same time, and how fast they start, in each bucket that the pattern matches. */
+/** Limits the concurrency and the start rate of invocations in each bucket that the pattern matches. */
 export type LimitRule = RuleContent & {
   /**
    * A scope, optionally with parts of a limit key: "s", "s/a", "s/a/b"; "*" matches any single part. Or "handler:" and "service/*",
@@ -346,22 +356,25 @@ export type LimitRule = RuleContent & {
 };
 
 export type LimitRulesRow = {
-  /** Increases with every change of any rule, so that a rule that is removed and created again never gets an old version. */
+  /** Increases with every change of any rule, so that a deleted and recreated rule never reuses an old version. */
   version: number;
   /** By pattern. */
   readonly rules: Map<string, LimitRule>;
 };
 
-/** The tags that operators have set, of all services: one row. */
+/** The operator-defined tag paths of all services, in one row. */
 export type TagPathsRow = { paths: readonly TagPath[] };
 
-/** A text of the server around the engine. The fold does not read it. */
+/** A string stored on behalf of the server. The state machine does not read it. */
 export type DocumentRow = { text: string };
 
 export type TimerRow = {
-  /** `promises`: the time at which promises of a workflow that has not started expire. */
+  /** A `promises` timer expires the promises of a workflow that has not started. */
   readonly kind: "sleep" | "start" | "retry" | "promises" | "schedule" | "expiry" | "rate";
-  /** Id of the invocation; for `promises`, the key of the workflow's row; for `schedule`, its name; for `rate`, that of the bucket. */
+  /**
+   * The invocation id. For `promises`, the key of the workflow's row. For `schedule`, the schedule's name. For `rate`, the
+   * bucket's key.
+   */
   readonly id: string;
   /** Completion id of a sleep; 0 otherwise. */
   readonly completionId: number;
@@ -378,11 +391,11 @@ export type DeploymentRow = {
   readonly createdAt: number;
   readonly metadata: Readonly<Record<string, string>>;
   readonly headers: Readonly<Record<string, string>>;
-  /** Revision that this deployment gave each of its services. */
+  /** The revision of each service on this deployment. */
   readonly revisions: Readonly<Record<string, number>>;
-  /** Options of an operator that override those of the manifest, by service. */
+  /** Operator-set options that override the manifest, by service. */
   overrides: Readonly<Record<string, ServiceOverrides>>;
-  /** Number of invocations that are pinned to it and have not completed. */
+  /** The number of in-flight invocations that are pinned to this deployment. */
   live: number;
 };
 
@@ -398,7 +411,7 @@ export type ServiceOverrides = Pick<
 
 /** Counters and settings of the partition: one row. */
 export type MetaRow = {
-  /** Largest time of any record: the partition's clock, which never goes back. */
+  /** The partition's clock: the latest time of any record. It never moves backward. */
   now: number;
   nextTimerSeq: number;
   epoch: number;
@@ -408,7 +421,7 @@ export type MetaRow = {
 export type HandlerSettings = HandlerDurations &
   HandlerFlags & {
     readonly retryPolicy: RetryPolicy;
-    /** True if the abort timeout is the default and was not set: then a running step may take longer. */
+    /** True if the abort timeout was not set explicitly. In that case a running step may exceed it. */
     readonly isAbortDefault: boolean;
   };
 

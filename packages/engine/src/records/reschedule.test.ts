@@ -18,7 +18,7 @@ function move(w: World, id: string, startAt: number): string {
   return outcome.ok ? "" : outcome.code;
 }
 
-test("a delayed start can be put off, brought forward, and made now", () => {
+test("a delayed start can be postponed, brought forward, or made immediate", () => {
   const w = world();
   const id = w.invoke("mail/send", { delayMs: 100 });
   const begun = w.now;
@@ -35,7 +35,7 @@ test("a delayed start can be put off, brought forward, and made now", () => {
   assert.deepEqual([status(w, other), w.nextDue()], ["running", undefined]);
 });
 
-test("one that is made to start now waits for its lock like any other", () => {
+test("an invocation that is rescheduled to start now still waits for its lock", () => {
   const w = world();
   w.invoke("cart/ada/add");
   const id = w.invoke("cart/ada/add", { delayMs: 100 });
@@ -52,7 +52,7 @@ test("only a scheduled invocation can be rescheduled", () => {
   assert.deepEqual(codes, ["invocation-not-scheduled", "invocation-completed", "invocation-not-found"]);
 });
 
-test("a handler reschedules its send, and learns when it is too late", () => {
+test("a handler can reschedule its send, and gets an error when it is too late", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -72,7 +72,7 @@ test("a handler reschedules its send, and learns when it is too late", () => {
   assert.match(told(), /failure 404 .*holdfast\.code=invocation-not-found/, "the status is that of the code");
 });
 
-test("a delayed send is cancelled before it starts, by an operator or by a handler", () => {
+test("an operator or a handler can cancel a delayed send before it starts", () => {
   const w = world();
   const a = w.attempt(w.invoke("mail/send"));
   const [first, second] = [a.sendTo("mail/send", { delayMs: 100 }), a.sendTo("mail/send", { delayMs: 100 })];
@@ -81,7 +81,7 @@ test("a delayed send is cancelled before it starts, by an operator or by a handl
   assert.deepEqual([status(w, first), status(w, second), w.nextDue()], ["completed", "completed", undefined]);
 });
 
-test("a start at this very moment needs no timer", () => {
+test("a start at the current time needs no timer", () => {
   const w = world();
   const id = w.invoke("mail/send", { delayMs: 100 });
   move(w, id, w.now);

@@ -1,4 +1,4 @@
-/** Changes the start of a delayed invocation. */
+/** Changes the start time of a delayed invocation. */
 import type { Outcome } from "../effect.ts";
 import { becomeDue } from "../rules/admission.ts";
 import type { Fold } from "../rules/fold.ts";
@@ -6,7 +6,7 @@ import { notFound } from "../rules/refusals.ts";
 import { clearTimer, setTimer } from "../rules/timers.ts";
 import type { Tables } from "../tables/tables.ts";
 
-/** `startAt` in the past (0 included) starts it now. */
+/** If `startAt` is 0 or in the past, the invocation starts immediately. */
 export function rescheduleInvocation(fold: Fold, id: string, startAt: number): Outcome {
   const outcome = previewReschedule(fold.tables, id);
   if (!outcome.ok) return outcome;

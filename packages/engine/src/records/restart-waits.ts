@@ -1,6 +1,6 @@
 /**
- * Commands that a restart keeps although they have no result: a sleep that lost a race, a step that was interrupted. The new
- * invocation waits for them as the old one did.
+ * Handles commands that a restart keeps even though they have no result, such as a sleep that lost a race or a step that was
+ * interrupted. The new invocation waits for them as the old one did.
  */
 import { MessageType, type Command } from "@holdfast/protocol";
 
@@ -21,7 +21,7 @@ export type Unanswered = {
   readonly callee: string | undefined;
 };
 
-/** False if what would complete the command is gone, or is not in the journal. */
+/** Returns false if whatever would complete the command no longer exists, or is not recorded in the journal. */
 export function canWaitAgain(tables: Tables, { command, callee }: Unanswered): boolean {
   switch (command.type) {
     case MessageType.Run:
@@ -35,7 +35,7 @@ export function canWaitAgain(tables: Tables, { command, callee }: Unanswered): b
   }
 }
 
-/** Applies a command whose entry is in the new journal already. */
+/** Reapplies a command whose entry is already in the new journal. */
 export function waitAgain(fold: Fold, row: Invocation, { command, callee }: Unanswered): void {
   const context = { fold, row, ids: [], nextId: 0 };
   const record = (): void => {};

@@ -16,7 +16,7 @@ function refusal(w: World, id: string, fromCommand: number): string {
   return outcome.ok ? "" : outcome.code;
 }
 
-/** Restarts `id` as "again", keeping its journal up to and with a command. */
+/** Restarts `id` as "again", keeping its journal up to and including `fromCommand`. */
 function restart(w: World, id: string, fromCommand: number): void {
   w.must({ kind: "restart", id, newId: "again", fromCommand, deployment: undefined });
 }
@@ -35,7 +35,7 @@ test("a restart from the beginning keeps the input and nothing else", () => {
   assert.equal(entries(w, "again"), 1);
 });
 
-test("signals in a kept prefix count: an awakeable has one outcome, and a later signal wakes", () => {
+test("signals in a kept prefix are counted: an awakeable stays settled, and a later signal wakes the handler", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -48,7 +48,7 @@ test("signals in a kept prefix count: an awakeable has one outcome, and a later 
   const kept = entries(w, "again");
   w.signal("again", 17, "second");
   assert.equal(entries(w, "again"), kept, "the awakeable has its outcome");
-  // The handler has consumed the first "paid". The second crosses its suspension.
+  // The handler has consumed the first "paid". The second races with its suspension.
   const again = w.attempt("again");
   w.signal("again", "paid", "second");
   again.suspend([], { namedSignals: [["paid", 1]] });
@@ -76,7 +76,7 @@ test("a restart keeps the old invocation, its input and its object's queue", () 
   );
 });
 
-test("a kept prefix brings its results along, also those that came later, and nothing else", () => {
+test("a kept prefix includes the results of its commands, even late ones, and nothing else", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -101,7 +101,7 @@ test("a kept prefix brings its results along, also those that came later, and no
   again.return("done");
 });
 
-test("a prefix that ends at the output or behind the end is refused", () => {
+test("a prefix that ends at the output or beyond the end of the journal is rejected", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -128,7 +128,7 @@ test("an invocation that has not completed or has lost its journal cannot be res
   );
 });
 
-test("what a kept prefix had asked for and not got is waited for again", () => {
+test("the restart waits again for kept commands that have no result", () => {
   const w = world();
   const id = w.invoke("flow/k/run");
   const a = w.attempt(id);
@@ -156,7 +156,7 @@ test("what a kept prefix had asked for and not got is waited for again", () => {
   assert.ok(call.id !== ended.id);
 });
 
-test("a callee that still runs completes the call of the restarted invocation", () => {
+test("a callee that is still running completes the call of the restarted invocation", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -170,7 +170,7 @@ test("a callee that still runs completes the call of the restarted invocation", 
   assert.equal(refusal(w, id, 2), "restart-point-invalid", "nothing can bring its result any more");
 });
 
-test("a restart gives the last command that it keeps another result", () => {
+test("a restart can replace the result of the last kept command", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -193,7 +193,7 @@ test("a restart gives the last command that it keeps another result", () => {
   w.restart();
 });
 
-test("a step that never ended can be given a result", () => {
+test("a step that never completed can be given a result", () => {
   const w = world();
   const id = w.invoke("mail/send");
   w.attempt(id).run("hangs");
@@ -204,7 +204,7 @@ test("a step that never ended can be given a result", () => {
   assert.equal(w.tables.invocations.get("again")?.open.size, 0);
 });
 
-test("a restart may choose its deployment, and says where its prefix was recorded", () => {
+test("a restart can choose its deployment, and remembers where its prefix was recorded", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -226,7 +226,7 @@ test("a restart may choose its deployment, and says where its prefix was recorde
   assert.equal(unable.ok, false);
 });
 
-test("a cancel is repeated only with the commands that came after it", () => {
+test("a cancel is dropped if no kept command follows it", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -242,7 +242,7 @@ test("a cancel is repeated only with the commands that came after it", () => {
   ]);
 });
 
-test("what a handler did because of a cancel is kept together with the cancel", () => {
+test("commands issued after a cancel are kept together with the cancel", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const a = w.attempt(id);

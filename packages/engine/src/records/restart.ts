@@ -1,7 +1,8 @@
 /**
- * Restarts a completed invocation as a new one, from the beginning or after a prefix of its journal. The old one keeps its outcome.
- * For a workflow, the new one takes its place as the run of the key, with the same state and promises. Which results are left out of
- * the prefix, and which keys are kept, is in the record: the server has worked it out (`server/src/admin/restart`).
+ * Restarts a completed invocation as a new one, from the beginning or after a prefix of its journal. The old invocation
+ * keeps its outcome. For a workflow, the new invocation becomes the key's run, with the same state and promises. The record
+ * specifies which results to omit from the prefix and which keys to keep. The server computes both
+ * (`server/src/admin/restart`).
  */
 import {
   CANCEL_SIGNAL,
@@ -47,7 +48,7 @@ import { canWaitAgain, waitAgain, type Unanswered } from "./restart-waits.ts";
 
 type ResultCommand = RunCommand | CallCommand | GetPromiseCommand | AttachInvocationCommand;
 
-/** What the new invocation starts with: entries of the journal, and the commands among them that have no result yet. */
+/** The initial journal entries of the new invocation, and the commands among them that have no result yet. */
 type Kept = {
   readonly entries: readonly JournalEntry[];
   readonly unanswered: ReadonlyMap<number, Unanswered>;
@@ -85,7 +86,7 @@ export function restartInvocation(fold: Fold, record: RestartRecord): Outcome {
   if (record.deployment !== undefined) pin(fold, row, record.deployment);
   row.modifiedAt = fold.at;
   for (const command of kept.unanswered.values()) waitAgain(fold, row, command);
-  // A delayed send that was cancelled is not due any sooner for being restarted.
+  // Restarting a cancelled delayed send keeps its original start time.
   begin(fold, row, known.attempt === 0 && isFifthEdition(fold.tables.settings) ? known.scheduledAt : 0);
   if (isThirdEdition(fold.tables.settings)) {
     const old = fold.tables.invocations.edit(known.id);
@@ -100,13 +101,13 @@ export function previewRestart(tables: Tables, record: RestartRecord): Outcome {
   return "ok" in kept ? kept : { ok: true, detail: { id: record.newId } };
 }
 
-/** What the new invocation starts with, or the reason for a refusal. */
+/** Returns the new invocation's initial journal, or a rejection. */
 function keptFor(tables: Tables, known: Readonly<Invocation>, record: RestartRecord): Kept | Outcome {
   const { fromCommand } = record;
   const refusal = refuseRestart(tables, known, record);
   if (refusal !== undefined) return refusal;
-  // Only the caller's input is kept. Signals that came before the first command may be the reason for the restart. One that goes on
-  // with the same seed needs them, and what a schema made of the input.
+  // Keep only the caller's input, because signals that arrived before the first command may be the reason for the restart. A
+  // restart that reuses the seed does need those signals, as well as the schema's result for the input.
   if (fromCommand === 0 && record.carryOver?.inherited.seedId === undefined)
     return { entries: tables.journal(known, 1), unanswered: new Map() };
   const copied = copyPrefix(carriedOver(tables.journal(known), record), fromCommand);
@@ -166,7 +167,7 @@ function refuseRestart(
   const { deployment } = record;
   if (deployment !== undefined)
     return refuseDeployment(tables, deployment, { target: known.target, restateVersion });
-  // If the newest deployment no longer has the handler, the attempt fails with that.
+  // If the newest deployment no longer has the handler, the attempt fails with that error.
   return refuseVersion(tables, tables.service(known.target.service)?.deployment, restateVersion);
 }
 
@@ -184,7 +185,7 @@ function refuseReplacedRun(tables: Tables, known: Readonly<Invocation>): Outcome
   };
 }
 
-/** The journal without the entries that the record drops, and with the restarted callees in the place of the old ones. */
+/** Returns the journal without the entries that the record drops, and with restarted callees substituted for the old ones. */
 function carriedOver(
   journal: readonly JournalEntry[],
   { carryOver }: RestartRecord,
@@ -204,9 +205,9 @@ function carriedOver(
 }
 
 /**
- * The entries up to and including the command, and later completions of these commands, in order. A cancel is only kept if a kept
- * command came after it: the handler may have issued that because it was cancelled, and would not do so again without. A cancel
- * after the last kept command is what the restart gets over.
+ * Copies the entries up to and including the command, plus later completions of those commands, in order. A cancel is kept
+ * only if a kept command follows it, because the handler may have issued that command in response to the cancel. A cancel
+ * after the last kept command is dropped, since the purpose of the restart is to get past it.
  */
 function copyPrefix(journal: readonly JournalEntry[], lastCommand: number): Kept | Outcome {
   const kept: JournalEntry[] = [];
@@ -245,7 +246,7 @@ function copyPrefix(journal: readonly JournalEntry[], lastCommand: number): Kept
   return { entries: kept, unanswered };
 }
 
-/** Puts another input in front of the kept entries, and leaves out what a schema made of the old one. */
+/** Replaces the input entry, and drops the schema note for the old input. */
 function withInput(
   fold: Fold,
   { target }: Readonly<Invocation>,
@@ -260,7 +261,10 @@ function withInput(
   return [{ ...must(input, "input"), body, cause }, ...rest.filter((entry) => !isNote(entry))];
 }
 
-/** Gives the last kept command another result, as if it had come with the old one, or last of all if there was none. */
+/**
+ * Replaces the result of the last kept command. The new result takes the old one's position, or is appended if there was
+ * none.
+ */
 function withResult(kept: Kept, { fromCommand, result }: RestartRecord): Kept | Outcome {
   const commands = kept.entries.filter(({ type }) => isCommandType(type));
   const entry = must(commands[fromCommand], "last command");
@@ -285,14 +289,14 @@ function withResult(kept: Kept, { fromCommand, result }: RestartRecord): Kept | 
   return { entries: at < 0 ? [...kept.entries, edited] : kept.entries.with(at, edited), unanswered };
 }
 
-/** True for commands whose result is a value that others chose. */
+/** Returns true for commands whose result is an arbitrary value, as opposed to one that the engine determines. */
 function hasFreeResult(command: Command): command is ResultCommand {
   return [MessageType.Run, MessageType.Call, MessageType.GetPromise, MessageType.AttachInvocation].some(
     (type) => type === command.type,
   );
 }
 
-/** A call gets the id of the callee before its result. */
+/** Records the callee of an unanswered call. A call receives the callee's id before its result. */
 function noteCallee(unanswered: Map<number, Unanswered>, answered: Unanswered, message: Message): void {
   const { command } = answered;
   if (command.type !== MessageType.Call || !("result" in message)) return;

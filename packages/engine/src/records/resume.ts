@@ -36,7 +36,7 @@ export function previewResume(tables: Tables, { id, deployment }: ActionRecords[
   return refuseDeployment(tables, deployment, known) ?? { ok: true };
 }
 
-/** Resumes nothing: a ready or running invocation keeps its deployment. Refuses another one. */
+/** Resuming a ready or running invocation is a no-op. A request to resume it on a different deployment is rejected. */
 function keepDeployment(
   { id, deployment: current }: Readonly<Invocation>,
   wanted: string | undefined,

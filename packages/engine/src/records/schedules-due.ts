@@ -1,4 +1,4 @@
-/** Runs the due times of schedules, or notes why they do not run. */
+/** Runs the due occurrences of schedules, or records why they do not run. */
 import {
   encodeMessage,
   MessageType,
@@ -85,7 +85,7 @@ function runTimes(fold: Fold, row: ScheduleRow, { late, times, afterOutage }: Sc
     noteNotRun(fold, row, { due: first, why, ...(several.count > 1 ? { several } : {}) });
   }
   const isLate = isSixthEdition(fold.tables.settings) && afterOutage === true;
-  // The outage has held up the runs in flight too.
+  // The outage also delayed the runs that are in flight.
   if (isLate) for (const run of row.running) run.kind ??= "delayed";
   for (const time of times) {
     const why = whyNotActive(row, time.due);
@@ -110,7 +110,10 @@ type Admission = {
 const isBackfill = ({ kind }: ScheduleRun): boolean => kind === "backfill";
 const isOnTime = ({ kind }: ScheduleRun): boolean => kind === undefined;
 
-/** A regular occurrence is not skipped because of an outage or a backfill. It waits, and is then delayed itself. */
+/**
+ * Admits a regular occurrence. An outage or a backfill does not cause it to be skipped. Instead it waits, and is marked as
+ * delayed.
+ */
 function admitRegular(fold: Fold, row: ScheduleRow, time: DueTime, isLate: boolean): void {
   const { overlap = "skip", catchUp } = settingsOfSchedule(row);
   const catchingUp = isLate && catchUp !== undefined ? "catch-up" : undefined;
@@ -123,10 +126,11 @@ function admitRegular(fold: Fold, row: ScheduleRow, time: DueTime, isLate: boole
 }
 
 /**
- * Applies `skip` to an occurrence that is on time. A delay excuses a run for one such occurrence. If the run is still in flight at
- * the next one, it is longer than the interval, and the delayed occurrences are skipped too. A backlog therefore always drains.
+ * Applies `skip` to an occurrence that is on time. A delayed run is exempt from the overlap check for one such occurrence.
+ * If the run is still in flight at the next one, it takes longer than the interval, so the delayed occurrences are skipped
+ * too. A backlog therefore always drains.
  *
- * The rule does not measure durations, because the fold cannot tell run time from downtime.
+ * The rule does not measure durations, because the state machine cannot distinguish run time from downtime.
  */
 function admitOrSkip(fold: Fold, row: ScheduleRow, time: DueTime): void {
   const overlapping = row.running.find(isOnTime);
@@ -174,7 +178,10 @@ function admit(fold: Fold, row: ScheduleRow, time: DueTime, { overlap, isRival, 
   startWaiting(fold, row);
 }
 
-/** A full queue drops its oldest catch-up occurrence, so that a long outage costs the oldest occurrences and not the newest. */
+/**
+ * Drops the oldest catch-up occurrence if the queue is full, so that a long outage loses the oldest occurrences, not the
+ * newest.
+ */
 function makeRoom(fold: Fold, row: ScheduleRow): void {
   // Backfills wait after all other runs.
   const last = row.waiting[SCHEDULE_RUNS_MAX - 1];
@@ -205,7 +212,7 @@ function start(fold: Fold, row: ScheduleRow, run: ScheduleRun): void {
     [SCHEDULE_DUE_HEADER, new Date(run.due).toISOString()],
   ];
   const value = utf8.encode(settings.input === undefined ? "" : JSON.stringify(settings.input));
-  // Listed first, because an invocation can end in the record that creates it.
+  // Add the run first, because an invocation can complete in the record that creates it.
   row.running.push(run);
   const submitted = submit(fold, {
     id: run.id,
@@ -228,7 +235,7 @@ function start(fold: Fold, row: ScheduleRow, run: ScheduleRun): void {
   if (entry !== undefined) Object.assign(entry, { at: fold.at, outcome: "ran", id: run.id });
 }
 
-/** A workflow runs once for each key, so each time gets a key of its own. */
+/** Returns the key for a run. A workflow runs once per key, so each occurrence gets its own key. */
 export function keyOfRun(
   tables: Tables,
   name: string,

@@ -1,4 +1,7 @@
-/** Sets and removes the paths at which operators find tags in the inputs of a service. They hold for invocations created from now on. */
+/**
+ * Sets and removes the operator-defined paths that extract tags from a service's inputs. They apply only to invocations
+ * created afterward.
+ */
 import { TAGS_MAX, type TagPath } from "@holdfast/protocol";
 
 import type { Outcome } from "../effect.ts";

@@ -10,7 +10,7 @@ function world(): World {
   return new World({ services: [service("mail", ["send"])] });
 }
 
-test("signal 0, which a record cannot say, is refused the same way live and replayed", () => {
+test("signal 0, which a record cannot represent, is rejected both live and in replay", () => {
   const w = world();
   const id = w.invoke("mail/send");
   assert.equal(w.signal(id, 0, "x").ok, false);
@@ -18,7 +18,7 @@ test("signal 0, which a record cannot say, is refused the same way live and repl
   assert.equal(w.tables.invocations.get(id)?.journalLength, 1);
 });
 
-test("an awakeable id cannot stand for a signal of the engine's own", () => {
+test("an awakeable id cannot address one of the engine's reserved signals", () => {
   const w = world();
   const target = formatInvocationId(new Uint8Array(24).fill(7));
   w.invoke("mail/send", { as: target });
@@ -32,7 +32,7 @@ test("an awakeable id cannot stand for a signal of the engine's own", () => {
   assert.deepEqual([row.status, row.journalLength, row.events.length], ["running", 1, 0]);
 });
 
-test("signals from outside cannot make a journal longer than it may be, a cancel still arrives", () => {
+test("external signals cannot exceed the journal limit, but a cancel is still delivered", () => {
   const w = new World({ settings: { journalEntriesMax: 5 }, services: [service("mail", ["send"])] });
   const id = w.invoke("mail/send");
   for (let count = 1; count < 5; count++) assert.ok(w.signal(id, "paid", `${count}`).ok);
@@ -43,7 +43,7 @@ test("signals from outside cannot make a journal longer than it may be, a cancel
   assert.equal(w.tables.invocations.get(id)?.journalLength, 6);
 });
 
-test("an awakeable whose outcome filled the journal is answered like any other when it is completed again", () => {
+test("completing an awakeable again succeeds, even if its first outcome filled the journal", () => {
   const w = new World({ settings: { journalEntriesMax: 2 }, services: [service("mail", ["send"])] });
   const id = w.invoke("mail/send");
   assert.deepEqual(w.signal(id, 17, "first"), { ok: true });
@@ -63,7 +63,7 @@ test("an awakeable has one outcome: a second completion changes nothing and repo
   assert.deepEqual(w.signal(id, 17, "third"), { ok: true, detail: { unchanged: true } });
 });
 
-test("an awakeable may be completed before anyone waits for it", () => {
+test("an awakeable can be completed before the handler waits for it", () => {
   const w = world();
   const id = w.invoke("mail/send", { delayMs: 100 });
   w.signal(id, 17, "early");
@@ -76,7 +76,7 @@ test("an awakeable may be completed before anyone waits for it", () => {
   );
 });
 
-test("a handler completes another's awakeable by its id", () => {
+test("a handler completes another invocation's awakeable by its id", () => {
   const w = world();
   const id = formatInvocationId(new Uint8Array(24).fill(9));
   w.invoke("mail/send", { as: id });
@@ -87,7 +87,7 @@ test("a handler completes another's awakeable by its id", () => {
   assert.equal(w.tables.invocations.get("other")?.lastFailure?.code, "awakeable-id-invalid");
 });
 
-test("named signals arrive as often as they are sent, in their order", () => {
+test("named signals are delivered once per send, in order", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const other = w.attempt(w.invoke("mail/send", { as: "other" }));
@@ -103,7 +103,7 @@ test("named signals arrive as often as they are sent, in their order", () => {
   assert.equal(w.tables.invocations.get(id)?.status, "running");
 });
 
-test("a signal to an unknown or completed invocation is refused from a client and dropped from a handler", () => {
+test("a signal to an unknown or completed invocation is rejected from a client and dropped from a handler", () => {
   const w = world();
   const id = w.invoke("mail/send");
   w.attempt(id).return("sent");

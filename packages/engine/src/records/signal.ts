@@ -1,4 +1,4 @@
-/** Signals: awakeables' outcomes, named signals, and cancel, which is signal 1. */
+/** Delivers signals: awakeable outcomes, named signals, and the cancel, which is signal 1. */
 import { CANCEL_SIGNAL, MessageType, type Result, type SignalNotification } from "@holdfast/protocol";
 
 import type { Outcome } from "../effect.ts";
@@ -16,9 +16,9 @@ export type SignalAddress = {
   readonly name: string | undefined;
 };
 
-/** Delivers a signal. An awakeable has only one outcome: a second one changes nothing. */
+/** Delivers a signal. An awakeable can be settled only once, so a second outcome changes nothing. */
 export function sendSignal(fold: Fold, to: SignalAddress, result: Result, cause: string): Outcome {
-  // Records cannot represent index 0, so it is refused before it gets into one.
+  // Records cannot represent index 0, so it is always rejected.
   if (to.index === 0 || (to.index === undefined && to.name === undefined))
     return { ok: false, code: "awakeable-id-invalid", message: "A signal has a name, or an index from 1" };
   const known = fold.tables.invocations.get(to.id);
@@ -28,7 +28,7 @@ export function sendSignal(fold: Fold, to: SignalAddress, result: Result, cause:
     const heir = heirOf(fold.tables, known);
     return heir === undefined ? hasCompleted(to.id) : sendSignal(fold, { ...to, id: heir.id }, result, cause);
   }
-  // Checked before the limit, so that a repeated request succeeds like the first, even if the journal is full now.
+  // Check this before the limit, so that a retried request succeeds even if the journal is now full.
   if (to.index !== undefined && known.settledSignals.has(to.index))
     return { ok: true, detail: { unchanged: true } };
   const full = refuseFullJournal(fold, known);
@@ -48,8 +48,8 @@ function sendsSignalsToNewest({ tables }: Fold, { deployment }: Invocation): boo
 }
 
 /**
- * Refuses signals if the journal is full: anyone who knows an id can send any number. The handler's own entries are limited where
- * they are recorded.
+ * Rejects signals if the journal is full, because anyone who knows the id can send any number of them. The handler's own
+ * entries are limited where they are recorded.
  */
 function refuseFullJournal(fold: Fold, row: Readonly<Invocation>): Outcome | undefined {
   if (!mayBeFull(fold.tables.settings, row)) return undefined;

@@ -16,10 +16,11 @@ import { timerDue } from "../tables/tables.ts";
 export function fireTimers(fold: Fold, keys: readonly string[]): void {
   for (const key of keys) {
     const timer = fold.tables.timers.get(key);
-    // That of a schedule fires with `schedules-due`, which brings the times.
+    // A schedule's timer fires through `schedules-due`, which carries the occurrences.
     if (timer === undefined || timer.kind === "schedule") continue;
     if (timerDue(key) > fold.at) {
-      // The timer service has forgotten the timer, but its clock was ahead of the record's time.
+      // The timer service's clock was ahead of the record's time. The service has already dropped the timer, so set it
+      // again.
       fold.effects.push({ kind: "set-timer", key, due: timerDue(key) });
       continue;
     }

@@ -14,7 +14,7 @@ function update(w: World, id: string, url: string, services: readonly ServiceMan
   return w.apply({ kind: "update-deployment", id, url, headers: { a: "b" }, manifest });
 }
 
-test("a deployment moves, with its invocations, its revisions and what was set for its services", () => {
+test("a deployment keeps its invocations, revisions and overrides when its address changes", () => {
   const w = new World();
   w.register([MAIL], { id: "dp1", url: "http://a" });
   const id = w.invoke("mail/send");
@@ -36,7 +36,7 @@ test("a deployment moves, with its invocations, its revisions and what was set f
   w.attempt(id).return("sent");
 });
 
-test("what it serves anew gets a revision, what it served keeps its own and displaces nothing newer", () => {
+test("added services get a new revision, and existing services keep theirs and do not displace newer ones", () => {
   const w = new World();
   w.register([MAIL], { id: "dp1", url: "http://a" });
   w.apply({ kind: "configure-service", service: "mail", options: { abortTimeoutMs: 7 } });
@@ -48,7 +48,7 @@ test("what it serves anew gets a revision, what it served keeps its own and disp
   assert.equal(w.tables.service("post")?.deployment, "dp1");
 });
 
-test("an unknown deployment, and an address that is another's, are refused", () => {
+test("an unknown deployment, or an address that belongs to another deployment, is rejected", () => {
   const w = new World();
   w.register([MAIL], { id: "dp1", url: "http://a" });
   w.register([MAIL], { id: "dp2", url: "http://b" });

@@ -1,4 +1,4 @@
-/** Changes a deployment in place, for invocations that are pinned to it and cannot continue at its present address. */
+/** Updates a deployment in place, for invocations that are pinned to it and cannot continue at its current address. */
 import type { Outcome } from "../effect.ts";
 import type { UpdateDeploymentRecord } from "../record.ts";
 import { asStored, deploymentAt, nextRevisions } from "../rules/deployments.ts";
@@ -6,8 +6,8 @@ import type { Fold } from "../rules/fold.ts";
 import { recordReleases } from "../rules/releases.ts";
 
 /**
- * Services keep their revisions, so newer deployments stay the newest. A service that the deployment did not serve before gets a
- * new revision. Running attempts end with their connection.
+ * Services keep their revisions, so newer deployments remain the newest. A service that the deployment did not serve before
+ * gets a new revision. Running attempts end when their connection closes.
  */
 export function updateDeployment(fold: Fold, record: UpdateDeploymentRecord): Outcome {
   const { tables } = fold;

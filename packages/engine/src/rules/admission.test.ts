@@ -1,4 +1,4 @@
-/** Every pair of call options and rules, under a steady stream of calls: no accepted call is lost or starved. */
+/** Checks that no accepted call is lost or starved under a steady stream of calls, for every pair of call options and rules. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -82,7 +82,7 @@ function failRunning(w: World, ids: readonly string[]): void {
     w.must({ kind: "attempt-lost", id, attempt: rowOf(w, id).attempt, ...failure });
 }
 
-/** Starts calls that fail on every attempt, so that their retries fill the queues of the rules that are set afterwards. */
+/** Starts calls that fail on every attempt, so that their retries fill the queues of rules that are set later. */
 function startFailing(w: World, count: number, handler = "send"): string[] {
   const ids = Array.from({ length: count }, (_, n) => send(w, `failing ${n}`, {}, { handler }));
   failRunning(w, ids);
@@ -103,7 +103,7 @@ function play(w: World, setup: Setup, { gapTicks, workMs, failingCount }: Load) 
     if (setup.isPaused && (tick === 0 || tick === PAUSE_TICKS))
       setRule(w, "handler:mail/send", tick === 0 ? { concurrency: 0 } : undefined);
     if (tick < STREAM_TICKS && tick % gapTicks === 0) ids.push(send(w, `call ${tick}`, setup));
-    // A client repeats its newest request.
+    // A client retries its latest request.
     if (setup.hasKey && tick % gapTicks === 1 && isOpen(ids.at(-1) ?? "")) send(w, ids.at(-1) ?? "", setup);
     w.advance(TICK_MS);
     if (tick < STREAM_TICKS) failRunning(w, failing);
@@ -176,7 +176,7 @@ test("no call is lost or starved with three or four options", () => {
   fc.assert(fc.property(setups, loads, checkStream), { numRuns: 30 });
 });
 
-test("a delayed call supersedes until debounceMax, and in the fifth edition also afterwards", () => {
+test("a delayed call supersedes only until debounceMax, except in the fifth edition", () => {
   const outcomesIn = (edition: number): string[] => {
     const w = worldOf(edition);
     const ids = ["a", "b", "c"].map((id) => {
@@ -190,7 +190,7 @@ test("a delayed call supersedes until debounceMax, and in the fifth edition also
   assert.deepEqual(outcomesIn(5), ["superseded", "superseded", "scheduled"]);
 });
 
-test("a replacement expires only if the call that it replaces could, and in the fifth edition always", () => {
+test("a replacement can expire only if the call that it replaces could, except in the fifth edition", () => {
   const replacementIn = (edition: number, isPaused: boolean): string => {
     const w = worldOf(edition);
     if (isPaused) setRule(w, "s", { concurrency: 0 });
@@ -227,7 +227,7 @@ for (const [where, handler, pattern] of [
   });
 }
 
-test("the reported places are the order in which retries and new calls start", () => {
+test("the reported queue positions match the order in which retries and new calls start", () => {
   const w = worldOf();
   const failing = startFailing(w, 12);
   setRule(w, "s", ONE_PER_TICK);
@@ -244,7 +244,7 @@ test("the reported places are the order in which retries and new calls start", (
   );
 });
 
-test("replacing queued calls does not cost their scope its turn, except in the fifth edition", () => {
+test("replacing queued calls does not use up their scope's round-robin turn, except in the fifth edition", () => {
   const statusIn = (edition: number): string => {
     const w = worldOf(edition);
     setRule(w, "s", ONE_PER_TICK);

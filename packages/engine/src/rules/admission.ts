@@ -1,6 +1,6 @@
 /**
- * What happens to a call before it queues, in this order: its delay and its debounce; then, when it is due, the singleton of its group;
- * and from then on the time in which it has to begin.
+ * Admission control for new calls. The delay and the debounce apply first. When the call is due, its group's singleton
+ * policy applies, and the deadline for starting begins to run.
  */
 import { formatDuration, type Failure, type Queueing } from "@holdfast/protocol";
 
@@ -18,7 +18,7 @@ import { setTimer, timeAfter } from "./timers.ts";
 export function begin(fold: Fold, row: Invocation, wanted: number): void {
   const queueing = row.extras?.queueing;
   const isDebounced = queueing !== undefined && (queueing.debounceMs ?? 0) > 0;
-  // It is in no object's inbox, which is what "queued" would mean if it ended here.
+  // The invocation is not in an object's inbox, which the status "queued" would imply if it completed here.
   if (queueing !== undefined) enterStatus(fold, row, "scheduled");
   const startAt = isDebounced ? Math.max(wanted, debounce(fold, row, queueing, wanted)) : wanted;
   if (startAt <= fold.at) {
@@ -31,10 +31,11 @@ export function begin(fold: Fold, row: Invocation, wanted: number): void {
 }
 
 /**
- * Supersedes the waiting call of the group. Returns the time at which the debounce of this call ends. `delayedUntil`: the end of its delay.
+ * Supersedes the group's waiting call, and returns the time at which this call's debounce ends. `delayedUntil` is the end of
+ * this call's delay.
  *
- * Once `debounceMax` has passed, only a call that is due immediately supersedes. A delayed call would postpone the start again, so it
- * leaves the waiting call alone and starts a new series.
+ * Once `debounceMax` has passed, only a call that is due immediately supersedes. A delayed call would postpone the start
+ * again, so it leaves the waiting call alone and starts a new series.
  */
 function debounce(fold: Fold, row: Invocation, queueing: Queueing, delayedUntil: number): number {
   const { debounceMs = 0, debounceMaxMs = Number.POSITIVE_INFINITY } = queueing;
@@ -49,7 +50,7 @@ function debounce(fold: Fold, row: Invocation, queueing: Queueing, delayedUntil:
   return Math.min(timeAfter(fold, debounceMs), latest);
 }
 
-/** The time of its start has come. */
+/** Starts or queues an invocation whose start time has arrived. */
 export function becomeDue(fold: Fold, row: Invocation): void {
   const queueing = row.extras?.queueing;
   if (queueing === undefined) {
@@ -91,7 +92,7 @@ function enterGroup(fold: Fold, row: Invocation, key: string, { singleton }: Que
     end(fold, row, 409, "dropped", `Dropped: ${active} of its group has not ended`);
   else {
     group.next = row.id;
-    // It is in no queue. The end of the active one starts it, which may be at once.
+    // The invocation is not in any queue. It starts when the active call completes, which may happen immediately.
     enterStatus(fold, row, "ready");
     if (next !== "") supersede(fold, next, row);
     if (fold.tables.invocations.get(active)?.cancelledInAttempt === 0) cancelCallTree(fold, active, "");
@@ -102,7 +103,7 @@ function supersede(fold: Fold, id: string, newer: Invocation): void {
   end(fold, fold.tables.invocations.edit(id), 409, "superseded", `Superseded by ${newer.id}`);
 }
 
-/** Ends an invocation that has not begun in time. */
+/** Fails an invocation that has not started in time. */
 export function expireWaiting(fold: Fold, row: Invocation): void {
   const ms = row.extras?.queueing?.expireAfterMs ?? 0;
   const when = ms === 0 ? "at once" : `within ${formatDuration(ms)}`;

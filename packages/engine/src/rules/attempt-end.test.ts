@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { service } from "../testing/handlers.ts";
 import { World } from "../testing/world.ts";
 
-test("a suspended invocation reads back from the store as it was", () => {
+test("a suspended invocation is restored unchanged from the store", () => {
   const w = new World({ services: [service("mail", ["send"])] });
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -14,7 +14,7 @@ test("a suspended invocation reads back from the store as it was", () => {
   assert.equal(w.tables.invocations.get(id)?.status, "suspended");
 });
 
-test("delays and retentions beyond all time are cut off at its end", () => {
+test("huge delays and retentions are clamped to the maximum timestamp", () => {
   const forever = Number.MAX_SAFE_INTEGER;
   const w = new World({ services: [service("mail", ["send"], { journalRetentionMs: forever })] });
   const failing = w.invoke("mail/send");
@@ -31,7 +31,7 @@ test("delays and retentions beyond all time are cut off at its end", () => {
   assert.equal(w.tables.invocations.get(done)?.nextRemovalAt, forever);
 });
 
-test("a policy may retry thousands of times without a wait", () => {
+test("a policy can retry thousands of times without a delay", () => {
   const retryPolicy = { initialIntervalMs: 0, factor: 10, maxAttempts: 2_000 };
   const w = new World({ monitored: false, services: [service("mail", ["send"], { retryPolicy })] });
   const id = w.invoke("mail/send");
@@ -40,7 +40,7 @@ test("a policy may retry thousands of times without a wait", () => {
   w.restart();
 });
 
-test("a failure is no longer the newest once a step has its result or the handler waits", () => {
+test("the last failure is cleared when a step gets its result or the handler suspends", () => {
   const w = new World({ services: [service("mail", ["send"])] });
   const failure = (id: string): string | undefined => w.tables.invocations.get(id)?.lastFailure?.message;
   const stepping = w.invoke("mail/send");
@@ -56,7 +56,7 @@ test("a failure is no longer the newest once a step has its result or the handle
   assert.equal(failure(waiting), undefined);
 });
 
-test("crashes of the engine are counted through attempts that were lost before they got to the handler", () => {
+test("the count of engine crashes continues across attempts that never reached the handler", () => {
   const w = new World({ services: [service("mail", ["send"])] });
   const id = w.invoke("mail/send");
   const counted = (): readonly unknown[] => {

@@ -15,39 +15,42 @@ import { startAttempt } from "./next-attempt.ts";
 import { countRecovery, countStall, countSuspension } from "./release-outcomes.ts";
 import { clearTimer, setTimer, timeAfter } from "./timers.ts";
 
-/** Error codes of attempts that ended with the engine: by a crash, or by an intended restart. */
+/** The error codes of attempts that were interrupted by an engine crash or by a planned restart. */
 export const ENGINE_CRASHED = "engine-crashed";
 export const ENGINE_RESTARTED = "engine-restarted";
 
 /**
- * Longest wait before the next attempt when the handler could not be reached, ms. It is short, because the end of an outage is
- * not announced.
+ * The maximum retry delay when the handler is unreachable, in milliseconds. It is short because the engine is not notified
+ * when an outage ends.
  */
 const LOST_RETRY_MS_MAX = 10_000;
 /**
- * An invocation that is retried within this time keeps its concurrency slot, ms. Otherwise, after a broken connection, it would
- * have to wait for one that a longer invocation had taken.
+ * An invocation that is retried within this many milliseconds keeps its concurrency slot. Otherwise a broken connection
+ * could make it lose the slot to a long-running invocation.
  */
 const SLOT_KEPT_MS = 2_000;
-/** Largest random part of a back-off, so that invocations that failed together are not retried together. */
+/** The maximum jitter as a fraction of the backoff, so that invocations that failed together are not retried together. */
 const JITTER_SHARE = 1 / 3;
 
 export type AttemptFailure = {
   readonly code: string;
-  /** HTTP-like status, for the outcome if the policy is "kill". */
+  /** An HTTP-like status, used in the outcome if the policy is "kill". */
   readonly status: number;
   readonly message: string;
   readonly stacktrace: string;
   readonly relatedCommandIndex: number;
   readonly relatedCommandName: string;
   readonly behavior: ErrorBehavior;
-  /** Delay before the next attempt, ms. Such a retry does not count against the policy's attempts. -1: the policy decides. */
+  /**
+   * The delay before the next attempt in milliseconds, or -1 to use the retry policy. A retry with an explicit delay does
+   * not count toward the policy's attempts.
+   */
   readonly retryDelayMs: number;
   /** False for failures that the handler did not cause. */
   readonly counted: boolean;
-  /** What else the handler waits for. */
+  /** The other notifications that the handler is waiting for. */
   readonly awaiting?: AwaitingSet | undefined;
-  /** The SDK had received a cancellation when the attempt failed. */
+  /** True if the SDK had received a cancellation before the attempt failed. */
   readonly sawCancel?: boolean;
 };
 
@@ -83,7 +86,7 @@ export function failAttempt(fold: Fold, row: Invocation, failure: AttemptFailure
   }
   const { retryPolicy } = fold.tables.handlerSettings(row.deployment, row.target.service, row.target.handler);
   const { awaiting } = failure;
-  // The awaited notification arrived while the failure was on its way.
+  // The awaited notification arrived while the failure message was in flight.
   const isWoken = awaiting !== undefined && hasArrived(row, awaiting) && hasNewEntries(fold.tables, row);
   if (failure.counted) row.failuresSinceCommand += 1;
   if (failure.counted && failure.retryDelayMs < 0) {
@@ -101,9 +104,9 @@ export function failAttempt(fold: Fold, row: Invocation, failure: AttemptFailure
 }
 
 /**
- * True if a cancellation arrived during the attempt, and the handler may not have received it. The invocation must not back off or
- * pause then: had the cancellation arrived after the failure, it would have started the next attempt. This holds for at most one
- * attempt per cancellation.
+ * Returns true if a cancellation arrived during the attempt and the handler may not have received it. The invocation must
+ * not back off or pause in that case, because a cancellation that arrived after the failure would have started the next
+ * attempt. This applies to at most one attempt per cancellation.
  */
 function missedCancel({ tables }: Fold, row: Invocation, { counted, sawCancel }: AttemptFailure): boolean {
   return (
@@ -111,14 +114,14 @@ function missedCancel({ tables }: Fold, row: Invocation, { counted, sawCancel }:
   );
 }
 
-/** Number of failures in a row with the same code. Progress clears `lastFailure`. */
+/** Returns the number of consecutive failures with the same code. Progress clears `lastFailure`. */
 function repeats(last: InvocationEvent | undefined, { code }: InvocationEvent): number {
   return last?.code === code ? last.count : 0;
 }
 
 /**
- * True if this failure does not end a series of engine crashes. After a crash, an invocation may first fail to reach its
- * endpoint. That is not progress, so the count of crashes continues. An intended restart ends it.
+ * Returns true if this failure does not end a series of engine crashes. After a crash, an invocation may at first fail to
+ * reach its endpoint. That is not progress, so the crash count continues. A planned restart resets it.
  */
 function staysInCrashCount(last: InvocationEvent | undefined, failure: AttemptFailure): boolean {
   return (
@@ -154,7 +157,7 @@ type Backoff = {
   readonly maxIntervalMs: number;
 };
 
-/** The delay before and after the random part was added, ms. */
+/** The retry delay without and with jitter, in milliseconds. */
 type RetryDelay = { readonly baseMs: number; readonly spreadMs: number };
 
 function retryDelay(row: Invocation, failure: AttemptFailure, policy: Backoff): RetryDelay {
@@ -162,12 +165,12 @@ function retryDelay(row: Invocation, failure: AttemptFailure, policy: Backoff): 
   const failures = failure.counted ? row.retryCount : row.lostAttempts;
   const capMs = failure.counted ? policy.maxIntervalMs : Math.min(policy.maxIntervalMs, LOST_RETRY_MS_MAX);
   const baseMs = Math.min(policy.initialIntervalMs * power(policy.factor, failures - 1), capMs);
-  // A hash instead of a random number, which the fold must not use.
+  // Use a hash for the jitter, because the state machine must not use random numbers.
   const spread = (hashText(`${row.id}/${row.attempt}`) % 1000) / 1000;
   return { baseMs, spreadMs: Math.ceil(baseMs * (1 + JITTER_SHARE * spread)) };
 }
 
-/** Powers by multiplication, because the result of `**` can differ between runtimes. The result is finite. */
+/** Computes a power by multiplication, because the result of `**` can differ between runtimes. The result is finite. */
 function power(base: number, exponent: number): number {
   let result = 1;
   let factor = base;
@@ -207,7 +210,7 @@ export function pauseInvocation(fold: Fold, row: Invocation, code: string, messa
   addEvent(row, newEvent(fold, row, "paused", code, message));
 }
 
-/** Call when an attempt has made progress: failures are counted again from here. */
+/** Resets the failure counters. Call this when an attempt has made progress. */
 export function noteProgress(row: Invocation): void {
   row.retryCount = 0;
   row.lostAttempts = 0;
@@ -215,8 +218,8 @@ export function noteProgress(row: Invocation): void {
 }
 
 /**
- * Suspends an invocation whose handler waits. The journal is checked here, in the same record, so that no wake-up is lost: if an
- * awaited notification arrived while the suspension was on its way, the next attempt starts at once.
+ * Suspends an invocation whose handler is waiting. The journal is checked in the same record so that no wakeup is lost: if
+ * an awaited notification arrived while the suspension message was in flight, the next attempt starts immediately.
  */
 export function suspend(fold: Fold, row: Invocation, awaiting: AwaitingSet): void {
   noteProgress(row);
