@@ -1,7 +1,9 @@
 /**
- * Object keys whose next call waits for a moment. An SDK of Restate tells the function of a step to stop only when its attempt
- * has ended, and never tells the server that it has stopped. So after a call that ends while a step is running, the function gets
- * some time before the next call of the key begins. Holdfast's SDK waits for the function itself.
+ * Tracks object keys whose next call is briefly delayed.
+ *
+ * Restate's SDKs signal a step's function to stop only after its attempt has ended, and never report that it has stopped. If
+ * a call ends while a step is running, the function is therefore given some time before the key's next call starts.
+ * Holdfast's SDK does not need this, because it waits for the function itself.
  */
 
 import { objectKeyOf, type Target } from "@holdfast/engine";
@@ -13,7 +15,7 @@ const REST_MS = 1_000;
 export class RestingKeys {
   readonly #clock: EngineClock;
   readonly #onRested: () => void;
-  /** Stops the timer of each key. */
+  /** The function that cancels each key's timer. */
   readonly #timers = new Map<string, () => void>();
 
   constructor(clock: EngineClock, onRested: () => void) {

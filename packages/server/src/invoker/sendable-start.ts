@@ -1,6 +1,6 @@
 import type { StartMessage } from "@holdfast/protocol";
 
-/** State that takes more than half a message is left out. The handler then fetches what it reads. */
+/** Omits the state if it exceeds half of the message size limit. The handler then fetches state on demand. */
 export function sendableStart(start: StartMessage, messageBytesMax: number): StartMessage {
   let bytes = 0;
   for (const [key, value] of start.state) bytes += key.length + value.length;

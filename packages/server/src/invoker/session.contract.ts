@@ -1,4 +1,4 @@
-/** Tests of sessions between engine and handlers that every wire must pass. */
+/** Contract tests for sessions between the engine and handlers. Every transport must pass them. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -18,7 +18,7 @@ import {
 
 type Open = (services: Parameters<ReachHandlers>[0], options?: WorldOptions) => Promise<SessionWorld>;
 
-/** `endsAtWaits`: each attempt is one request, so every wait and every step of a handler ends it. */
+/** `endsAtWaits` is true if each attempt is one request, so that every wait and every step ends the attempt. */
 export type WireTraits = { readonly endsAtWaits?: boolean };
 
 /** Each test gets its own engine and handlers. */
@@ -110,7 +110,7 @@ function checkReplay(check: CheckSession, { endsAtWaits = false }: WireTraits): 
             if (name === "two" && gate.arrivals === 0) await gate.pass();
             return `result of ${name}`;
           };
-          // The execution from before the crash stays at the gate. The next one must not wait for it.
+          // The execution from before the crash stays blocked at the gate. The next execution must not wait for it.
           results.push(await ctx.run(name, run, { stopTimeout: "1ms" }));
         }
         return results;
@@ -259,7 +259,7 @@ function checkSuspension(check: CheckSession): void {
     const world = await open([flow], QUICK);
     const handle = await world.client.send(flow.go);
     await until(() => gate.arrivals === 1, "the attempt");
-    // The signal is in the journal before the suspension, and the handler cannot have heard of it.
+    // The signal enters the journal before the suspension, but the handler cannot have received it.
     world.log.isHeld = true;
     const sent = world.signal(handle.invocationId, "go", "late");
     gate.open();
@@ -362,13 +362,13 @@ function checkCancellation(check: CheckSession): void {
 }
 
 const CHUNK = "x".repeat(60_000);
-/** So many chunks are about twice the credit of a session. */
+/** Together, this many chunks are about twice the credit of a session. */
 const MANY = [...Array(35).keys()];
 
 function checkPressure(check: CheckSession, { endsAtWaits = false }: WireTraits): void {
   check("a journal far larger than the credit arrives whole and in order", async (open) => {
     let failures = 0;
-    // A request carries the whole journal, so its steps are few and large.
+    // Every request carries the whole journal, so use a few large steps for request-based transports.
     const [steps, chunk] = endsAtWaits ? [4, CHUNK.repeat(5)] : [MANY.length, CHUNK];
     const flow = service("flow", {
       go: async (ctx) => {

@@ -1,4 +1,4 @@
-/** Replicas of a process with our SDK behind a balancer of connections, with and without an engine's key. */
+/** Tests Holdfast SDK replicas behind a connection-level load balancer, with and without an engine identity key. */
 
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
@@ -16,7 +16,7 @@ const { privateKey } = generateKeyPairSync("ed25519");
 
 for (const identity of [undefined, privateKey]) {
   const isSigned = identity !== undefined;
-  it(`replicas ${isSigned ? "that trust one engine " : ""}share the calls, and one that stops costs none`, async () => {
+  it(`replicas ${isSigned ? "that trust one engine " : ""}share the calls, and no call is lost when one replica stops`, async () => {
     const begun = [0, 0];
     const { promise: gate, resolve: goOn } = Promise.withResolvers<void>();
     const work = (replica: number) =>
@@ -30,7 +30,7 @@ for (const identity of [undefined, privateKey]) {
               await gate;
               return call;
             },
-            // Both replicas are in this process, which waits for the end of a step before it starts it again.
+            // Both replicas run in this process, which would otherwise wait for a step to finish before rerunning it.
             { stopTimeout: "1ms" },
           ),
       });

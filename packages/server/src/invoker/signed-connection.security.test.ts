@@ -1,4 +1,4 @@
-/** What somebody without the engine's key can do to handlers that listen to that key alone: nothing. */
+/** Tests that a client without the engine's key cannot run handlers that trust only that key. */
 
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
@@ -43,7 +43,7 @@ async function start(t: TestContext, options: Partial<ServeOptions> = {}): Promi
   return endpoint;
 }
 
-/** An engine that reaches the endpoint through somebody else's hands. */
+/** Returns an engine that reaches the endpoint through a proxy that can tamper with the traffic. */
 async function worldThrough(t: TestContext, endpoint: ServedEndpoint, tampering: Tampering) {
   const proxy = await TcpProxy.listen([endpoint.port], tampering);
   const world = await SessionWorld.open(
@@ -54,7 +54,7 @@ async function worldThrough(t: TestContext, endpoint: ServedEndpoint, tampering:
   return { proxy, world };
 }
 
-/** Frames that run `payments/pay` with this amount. */
+/** Returns frames that would run `payments/pay` with this amount. */
 function forgedCall(amount: number): Uint8Array {
   const writer = new FrameWriter();
   writer.appendMessage(1000, { ...START, service: "payments", handler: "pay" });
@@ -93,7 +93,7 @@ function signedUpgrade(url: string, path = NATIVE_WIRE_PATH): Readonly<Record<st
   return signer.signUpgrade({ method: "GET", authority: new URL(url).host, path }, "dp_1").headers;
 }
 
-test("without a signature neither the manifest nor a connection is given out, but health is", async (t) => {
+test("unsigned requests can read the health check but cannot get the manifest or open a connection", async (t) => {
   const { url } = await start(t);
   const discovery = await fetch(`${url}/discover`);
   assert.equal(discovery.status, 401);
@@ -104,7 +104,7 @@ test("without a signature neither the manifest nor a connection is given out, bu
   assert.equal((await fetch(`${url}/health`)).status, 200);
 });
 
-test("an upgrade counts once, on its own path, for its own authority", async (t) => {
+test("a signed upgrade is valid only once, and only for its own path and authority", async (t) => {
   const { url } = await start(t, { basePath: "/app" });
   const other = await start(t);
   const headers = signedUpgrade(url, `/app${NATIVE_WIRE_PATH}`);
@@ -115,7 +115,7 @@ test("an upgrade counts once, on its own path, for its own authority", async (t)
   assert.equal(await upgrade(url, headers, `/app${NATIVE_WIRE_PATH}`), 401);
 });
 
-test("what was signed for discovery opens no connection", async (t) => {
+test("a signature for discovery cannot open a connection", async (t) => {
   const { url } = await start(t);
   const { host } = new URL(url);
   const forDiscovery = signer.sign({ method: "GET", authority: host, path: "/discover" });
@@ -126,12 +126,12 @@ test("what was signed for discovery opens no connection", async (t) => {
   assert.equal((await fetch(`${url}/discover`, { headers: forDiscovery })).status, 401);
 });
 
-test("frames that somebody on the way puts between the engine's run nothing", async (t) => {
+test("frames that a proxy injects between the engine's frames are not executed", async (t) => {
   const warned = t.mock.method(console, "warn", () => {});
   const endpoint = await start(t);
   let injected = 0;
   const { world } = await worldThrough(t, endpoint, {
-    // The first chunk is the upgrade; the first record of the first connection is the engine's call.
+    // The first chunk is the upgrade. The first record on the first connection is the engine's call.
     toHandler: (chunk, count) => {
       if (count === 0 || injected > 0) return chunk;
       injected += 1;
@@ -145,7 +145,7 @@ test("frames that somebody on the way puts between the engine's run nothing", as
   assert.ok(paid.every((amount) => amount === 5));
 });
 
-test("a call that is changed on the way does not run as changed", async (t) => {
+test("a call that is modified in transit does not run with the modification", async (t) => {
   t.mock.method(console, "warn", () => {});
   const endpoint = await start(t);
   let changed = 0;
@@ -164,7 +164,7 @@ test("a call that is changed on the way does not run as changed", async (t) => {
   assert.deepEqual([...new Set(paid)], [12345]);
 });
 
-test("a connection that was recorded cannot be played to the endpoint again, not even after its restart", async (t) => {
+test("a recorded connection cannot be replayed to the endpoint, even after the endpoint restarts", async (t) => {
   t.mock.method(console, "warn", () => {});
   const first = await start(t);
   const { proxy, world } = await worldThrough(t, first, {});
@@ -175,7 +175,7 @@ test("a connection that was recorded cannot be played to the endpoint again, not
 
   assert.match(await play(first.url, recorded), /^HTTP\/1\.1 401 /);
   await first.close();
-  // It has forgotten the nonce, and the signature is still young enough. But its share is another.
+  // The new endpoint has not seen the nonce and the signature has not expired, but its key share is different.
   const second = await start(t);
   assert.match(await play(second.url, recorded), /^HTTP\/1\.1 101 /);
   assert.deepEqual(paid, []);
@@ -187,7 +187,7 @@ async function play(url: string, chunks: readonly Buffer[]): Promise<string> {
   socket.on("data", (chunk: Buffer) => {
     answer += chunk.toString("latin1");
   });
-  socket.on("error", () => {}); // "close" follows.
+  socket.on("error", () => {}); // A "close" event follows.
   const [upgraded, ...records] = chunks;
   socket.write(upgraded ?? "");
   await until(() => answer !== "" || socket.destroyed, "an answer");
@@ -198,7 +198,7 @@ async function play(url: string, chunks: readonly Buffer[]): Promise<string> {
   return answer;
 }
 
-test("somebody who keeps the endpoint's share from the engine gains nothing: plain frames run nothing", async (t) => {
+test("stripping the endpoint's key share does not downgrade the channel: unsealed frames are not executed", async (t) => {
   const warned = t.mock.method(console, "warn", () => {});
   const endpoint = await start(t);
   const { world } = await worldThrough(t, endpoint, {
@@ -210,7 +210,7 @@ test("somebody who keeps the endpoint's share from the engine gains nothing: pla
   assert.deepEqual(paid, []);
 });
 
-test("somebody who answers the engine with a share of their own still cannot speak to the endpoint", async (t) => {
+test("a proxy that sends the engine its own key share still cannot talk to the endpoint", async (t) => {
   const warned = t.mock.method(console, "warn", () => {});
   const endpoint = await start(t);
   const { publicKey } = generateKeyPairSync("x25519");
@@ -224,7 +224,7 @@ test("somebody who answers the engine with a share of their own still cannot spe
   assert.deepEqual(paid, []);
 });
 
-test("a share that is none ends the dialling, with the reason shown", async (t) => {
+test("a malformed key share fails the connection attempt and reports the reason", async (t) => {
   const endpoint = await start(t);
   const { world } = await worldThrough(t, endpoint, {
     toEngine: (chunk) =>
@@ -235,7 +235,7 @@ test("a share that is none ends the dialling, with the reason shown", async (t) 
   assert.deepEqual(paid, []);
 });
 
-test("an engine that is not trusted is told what to do, where the operator looks", async (t) => {
+test("an untrusted engine reports the fix where the operator will see it", async (t) => {
   const endpoint = await start(t, { identityKeys: [new RequestSigner(identity, Date.now).publicKey] });
   await using world = await SessionWorld.open({ identity: generateKeyPairSync("ed25519").privateKey });
   await assert.rejects(world.engine.discover(endpoint.url, {}), /answered 401/);
@@ -253,7 +253,7 @@ test("an engine that is not trusted is told what to do, where the operator looks
   assert.deepEqual(paid, []);
 });
 
-test("an endpoint that knows no engine's key takes signed requests like any others", async (t) => {
+test("an endpoint without identity keys accepts signed requests like any other", async (t) => {
   paid.length = 0;
   const open = await serve({ services: [payments], port: 0, drainTimeout: "1ms" });
   t.after(() => open.close());
@@ -262,7 +262,7 @@ test("an endpoint that knows no engine's key takes signed requests like any othe
   assert.deepEqual(paid, [23]);
 });
 
-test("the signature leaves the engine in one header and tells nothing secret", async () => {
+test("the signature is sent in one header and reveals no secret", async () => {
   const headers: IncomingMessage["headers"][] = [];
   await using server = await listen(
     createServer((asked, response) => {

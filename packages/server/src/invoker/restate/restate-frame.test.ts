@@ -1,4 +1,4 @@
-/** Frames of the Restate protocol, against bytes that were seen on its wire. */
+/** Tests Restate protocol frames against bytes captured from real Restate traffic. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -24,7 +24,7 @@ const hex = (text: string): Uint8Array => Buffer.from(text.replaceAll(" ", ""), 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 
 const INVOCATION = "inv_1foAirY4KKzi4tTP0Tg6aeuiRBSQFCQt9k";
-/** The id that the Start below was sent with, by its raw form. */
+/** The raw form of the invocation id in the Start frame below. */
 const STARTED = "548ae3cba54055b3ca11592a61236886774b135ec6ab0b97";
 
 const START = hex(
@@ -52,7 +52,7 @@ const start: StartMessage = {
   deployment: "dp_2",
 };
 
-/** The varint behind the tag of field 9. */
+/** Returns the varint that follows the tag of field 9. */
 function seedOf(frame: Uint8Array): bigint {
   return frame.subarray(-9).reduceRight((seed, byte) => (seed << 7n) | BigInt(byte & 127), 0n);
 }
@@ -63,8 +63,8 @@ function framed(type: number, body: Uint8Array): Uint8Array {
   return bytes;
 }
 
-describe("a frame is written as Restate writes it:", () => {
-  it("Start, with nothing in it that only our wire knows", () => {
+describe("a frame is encoded exactly as Restate encodes it:", () => {
+  it("Start, without the fields that only the native protocol has", () => {
     const body = encodeRestateStart({ ...start, randomSeed: seedOf(START) }, 6);
     assert.equal(text(framed(MessageType.Start, body)), text(START));
   });
@@ -97,7 +97,7 @@ describe("a frame is written as Restate writes it:", () => {
     );
   }
 
-  it("with the raw id of 24 bytes that belongs to the text", () => {
+  it("with the 24-byte raw id that corresponds to the string id", () => {
     assert.equal(text(parseInvocationId(start.invocationId) ?? new Uint8Array(0)), STARTED);
     assert.equal(
       text(parseInvocationId(INVOCATION) ?? new Uint8Array(0)),
@@ -106,7 +106,7 @@ describe("a frame is written as Restate writes it:", () => {
   });
 });
 
-describe("frames are read", () => {
+describe("frames are decoded", () => {
   const stream = Buffer.concat([START, hex("800c 0000 00000004 0802 2200"), hex("0003 8000 00000000")]);
   const expected = [
     { type: 0x0000, flags: 0, body: text(START.subarray(RESTATE_HEADER_BYTES)) },
@@ -115,7 +115,7 @@ describe("frames are read", () => {
   ];
   const shown = ({ type, flags, body }: RestateFrame): object => ({ type, flags, body: text(body) });
 
-  it("wherever the stream is cut in two", () => {
+  it("wherever the stream is split in two", () => {
     for (let cut = 0; cut <= stream.length; cut++) {
       const reader = new RestateFrameReader(1024);
       const frames: object[] = [];
@@ -133,7 +133,7 @@ describe("frames are read", () => {
     assert.deepEqual(frames, expected);
   });
 
-  it("and known to be cut off anywhere but between two", () => {
+  it("and truncation is detected anywhere except at a frame boundary", () => {
     const ends = new Set([0, START.length, START.length + 12, stream.length]);
     for (let cut = 0; cut <= stream.length; cut++) {
       const reader = new RestateFrameReader(1024);
@@ -142,7 +142,7 @@ describe("frames are read", () => {
     }
   });
 
-  it("with bodies that no later chunk can change", () => {
+  it("into bodies that do not share memory with the chunk", () => {
     const chunk = Uint8Array.from(stream);
     const bodies: Uint8Array[] = [];
     new RestateFrameReader(1024).push(chunk, ({ body }) => bodies.push(body));
@@ -150,7 +150,7 @@ describe("frames are read", () => {
     assert.equal(text(bodies[1] ?? new Uint8Array(0)), "08022200");
   });
 
-  it("up to the limit and not beyond, whatever was announced", () => {
+  it("up to the size limit, and any larger declared length is rejected", () => {
     const reader = new RestateFrameReader(8);
     const frames: object[] = [];
     const push = (bytes: string): void => reader.push(hex(bytes), (frame) => frames.push(frame));

@@ -1,4 +1,4 @@
-/** Manifests of Restate's SDKs: what becomes of them, and which are refused, with the reason. */
+/** Tests how Restate SDK manifests are translated, which ones are rejected, and with what reason. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -31,8 +31,8 @@ const withHandler = (handler: object, ty = "SERVICE"): object =>
     ],
   });
 
-describe("a manifest of Restate's", () => {
-  it("is recognised by its media type and nothing near it", () => {
+describe("a Restate manifest", () => {
+  it("is recognized only by an exact media type", () => {
     for (const version of [1, 2, 3, 4])
       assert.ok(isRestateManifest(`application/vnd.restate.endpointmanifest.v${version}+json`));
     for (const type of [
@@ -44,7 +44,7 @@ describe("a manifest of Restate's", () => {
     }
   });
 
-  it("of the least content says who serves what, and how it is driven", () => {
+  it("with minimal content yields the SDK, the services and the protocol mode", () => {
     assert.deepEqual(read(manifest({})), {
       wires: ["restate"],
       sdk: "restate-sdk-go/1.0",
@@ -54,7 +54,7 @@ describe("a manifest of Restate's", () => {
     });
   });
 
-  it("of request/response mode says that", () => {
+  it("in request/response mode keeps that mode", () => {
     assert.equal(read(manifest({ protocolMode: "REQUEST_RESPONSE" })).restate?.mode, "request-response");
   });
 
@@ -89,7 +89,7 @@ describe("a manifest of Restate's", () => {
     },
   };
 
-  it("keeps every option of services and handlers", () => {
+  it("keeps all service and handler options", () => {
     const [service] = read(withService({ ...options, documentation: "docs" })).services;
     const { handlers, name, kind, ...rest } = service ?? { handlers: [] };
     assert.deepEqual([handlers.length, name, kind], [1, "greeter", "service"]);
@@ -99,7 +99,7 @@ describe("a manifest of Restate's", () => {
     assert.deepEqual(handler, { name: "greet", kind: "plain", ...translated });
   });
 
-  it("may say what it does not want by null, and no documentation by an empty one", () => {
+  it("treats null options and empty documentation as not set", () => {
     const nothing = Object.fromEntries(Object.keys(options).map((name) => [name, null]));
     const [service] = read(withService({ ...nothing, documentation: "" })).services;
     assert.deepEqual(Object.keys(service ?? {}), ["name", "kind", "handlers"]);
@@ -110,7 +110,7 @@ describe("a manifest of Restate's", () => {
     assert.deepEqual(service?.retryPolicy, { maxAttempts: 1 });
   });
 
-  it("keeps what handlers say about requests and responses, away from the schemas that inputs are checked against", () => {
+  it("keeps the handlers' input and output rules separate from the schemas that validate inputs", () => {
     const input = { required: false, contentType: "application/*", jsonSchema: { type: "string" } };
     const output = {
       contentType: "text/plain; charset=utf-8",
@@ -142,7 +142,7 @@ describe("a manifest of Restate's", () => {
     ["WORKFLOW", "EXCLUSIVE", undefined],
   ];
   for (const [ty, handlerType, kind] of kinds) {
-    it(`has handlers ${handlerType ?? "without a type"} of a ${ty} ${kind === undefined ? "refused" : `be ${kind}`}`, () => {
+    it(`in a ${ty} has its handlers ${handlerType ?? "without a type"} ${kind === undefined ? "refused" : `be ${kind}`}`, () => {
       const given = withHandler(handlerType === undefined ? {} : { ty: handlerType }, ty);
       if (kind === undefined)
         assert.throws(() => read(given), /invalid combination of service type and handler type/);
@@ -231,7 +231,7 @@ describe("a manifest of Restate's", () => {
     ],
   ];
   for (const [name, given, reason, code] of refused) {
-    it(`with ${name} is refused`, () => {
+    it(`with ${name} is rejected`, () => {
       assert.throws(
         () => read(given),
         (error: unknown) => {

@@ -1,6 +1,6 @@
 /**
- * Translates manifests of Restate's SDKs, versions 1 to 4, to the own format. Later versions only add fields, so one reader
- * handles all. This file checks what is specific to them. The general checks of manifests follow.
+ * Translates Restate SDK manifests (versions 1 to 4) to Holdfast's format. Later versions only add fields, so one reader
+ * handles all of them. This file validates the Restate-specific parts. The general manifest checks run afterwards.
  */
 
 import type { EndpointManifest, HandlerKind, RestateEndpoint, ServiceKind } from "@holdfast/protocol";
@@ -14,19 +14,19 @@ export const RESTATE_MANIFEST_TYPES: readonly string[] = [1, 2, 3, 4].map(
   (version) => `application/vnd.restate.endpointmanifest.v${version}+json`,
 );
 
-/** Codes that Restate's clients know for these refusals. */
+/** The error codes that Restate's clients expect for these rejections. */
 const RESERVED_NAME = "META0005";
 const NO_COMMON_VERSION = "META0012";
 const MALFORMED = "META0013";
 
-// Maps, because the keys come from untrusted input, and a plain object also has "constructor".
+// These are Maps because the keys come from untrusted input, and a plain object would also match "constructor".
 const SERVICE_KINDS: ReadonlyMap<unknown, ServiceKind> = new Map([
   ["SERVICE", "service"],
   ["VIRTUAL_OBJECT", "object"],
   ["WORKFLOW", "workflow"],
 ]);
 
-/** By the type of the service, then of the handler, "" if it has none. Missing combinations are refused. */
+/** Keyed by service type and then by handler type ("" if the handler has none). Unlisted combinations are rejected. */
 const HANDLER_KINDS: ReadonlyMap<unknown, ReadonlyMap<unknown, HandlerKind>> = new Map([
   [
     "SERVICE",
@@ -79,16 +79,16 @@ export function isRestateManifest(type: string): boolean {
   return RESTATE_MANIFEST_TYPES.includes(type);
 }
 
-/** The source of a manifest, and the newest protocol version to use with it. */
+/** Where a manifest came from, and the highest protocol version to use with its endpoint. */
 export type RestateAnswer = {
   readonly server: string;
   readonly http: "1.1" | "2";
   readonly versionMax: number;
-  /** The endpoint was called as a function. */
+  /** True if the endpoint was invoked as a Lambda function. */
   readonly isLambda?: boolean;
 };
 
-/** The result still needs the general checks of a manifest. */
+/** Translates a Restate manifest. The caller must still run the general manifest checks on the result. */
 export function translateManifest(url: string, value: unknown, answer: RestateAnswer): unknown {
   const malformed = (reason: string): Error => incompatibleWithRestate(url, reason, MALFORMED);
   if (!isObject(value)) throw malformed("its manifest is not an object");
@@ -196,12 +196,12 @@ function handlerOf(service: Json, handler: unknown): Json {
   };
 }
 
-/** One SDK sends an empty text if there is no documentation. */
+/** One SDK sends an empty string when there is no documentation. */
 function documentationOf({ documentation }: Json): Json {
   return typeof documentation === "string" && documentation !== "" ? { documentation } : {};
 }
 
-/** Leaves out missing options, so that those of the next level apply. */
+/** Omits options that are not set, so that they are inherited from the next level. */
 function optionsOf(owner: Json): Json {
   const retryPolicy = retryPolicyOf(owner);
   return {
@@ -219,7 +219,7 @@ function retryPolicyOf(owner: Json): Json {
   }
   return {
     ...renamed(owner, RETRY_FIELDS),
-    // The first attempt counts, so the smallest number is 1.
+    // The count includes the first attempt, so the minimum is 1.
     ...(isGiven(attempts) ? { maxAttempts: attempts === 0 ? 1 : attempts } : {}),
     ...(isGiven(last) ? { onMaxAttempts: last === "KILL" ? "kill" : "pause" } : {}),
   };

@@ -1,4 +1,4 @@
-/** What version 7 of the Restate protocol changes in a session. */
+/** Tests the session behavior that changes in version 7 of the Restate protocol. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -25,7 +25,7 @@ const EMPTY = new Uint8Array(0);
 
 const hex = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text.replaceAll(" ", ""), "hex"));
 
-/** A frame of a proposal that asks for its acknowledgement. */
+/** Returns a proposal frame that requests an acknowledgement. */
 function proposal(completionId: number): Uint8Array {
   const result = { kind: "value", value: Uint8Array.of(1) } as const;
   const message: Message = { type: MessageType.ProposeRunCompletion, completionId, result };
@@ -43,7 +43,7 @@ const ran = (completionId: number): JournalEntry =>
 const settled = (index: number): JournalEntry =>
   entry({ type: MessageType.Signal, index, result: { kind: "void" } });
 
-/** Within field 4. */
+/** Wraps `body` in field 4. */
 function nested(body: Uint8Array): Uint8Array {
   const length: number[] = [];
   for (let rest = body.length; ; rest >>>= 7) {
@@ -53,7 +53,7 @@ function nested(body: Uint8Array): Uint8Array {
   return Buffer.concat([Uint8Array.of(0x22, ...length), body]);
 }
 
-/** Any of: completions 1 to 3, all of completion 4 and awakeable 17, the signal "go", a cancel. */
+/** A tree that waits for any of: completions 1 to 3, both completion 4 and awakeable 17, the signal "go", or a cancel. */
 const TREE = nested(
   Buffer.concat([
     nested(
@@ -76,12 +76,12 @@ async function awaitedBy(
   return heard.messages[0] as SuspensionMessage;
 }
 
-describe("a session of version 7 of the Restate protocol", () => {
-  it("tells the handler the key under which it was called", () => {
+describe("a Restate protocol version 7 session", () => {
+  it("sends the handler the idempotency key of its invocation", () => {
     const { exchange, begin } = open([input], { version, start: { idempotencyKey: "once" } });
     begin();
     const body = Buffer.from(exchange.frames[0]?.body ?? EMPTY);
-    // Field 12, a text of four bytes, behind the seed.
+    // Field 12, a four-byte string, follows the seed.
     assert.match(body.toString("hex"), /480162046f6e6365$/);
     const without = open([input], { version });
     without.begin();
@@ -91,7 +91,7 @@ describe("a session of version 7 of the Restate protocol", () => {
     assert.match(Buffer.from(before.exchange.frames[0]?.body ?? EMPTY).toString("hex"), /4801$/);
   });
 
-  it("confirms a step by a message of its own where that was asked for, in its place among the notifications", async () => {
+  it("acknowledges a step with a separate message if requested, in order with the other notifications", async () => {
     const { exchange, session, heard, begin } = open([input], { version });
     begin();
     exchange.listener.onData(proposal(7));
@@ -107,7 +107,7 @@ describe("a session of version 7 of the Restate protocol", () => {
     assert.equal(heard.messages.length, 1);
   });
 
-  it("passes over what a handler says it is waiting for, however often", () => {
+  it("does not forward the handler's reports of what it is waiting for, however often they arrive", () => {
     const { exchange, heard, begin } = open([input], { version });
     begin();
     for (let times = 0; times < 3; times++)
@@ -118,7 +118,7 @@ describe("a session of version 7 of the Restate protocol", () => {
     assert.deepEqual([heard.messages.length, heard.lost], [1, undefined]);
   });
 
-  it("tells on request what the handler said last that it waits for", async () => {
+  it("returns the handler's latest report of what it is waiting for on request", async () => {
     const { exchange, session, heard, begin } = open([input], { version });
     begin();
     assert.equal(session.askAwaited(), false, "it has said nothing");
@@ -134,7 +134,7 @@ describe("a session of version 7 of the Restate protocol", () => {
     assert.equal(heard.lost, undefined);
   });
 
-  it("leaves it to the SDK whether an error is tried again", () => {
+  it("lets the SDK decide whether an error is retried", () => {
     for (const behavior of Object.values(ErrorBehavior)) {
       const { heard, say, begin } = open([input], { version });
       begin();
@@ -144,7 +144,7 @@ describe("a session of version 7 of the Restate protocol", () => {
     }
   });
 
-  it("hears the scope and the limit key of a call, and the scope of what is attached to", () => {
+  it("decodes the scope and limit key of a call, and the scope of an attach target", () => {
     const call = { service: "a", handler: "b", key: "", parameter: EMPTY, headers: [] };
     const flow = { scope: "tenant-1", limitKey: "api/eu" };
     const messages: readonly Message[] = [
@@ -162,7 +162,7 @@ describe("a session of version 7 of the Restate protocol", () => {
     assert.deepEqual([heard.messages, heard.lost], [messages, undefined]);
   });
 
-  it("is told the scope and the limit key of its own invocation", () => {
+  it("sends the scope and limit key of its own invocation", () => {
     const { exchange, begin } = open([input], { version, start: { scope: "s", limitKey: "a" } });
     begin();
     const start = decodeMessage(MessageType.Start, exchange.frames[0]?.body ?? EMPTY);
@@ -170,8 +170,8 @@ describe("a session of version 7 of the Restate protocol", () => {
   });
 });
 
-describe("a suspension of version 7 of the Restate protocol", () => {
-  it("waits for every leaf of its tree, each once", async () => {
+describe("a Restate protocol version 7 suspension", () => {
+  it("waits for each leaf of its tree once", async () => {
     const suspension = await awaitedBy(TREE, [input]);
     assert.deepEqual(suspension, {
       type: MessageType.Suspension,
@@ -181,7 +181,7 @@ describe("a suspension of version 7 of the Restate protocol", () => {
     });
   });
 
-  it("waits for nothing that the handler was told, but for another cancel and another signal of a name", async () => {
+  it("omits notifications that the handler has received, but still waits for another cancel or named signal", async () => {
     const journal = [input, slept(2), settled(17), settled(CANCEL_SIGNAL), signal("go")];
     assert.deepEqual(await awaitedBy(TREE, journal), {
       type: MessageType.Suspension,
@@ -191,7 +191,7 @@ describe("a suspension of version 7 of the Restate protocol", () => {
     });
   });
 
-  it("counts a confirmed step as told, and one that was confirmed too late as not", async () => {
+  it("treats an acknowledged step as received, unless the acknowledgement came too late", async () => {
     for (const isLate of [false, true]) {
       const { exchange, session, heard, begin } = open([input], { version });
       begin();
@@ -205,18 +205,18 @@ describe("a suspension of version 7 of the Restate protocol", () => {
     }
   });
 
-  it("of an SDK that has not read to the end waits for all of it", async () => {
+  it("waits for every leaf if the SDK has not read the whole request", async () => {
     assert.deepEqual(
       (await awaitedBy(hex("22 06 0a 02 01 02 28 02"), [input, slept(2)], false)).completions,
       [1, 2],
     );
   });
 
-  it("that waits for what the handler was told alone is left for the fold to refuse", async () => {
+  it("is left unchanged for the state machine to reject if it waits only for received notifications", async () => {
     assert.deepEqual((await awaitedBy(hex("22 05 0a 01 02 28 02"), [input, slept(2)])).completions, [2]);
   });
 
-  it("that waits for nothing breaks the protocol, in the old form too", () => {
+  it("is a protocol violation if it waits for nothing, including in the old format", () => {
     for (const body of ["", "22 00", "0a 01 01", "22 02 22 00"]) {
       const { exchange, heard, begin } = open([input], { version });
       begin();
@@ -232,8 +232,8 @@ describe("a suspension of version 7 of the Restate protocol", () => {
   });
 });
 
-describe("what only version 7 knows", () => {
-  it("breaks the protocol before", () => {
+describe("a frame that exists only in version 7", () => {
+  it("is a protocol violation in earlier versions", () => {
     const frames = [proposal(1), frameOf(AWAITING_ON, hex("0a 04 0a 01 01 28 01"))];
     for (const frame of frames) {
       const { exchange, heard, begin } = open([input], { version: 6 });

@@ -1,4 +1,4 @@
-/** The order in which a session writes and reads, when it stops doing either, and how long it waits for an SDK's end. */
+/** Tests the order of a session's reads and writes, its backpressure, and how long it waits for the response to end. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -11,8 +11,8 @@ import { entry, input, open, signal, slept } from "./testing/session-harness.ts"
 
 const DRAIN_TIMEOUT_MS = 5_000;
 
-describe("a session of the Restate protocol", () => {
-  it("begins with Start and the whole journal in its order, once it may write", () => {
+describe("a Restate protocol session", () => {
+  it("sends Start and the whole journal in order once the request is writable", () => {
     const { exchange, begin } = open([input, slept(1), signal("a")]);
     assert.deepEqual(exchange.log, []);
     begin();
@@ -25,7 +25,7 @@ describe("a session of the Restate protocol", () => {
     assert.deepEqual(exchange.log, ["write"]);
   });
 
-  it("in request/response mode ends the request behind the journal, and says nothing more", async () => {
+  it("in request/response mode ends the request after the journal and sends nothing more", async () => {
     const { exchange, session, begin } = open([input], { isRequestResponse: true });
     begin();
     session.deliver(slept(1));
@@ -35,7 +35,7 @@ describe("a session of the Restate protocol", () => {
     assert.deepEqual(exchange.log, ["write", "end"]);
   });
 
-  it("delivers notifications and confirmations in their order, those of one turn together", async () => {
+  it("delivers notifications and acknowledgements in order, batching those of one tick", async () => {
     const { exchange, session, begin } = open();
     begin();
     const run = entry({
@@ -52,7 +52,7 @@ describe("a session of the Restate protocol", () => {
     assert.deepEqual(exchange.log, ["write", "write"]);
   });
 
-  it("asks to suspend by ending the request behind what was delivered before", async () => {
+  it("requests a suspension by ending the request after the entries already delivered", async () => {
     const { exchange, session, begin } = open();
     begin();
     session.deliver(slept(1));
@@ -63,7 +63,7 @@ describe("a session of the Restate protocol", () => {
     assert.deepEqual(exchange.log, ["write", "write", "end"]);
   });
 
-  it("writes no more than it may, and goes on where it stopped", async () => {
+  it("stops writing under backpressure and resumes where it stopped", async () => {
     const large = entry({ type: MessageType.Input, headers: [], value: new Uint8Array(100_000) });
     const { exchange, session, begin } = open([
       large,
@@ -83,7 +83,7 @@ describe("a session of the Restate protocol", () => {
     assert.deepEqual(exchange.log, ["write", "write", "write", "end"]);
   });
 
-  it("reads on while it cannot write", () => {
+  it("keeps reading while it cannot write", () => {
     const { exchange, heard, say, begin } = open();
     exchange.chunksMax = 1;
     begin();
@@ -92,7 +92,7 @@ describe("a session of the Restate protocol", () => {
     assert.ok(!exchange.log.includes("pause"));
   });
 
-  it("stops reading while the engine has a megabyte to take care of", () => {
+  it("stops reading while the engine has a megabyte of unprocessed messages", () => {
     const { exchange, session, heard, say, begin } = open();
     begin();
     const value = { kind: "value", value: new Uint8Array(400_000) } as const;
@@ -105,7 +105,7 @@ describe("a session of the Restate protocol", () => {
     assert.deepEqual(exchange.log, ["write", "pause", "resume"]);
   });
 
-  it("stops reading messages without a body, too, while the engine has thousands of them to take care of", () => {
+  it("also stops reading while the engine has thousands of unprocessed messages without a body", () => {
     const { exchange, session, heard, say, begin } = open();
     begin();
     for (let sent = 0; sent < 10_000 && !exchange.log.includes("pause"); sent++)
@@ -115,7 +115,7 @@ describe("a session of the Restate protocol", () => {
     assert.deepEqual(exchange.log, ["write", "pause", "resume"]);
   });
 
-  it("tells a suspension which signals of a name the handler has seen: those that were sent", async () => {
+  it("adds to a suspension how many signals of each name were sent to the handler", async () => {
     const { session, heard, say, begin } = open([input, signal("a"), signal("b")]);
     begin();
     session.deliver(signal("a"));
@@ -133,19 +133,19 @@ describe("a session of the Restate protocol", () => {
     assert.deepEqual(decodeMessage(MessageType.Suspension, heard.bodies[0] ?? new Uint8Array(0)), suspension);
   });
 
-  it("gives the bytes of a command on as they came, with what it does not know in them", () => {
+  it("forwards the bytes of a command unchanged, including unknown fields", () => {
     const { exchange, heard, begin } = open();
     begin();
     const body = Buffer.concat([
       encodeMessage({ type: MessageType.Run, completionId: 1, name: "step" }),
-      // Field 99, a text of one letter.
+      // Field 99, a one-character string.
       Buffer.from("9a060178", "hex"),
     ]);
     exchange.listener.onData(frameOf(MessageType.Run, body));
     assert.deepEqual(Buffer.from(heard.bodies[0] ?? []), body);
   });
 
-  it("gives an SDK a while to end its response, and then resets the stream", () => {
+  it("waits for the SDK to end its response, and resets the stream after a timeout", () => {
     const { clock, exchange, say, begin } = open();
     begin();
     say({ type: MessageType.End });
@@ -155,7 +155,7 @@ describe("a session of the Restate protocol", () => {
     assert.deepEqual(exchange.log, ["write", "end", "cancel"]);
   });
 
-  it("waits for nothing when the SDK ends its response", () => {
+  it("clears its timer when the SDK ends its response", () => {
     const { clock, exchange, heard, say, begin } = open();
     begin();
     say({ type: MessageType.End });
@@ -164,7 +164,7 @@ describe("a session of the Restate protocol", () => {
     assert.deepEqual(exchange.log, ["write", "end"]);
   });
 
-  it("that is aborted resets the stream and hears nothing more", () => {
+  it("resets the stream when aborted and ignores further messages", () => {
     const { exchange, session, heard, say, begin } = open();
     begin();
     session.abort("killed");
@@ -175,7 +175,7 @@ describe("a session of the Restate protocol", () => {
     assert.deepEqual(exchange.log, ["write", "cancel"]);
   });
 
-  it("sends a caller an empty value where the callee returned nothing", () => {
+  it("sends the caller an empty value if the callee returned nothing", () => {
     const answers = [MessageType.CallCompletion, MessageType.AttachInvocationCompletion] as const;
     for (const type of answers) {
       const completion = entry({ type, completionId: 2, result: { kind: "void" } });
@@ -186,7 +186,7 @@ describe("a session of the Restate protocol", () => {
     }
   });
 
-  it("drops the metadata of every failure in version 5, which knows none, and keeps it later", () => {
+  it("drops failure metadata in version 5, which does not support it, and keeps it in later versions", () => {
     const failure = { code: 409, message: "no", metadata: [["a", "b"]] } as const;
     const plain = { code: 409, message: "no" };
     const result = { kind: "failure", failure } as const;

@@ -1,9 +1,10 @@
 /**
- * One attempt of a handler with Restate's SDK: an HTTP request whose body has the engine's messages, and whose response has those
- * of the SDK.
+ * One attempt of a Restate SDK handler. The attempt is an HTTP request: the request body carries the engine's messages, and
+ * the response body carries the SDK's.
  *
- * Ending the request's body asks the SDK to suspend, and the engine can send nothing after that. In request/response mode the
- * body ends right after the journal. When the suspension arrives, the fold looks for entries that were added meanwhile.
+ * Ending the request body asks the SDK to suspend, and the engine cannot send anything after that. In request/response mode,
+ * the body ends right after the journal. When the suspension arrives, the state machine checks for entries that were added
+ * in the meantime.
  */
 
 import type { IncomingHttpHeaders } from "node:http";
@@ -34,21 +35,21 @@ import { ToldNotifications } from "./told-notifications.ts";
 
 /** Small frames are combined up to this size. */
 const CHUNK_BYTES = 64 * 1024;
-/** Most bytes of messages that wait to be recorded. Beyond this, the response is not read further. */
+/** The maximum size of the messages that are waiting to be recorded. Above this, reading the response is paused. */
 const UNCONSUMED_BYTES_MAX: number = 1024 * 1024;
-/** Bytes that each message counts as besides its body, which may be empty. */
+/** The overhead counted for each message in addition to its body, which may be empty. */
 const MESSAGE_BYTES = 512;
-/** Time limit for the end of a response, ms. An SDK ends it when it has read the end of the request. */
+/** How long to wait for the response to end. An SDK ends the response after it has read the end of the request. */
 const DRAIN_TIMEOUT_MS = 5_000;
 
 export type RestateSessionOptions = {
   readonly clock: Clock;
   readonly transport: Transport;
   readonly request: ExchangeRequest;
-  /** Media type of request and response. */
+  /** The media type of both the request and the response. */
   readonly contentType: string;
   readonly protocolVersion: number;
-  /** Request/response mode: the request ends after the journal. */
+  /** True in request/response mode, where the request ends after the journal. */
   readonly isRequestResponse: boolean;
   readonly messageBytesMax: number;
 };
@@ -59,23 +60,23 @@ export class RestateSession implements Session, ExchangeListener {
   readonly #listener: SessionListener;
   readonly #reader: RestateFrameReader;
   readonly #exchange: Exchange;
-  /** Frames to write, in order. The first `#sent` are already written. */
+  /** The frames to write, in order. The first `#sent` frames have already been written. */
   #queue: Array<{ readonly type: number; readonly body: Uint8Array }> = [];
   #sent = 0;
   #isWritable = false;
   #isPumpScheduled = false;
-  /** The request ends after the queue. */
+  /** True if the request ends once the queue has been written. */
   #isHalfClosed: boolean;
   #hasEnded = false;
   readonly #told: ToldNotifications;
-  /** Completion ids of proposals that need a separate acknowledgement. */
+  /** The completion ids of proposals that need a separate acknowledgement. */
   readonly #wantAck = new Set<number>();
-  /** Last report of what the handler waits for, not decoded yet. */
+  /** The latest report of what the handler is waiting for, still encoded. */
   #awaitingOn: Uint8Array | undefined;
   #unconsumed = 0;
   #isPaused = false;
   #hasHead = false;
-  /** The session has ended for the listener. The exchange may still be draining. */
+  /** True once the listener considers the session ended. The exchange may still be draining. */
   #isOver = false;
   #stopDraining: (() => void) | undefined;
 
@@ -95,7 +96,7 @@ export class RestateSession implements Session, ExchangeListener {
     this.#exchange = options.transport.open(options.request, this);
   }
 
-  // -- what the engine says --
+  // -- Calls from the engine --
 
   deliver(entry: JournalEntry): void {
     if (this.#isHalfClosed && isCancel(entry)) this.missesCancel = true;
@@ -104,7 +105,7 @@ export class RestateSession implements Session, ExchangeListener {
     this.#schedulePump();
   }
 
-  /** Acknowledges a step with its completion, or with a short message if the SDK asked for that, because it knows the result. */
+  /** Acknowledges a step by sending its completion. An SDK that already has the result can request a short message instead. */
   ackRun(completionId: number, entry: JournalEntry): void {
     if (!this.#wantAck.delete(completionId)) {
       this.deliver(entry);
@@ -123,7 +124,7 @@ export class RestateSession implements Session, ExchangeListener {
     this.#schedulePump();
   }
 
-  /** From version 7 of the protocol on, SDKs report this by themselves whenever it changes. */
+  /** Passes the latest report to the listener. Since protocol version 7, SDKs automatically report every change. */
   askAwaited(): boolean {
     const body = this.#awaitingOn;
     const awaiting = body === undefined || this.#isOver ? undefined : readAwaitingOn(body);
@@ -152,7 +153,7 @@ export class RestateSession implements Session, ExchangeListener {
     this.#queue.push({ type: entry.type, body: sentBody(entry, this.#options.protocolVersion) });
   }
 
-  /** Writes all messages of a turn together. */
+  /** Batches all messages of one tick into a single write. */
   #schedulePump(): void {
     if (this.#isPumpScheduled) return;
     this.#isPumpScheduled = true;
@@ -174,7 +175,7 @@ export class RestateSession implements Session, ExchangeListener {
     this.#exchange.end();
   }
 
-  /** Returns the next frames that fit into a chunk, at least one. */
+  /** Returns a chunk that contains as many queued frames as fit, and always at least one. */
   #nextChunk(): Uint8Array {
     let bytes = 0;
     let end = this.#sent;
@@ -192,7 +193,7 @@ export class RestateSession implements Session, ExchangeListener {
     return chunk;
   }
 
-  // -- what the SDK says --
+  // -- Events from the SDK --
 
   onWritable(): void {
     this.#isWritable = true;
@@ -211,7 +212,7 @@ export class RestateSession implements Session, ExchangeListener {
   }
 
   onData(chunk: Uint8Array): void {
-    // Nothing is expected after the last message. Read on, so that the response can end.
+    // Nothing is expected after the last message. Keep reading, so that the response can end.
     if (this.#isOver) return;
     try {
       this.#reader.push(chunk, (frame) => this.#take(frame));
@@ -227,7 +228,7 @@ export class RestateSession implements Session, ExchangeListener {
     if (this.#isOver) return;
     const { protocolVersion } = this.#options;
     if (isAdvisory(frame, protocolVersion)) {
-      // Decoded only on request, because it may come very often.
+      // These messages can be very frequent, so they are decoded only on request.
       this.#awaitingOn = frame.body.slice();
       return;
     }
@@ -244,7 +245,7 @@ export class RestateSession implements Session, ExchangeListener {
     this.#listener.onMessage(message, body, bytes);
   }
 
-  /** Ends the request, because the SDK reads it to its end before it ends its response. */
+  /** Ends the request, because the SDK reads the whole request before it ends its response. */
   #drain(): void {
     this.#isOver = true;
     this.#isHalfClosed = true;

@@ -1,4 +1,4 @@
-/** The wire to one deployment with Restate's SDK. Each attempt is one HTTP request. */
+/** The transport to one deployment that uses a Restate SDK. Each attempt is one HTTP request. */
 
 import type { JournalEntry } from "@holdfast/engine";
 import type { RestateEndpoint, StartMessage } from "@holdfast/protocol";
@@ -35,13 +35,13 @@ export type RestateWireOptions = {
   readonly endpoint: RestateEndpoint;
   readonly addresses: EndpointAddresses;
   readonly messageBytesMax: number;
-  /** Default: requests are not signed. */
+  /** If omitted, requests are not signed. */
   readonly signer?: IdentitySigner | undefined;
-  /** Default: no other server can take over. */
+  /** If omitted, the transport assumes that no other server can take over. */
   readonly whenLeading?: WhenLeading | undefined;
 };
 
-/** Time limit for requests that are no attempt, ms. A client is waiting for them. */
+/** The timeout for requests other than attempts. A client is waiting for these requests. */
 const ASK_TIMEOUT_MS = 10_000;
 
 export class RestateWire implements Wire {
@@ -74,7 +74,7 @@ export class RestateWire implements Wire {
     return this.#transport.isReachable;
   }
 
-  /** Sessions write at the end of each turn by themselves. */
+  /** Does nothing, because sessions flush automatically at the end of each tick. */
   send(): void {}
 
   open(
@@ -107,7 +107,7 @@ export class RestateWire implements Wire {
     );
   }
 
-  /** Sends a request that is no attempt to a path below the deployment's URL. Rejects with a NoAnswer. */
+  /** Sends a request that is not an attempt to a path under the deployment's URL. Rejects with a `NoAnswer`. */
   ask(path: string, body: Uint8Array, timeoutMs: number): Promise<WholeAnswer> {
     const { clock, headers, signer, messageBytesMax } = this.#options;
     const request: ExchangeRequest = {
@@ -118,14 +118,14 @@ export class RestateWire implements Wire {
         ...CLUSTER_HEADERS,
         host: authorityOf(this.#base, headers),
         "content-type": "application/octet-stream",
-        // For other paths than those of discovery and attempts, SDKs compare the whole path of the request.
+        // Except for discovery and attempts, SDKs verify the signature against the full request path.
         ...signer?.headersFor(this.#prefix + path, ""),
       },
     };
     return askWhole(this.#transport, request, body, { clock, timeoutMs, bytesMax: messageBytesMax });
   }
 
-  /** Path of the deployment's URL. Functions only get the path below it. */
+  /** The path of the deployment's URL. Empty for Lambda functions, which receive only the rest of the path. */
   get #prefix(): string {
     return this.#options.endpoint.lambda !== undefined ? "" : this.#base.pathname.replace(/\/$/, "");
   }
@@ -155,17 +155,17 @@ export class RestateWire implements Wire {
   }
 }
 
-/** Names of services and handlers need no escaping. */
+/** Service and handler names need no escaping. */
 function invokePath({ service, handler }: StartMessage): string {
   return `/invoke/${service}/${handler}`;
 }
 
-/** Encoded like the key in Start, with unpaired surrogates replaced. */
+/** Escapes a key for a header. Unpaired surrogates are replaced, as they are in the Start message. */
 function escapedKey(key: string): string {
   return encodeURIComponent(key.toWellFormed());
 }
 
-/** Like `ask`, for any wire. Rejects with a HoldfastError. */
+/** Like `ask`, but accepts any transport. Rejects with a `HoldfastError`. */
 export async function askOnWire(
   wire: Wire | NoWire,
   { url, path, body }: { readonly url: string; readonly path: string; readonly body: Uint8Array },

@@ -1,10 +1,10 @@
 /**
- * Records which notifications an SDK has received on one request. A suspension lists what the handler waits for, but not what it
- * has already seen of it. An SDK suspends only after it has read the request to its end. So it has seen all notifications
- * recorded here, and any newer one must wake it.
+ * Records which notifications were sent to an SDK on one request. A suspension lists what the handler is waiting for, but
+ * not which of those notifications it has already seen. An SDK suspends only after it has read the whole request. It has
+ * therefore seen every notification recorded here, and any newer notification must wake it.
  *
- * Each attempt after a suspension is therefore caused by a notification that the previous attempt did not have. A handler cannot
- * be woken more often than there are notifications.
+ * As a result, each attempt after a suspension is caused by a notification that the previous attempt did not have. A handler
+ * cannot be woken more often than there are notifications.
  */
 
 import type { JournalEntry } from "@holdfast/engine";
@@ -21,9 +21,9 @@ import { hasFutures } from "./protocol-versions.ts";
 
 export class ToldNotifications {
   readonly #hasFutures: boolean;
-  /** Number of signals by name, including those of the journal. */
+  /** The number of signals per name, including those in the initial journal. */
   readonly #named = new Map<string, number>();
-  /** Only filled for versions with futures. Their SDKs also list completed entries while the whole tree is not complete. */
+  /** Filled only for versions with futures. Their SDKs keep listing completed entries until the whole tree is complete. */
   readonly #completions = new Set<number>();
   readonly #signals = new Set<number>();
 
@@ -39,7 +39,7 @@ export class ToldNotifications {
     } else if (message.signalName !== undefined) {
       this.#named.set(message.signalName, (this.#named.get(message.signalName) ?? 0) + 1);
     } else if (message.index !== undefined && message.index !== CANCEL_SIGNAL) {
-      // A cancel can be repeated.
+      // Cancels are excluded, because they can be repeated.
       this.#signals.add(message.index);
     }
   }
@@ -49,8 +49,9 @@ export class ToldNotifications {
   }
 
   /**
-   * Returns the suspension without the notifications that the SDK has seen. If nothing is left, returns it unchanged, and the
-   * fold refuses it. If the request has not ended (`hasEnded`), the SDK may have missed some, so all count.
+   * Returns the suspension without the notifications that the SDK has seen. If nothing would remain, returns it unchanged so
+   * that the state machine rejects it. If `hasEnded` is false, the request is still open and the SDK may have missed some
+   * notifications, so none are removed.
    */
   withoutTold(suspension: SuspensionMessage, hasEnded: boolean): SuspensionMessage {
     const namedSignals = suspension.namedSignals.map(([name]) => [name, this.#named.get(name) ?? 0] as const);

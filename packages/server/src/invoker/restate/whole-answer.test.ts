@@ -1,4 +1,4 @@
-/** One request and its whole response: bounded in size and time, and to addresses that are allowed. */
+/** Tests a single request with a buffered response: size limit, timeout and address restrictions. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -27,8 +27,8 @@ function ask() {
   return { clock, exchange, answer };
 }
 
-describe("an answer", () => {
-  it("is whole when the response ends, and nothing waits any more", async () => {
+describe("a response", () => {
+  it("is returned whole when it ends, and leaves no timer running", async () => {
     const { clock, exchange, answer } = ask();
     exchange.listener.onWritable();
     exchange.listener.onHead(200, { "content-type": "a/b" });
@@ -43,7 +43,7 @@ describe("an answer", () => {
     assert.deepEqual([clock.waits, exchange.log], [[], ["end"]]);
   });
 
-  it("that is too large is cut off", async () => {
+  it("is aborted if it is too large", async () => {
     const { clock, exchange, answer } = ask();
     exchange.listener.onData(Buffer.alloc(BYTES_MAX + 1));
     await assert.rejects(answer, {
@@ -54,14 +54,14 @@ describe("an answer", () => {
     assert.deepEqual([clock.waits, exchange.log], [[], ["end", "cancel"]]);
   });
 
-  it("that does not come is given up", async () => {
+  it("times out if it does not arrive", async () => {
     const { clock, exchange, answer } = ask();
     clock.runOut(TIMEOUT_MS);
     await assert.rejects(answer, { name: "NoAnswer", message: "no answer within 1000 ms", code: "" });
     assert.deepEqual(exchange.log, ["end", "cancel"]);
   });
 
-  it("that breaks off is none", async () => {
+  it("fails if the connection breaks", async () => {
     const { clock, exchange, answer } = ask();
     exchange.listener.onBroken("the connection was closed", true);
     const message = "the connection was closed";
@@ -69,7 +69,7 @@ describe("an answer", () => {
     assert.deepEqual(clock.waits, []);
   });
 
-  it("that never began has the code by which the connection says so, and none where it says more", async () => {
+  it("that never started fails with the connection's error code, or with no code if the reason is a message", async () => {
     for (const [reason, code] of [
       ["ECONNREFUSED", "ECONNREFUSED"],
       ["ERR_SSL_WRONG_VERSION_NUMBER", "ERR_SSL_WRONG_VERSION_NUMBER"],
@@ -82,7 +82,7 @@ describe("an answer", () => {
   });
 });
 
-it("a deployment is not asked where none may be", async () => {
+it("no request is sent to a deployment at a denied address", async () => {
   const addresses = new EndpointAddresses(networkRules({ allowed: [], denied: ["loopback"] }));
   for (const http of ["1.1", "2"] as const) {
     const url = `http://127.0.0.1:${await freePort()}`;

@@ -1,4 +1,4 @@
-/** Sends one request that is no session, and collects the whole response. */
+/** Sends a single request outside of a session and collects the whole response. */
 
 import type { IncomingHttpHeaders } from "node:http";
 
@@ -12,14 +12,14 @@ export type WholeAnswer = {
   readonly body: Uint8Array;
 };
 
-/** Error codes of the system, Node or OpenSSL. */
+/** Matches error codes from the operating system, Node or OpenSSL. */
 const CODE = /^[A-Z][A-Z0-9]*(_[A-Z0-9]+)*$/;
 
-/** There was no complete response. The message names the reason. */
+/** The error for a missing or incomplete response. The message contains the reason. */
 export class NoAnswer extends Error {
   override readonly name = "NoAnswer";
   readonly isTooLarge: boolean;
-  /** Error code of the connection, "" if none. */
+  /** The connection's error code, or "" if there is none. */
   readonly code: string;
 
   constructor(reason: string, { isTooLarge = false, code = "" } = {}) {
@@ -35,7 +35,7 @@ export type AskOptions = {
   readonly bytesMax: number;
 };
 
-/** Rejects with a NoAnswer. The caller checks the response. */
+/** Rejects with a `NoAnswer` if there is no complete response. The caller validates the response. */
 export function askWhole(
   transport: Transport,
   request: ExchangeRequest,
@@ -83,7 +83,7 @@ export function askWhole(
   });
 }
 
-/** If the endpoint was not reached, the reason is a plain error code, if there is one. */
+/** Returns `reason` if it is a bare error code, and "" otherwise. Used when the endpoint was not reached. */
 function codeOf(reason: string): string {
   return CODE.test(reason) ? reason : "";
 }

@@ -4,7 +4,7 @@ import type { ByteSocket } from "../../base/byte-socket.ts";
 import { VirtualClock } from "../../base/virtual-clock.ts";
 import { NativeConnection } from "../native-connection.ts";
 
-/** A connection of the native wire on a socket and a clock that the test controls. */
+/** Creates a native transport connection whose socket and clock the test controls. */
 export function fakeConnection(write: (bytes: Uint8Array) => boolean = () => true) {
   const ignore = (): void => {};
   const clock = new VirtualClock(0);

@@ -1,6 +1,6 @@
 /**
- * The handlers that `killed-handler.long.test.ts` kills. Prints its port, and records every execution of a step in a ledger,
- * with one write to the system each.
+ * The handler process that `killed-handler.long.test.ts` kills. It prints its port and records every step execution in a
+ * ledger file, with one system call per execution.
  */
 
 import { openSync, writeSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** A separate process, because Node reads the proxy environment at its start. Calls the endpoint that argv names. */
+/** Calls the endpoint given in argv. Runs as a separate process, because Node reads the proxy variables at startup. */
 
 import { request } from "node:http";
 
@@ -8,5 +8,5 @@ import { anyAddress } from "./session-harness.ts";
 const [, , url = ""] = process.argv;
 const manifest = await discover(url, {}, anyAddress());
 console.log(`discovered ${manifest.sdk}`);
-// An ordinary request, which uses the proxy, so that the test can tell that the environment took effect.
+// This ordinary request uses the proxy, which proves to the test that the environment took effect.
 request(url, (response) => response.resume()).end();

@@ -1,4 +1,4 @@
-/** Simulates processes behind one address and their load balancer, on virtual time and without a network. */
+/** Simulates a load balancer and the processes behind it, with virtual time and no network. */
 
 import { EventEmitter } from "node:events";
 
@@ -22,7 +22,7 @@ import { START } from "./scripted-endpoint.ts";
 class FakeSocket extends EventEmitter {
   readonly #replica: Replica;
   readonly #decoder = new FrameDecoder();
-  /** Session numbers by invocation. */
+  /** Session numbers by invocation id. */
   readonly sessions = new Map<string, number>();
   destroyed = false;
 
@@ -64,12 +64,12 @@ class FakeSocket extends EventEmitter {
 }
 
 export class Replica {
-  /** Id that it sends to the engine. Undefined: its SDK sends none. */
+  /** The id that the replica sends to the engine, or undefined if its SDK sends none. */
   readonly name: string | undefined;
   readonly sockets = new Set<FakeSocket>();
-  /** Invocations whose attempts it received, in order. */
+  /** The invocations whose attempts the replica received, in order. */
   readonly served: string[] = [];
-  /** Invocations whose steps it is executing. Undefined: it has not reported them. */
+  /** The invocations whose steps the replica is executing, or undefined if it does not report them. */
   atWork: readonly string[] | undefined = [];
 
   constructor(name?: string) {
@@ -102,24 +102,24 @@ export class Replica {
     for (const socket of this.sockets) socket.say(write);
   }
 
-  /** Breaks its connections. */
+  /** Drops all of the replica's connections. */
   cut(): void {
     for (const socket of this.sockets) socket.destroy();
   }
 }
 
-/** Result of a connection attempt. */
+/** The result of a connection attempt. */
 export type Way = Replica | "refused" | "hangs";
 
 export class ReplicaWorld {
   readonly clock = new VirtualClock(0);
   readonly wire: NativeWire;
-  /** The balancer's choice. `dial`: number of earlier connection attempts. */
+  /** The load balancer's choice. `dial` is the number of earlier connection attempts. */
   choose: (dial: number) => Way;
   dials = 0;
-  /** Connection attempts that were neither answered nor cancelled. */
+  /** The number of connection attempts that have been neither answered nor cancelled. */
   hanging = 0;
-  /** Sessions that the wire reported as lost, by invocation, and whether the process had received them. */
+  /** The sessions that the transport reported as lost, by invocation id. The value is true if the process had received it. */
   readonly lost = new Map<string, boolean>();
 
   constructor(choose: (dial: number) => Way, options: { readonly sessionNumberMax?: number } = {}) {
@@ -166,7 +166,7 @@ export class ReplicaWorld {
     });
   }
 
-  /** Runs everything that needs no time to pass. */
+  /** Runs all pending work without advancing the clock. */
   async settle(): Promise<void> {
     await new Promise(setImmediate);
   }
@@ -178,7 +178,7 @@ export class ReplicaWorld {
   }
 }
 
-/** Id of a test's invocation, from its number. */
+/** Returns a test invocation id for a number. */
 export function idOf(invocation: number): string {
   return `inv_1${String(invocation).padStart(33, "0")}`;
 }

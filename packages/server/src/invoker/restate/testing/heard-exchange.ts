@@ -5,13 +5,13 @@ import type { Exchange, Transport } from "../exchange.ts";
 export type HeardExchange = { readonly events: string[]; readonly exchange: Exchange };
 
 export type Asked = {
-  /** Size of a body after which the request ends. Default: it stays open. */
+  /** The size of the body to send before ending the request. If omitted, the request stays open. */
   readonly bytes?: number;
   readonly headers?: Readonly<Record<string, string>>;
   readonly onHead?: (exchange: Exchange) => void;
 };
 
-/** Opens an exchange, and notes what comes of it. */
+/** Opens an exchange and records its events. */
 export function ask(transport: Transport, { bytes, headers = {}, onHead }: Asked = {}): HeardExchange {
   const events: string[] = [];
   let hasWritten = false;

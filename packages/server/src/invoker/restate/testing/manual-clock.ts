@@ -1,4 +1,4 @@
-/** A clock whose timers run when the test says so. */
+/** A clock whose timers fire only when the test triggers them. */
 import type { Clock } from "../../../base/clock.ts";
 
 type Timer = { readonly ms: number; readonly wake: () => void };
@@ -25,7 +25,7 @@ export class ManualClock implements Clock {
     setImmediate(run);
   }
 
-  /** Durations of all timers that are set. */
+  /** The durations of all pending timers. */
   get waits(): number[] {
     return [...this.#timers].map(({ ms }) => ms);
   }

@@ -1,4 +1,4 @@
-/** The server side of HTTP/2 as single frames, for behaviour that no HTTP/2 server has. */
+/** A frame-level HTTP/2 server, for testing behavior that real HTTP/2 servers do not exhibit. */
 
 import { createServer, type Socket } from "node:net";
 
@@ -16,7 +16,7 @@ const STATUS_200 = Uint8Array.of(0x88);
 
 type Http2Frame = { readonly type: number; readonly flags: number; readonly stream: number };
 
-/** One connection. It answers no PING, and never closes by itself, not even after the client has. */
+/** One connection. It ignores PINGs and never closes the socket, even after the client has closed its side. */
 export class RawHttp2Connection {
   readonly received: Http2Frame[] = [];
   isEnded = false;
@@ -44,7 +44,7 @@ export class RawHttp2Connection {
     });
   }
 
-  /** Number of received frames of a type. */
+  /** Returns the number of received frames of a type. */
   count(type: number): number {
     return this.received.filter((frame) => frame.type === type).length;
   }

@@ -1,4 +1,4 @@
-/** A scripted endpoint of the Restate protocol: tests decide what it sends, and when. */
+/** A scripted Restate protocol endpoint. Tests control what it sends and when. */
 
 import {
   createServer,
@@ -40,9 +40,9 @@ export class ScriptedAttempt {
   /** All received frames, starting with Start. */
   readonly received: RestateFrame[] = [];
   receivedBytes = 0;
-  /** The engine has ended the request. */
+  /** True once the engine has ended the request. */
   hasEnded = false;
-  /** Code with which the stream was closed. Undefined while it is open. */
+  /** The code that the stream was closed with. Undefined while it is open. */
   closedWith: number | undefined;
 
   constructor(stream: ServerHttp2Stream, headers: IncomingHttpHeaders) {
@@ -56,7 +56,7 @@ export class ScriptedAttempt {
     stream.on("end", () => {
       this.hasEnded = true;
     });
-    stream.on("error", () => {}); // "close" follows.
+    stream.on("error", () => {}); // A "close" event follows.
     stream.on("close", () => {
       this.closedWith = stream.rstCode;
     });
@@ -66,7 +66,7 @@ export class ScriptedAttempt {
     return this.headers[":path"]?.split("/").at(-1) ?? "";
   }
 
-  /** Sends the head of the response. Default: that of a session. */
+  /** Sends the response headers. The defaults start a session. */
   answer(status = 200, headers: Readonly<Record<string, string>> = {}): void {
     this.stream.respond({
       ":status": status,
@@ -83,7 +83,7 @@ export class ScriptedAttempt {
     if (!this.stream.destroyed) this.stream.write(bytes);
   }
 
-  /** Ends the invocation with a text as its result. Like an SDK, it ends the response when the request has ended. */
+  /** Completes the invocation with a string result. Like an SDK, it ends the response only after the request has ended. */
   finish(text: string): void {
     const value = new TextEncoder().encode(JSON.stringify(text));
     this.send({ type: MessageType.Output, result: { kind: "value", value } }, { type: MessageType.End });
@@ -104,12 +104,12 @@ export function frameOf(type: number, body: Uint8Array): Uint8Array {
 
 export class ScriptedRestate {
   readonly attempts: ScriptedAttempt[] = [];
-  /** Headers of each discovery request. */
+  /** The headers of each discovery request. */
   readonly discoveries: IncomingHttpHeaders[] = [];
   readonly sessions = new Set<ServerHttp2Session>();
   connections = 0;
   manifest: Readonly<Record<string, unknown>> = scriptedRestateManifest;
-  /** Called when an attempt begins. */
+  /** Called when an attempt starts. */
   onAttempt: (attempt: ScriptedAttempt) => void = () => {};
   readonly #server: Http2Server;
   #listener!: Listener;
@@ -120,7 +120,7 @@ export class ScriptedRestate {
       this.connections += 1;
       this.sessions.add(session);
       session.on("close", () => this.sessions.delete(session));
-      session.on("error", () => {}); // "close" follows.
+      session.on("error", () => {}); // A "close" event follows.
     });
     this.#server.on("stream", (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
       if (headers[":path"] === "/discover") {

@@ -26,7 +26,7 @@ const REQUEST: ExchangeRequest = { method: "POST", path: "/invoke/a/b", headers:
 export class FakeExchange implements Exchange {
   readonly log: string[] = [];
   readonly frames: RestateFrame[] = [];
-  /** Number of chunks before `write` returns false. */
+  /** The number of chunks after which `write` returns false. */
   chunksMax = Number.POSITIVE_INFINITY;
   listener!: ExchangeListener;
   readonly #reader = new RestateFrameReader(64 * 1024 * 1024);
@@ -54,7 +54,7 @@ export class FakeExchange implements Exchange {
     this.log.push("cancel");
   }
 
-  /** A transport whose only exchange this is. */
+  /** A transport that always returns this exchange. */
   get transport(): Transport {
     const open = (_request: ExchangeRequest, listener: ExchangeListener): Exchange =>
       Object.assign(this, { listener });
@@ -83,7 +83,7 @@ export const slept = (completionId: number): JournalEntry =>
 export class Heard implements SessionListener {
   readonly messages: SdkMessage[] = [];
   readonly bodies: Uint8Array[] = [];
-  /** Bytes that each message counts as until it is consumed. */
+  /** The size that each message counts for until it is consumed. */
   readonly bytes: number[] = [];
   lost: string | undefined;
 
@@ -101,7 +101,7 @@ export class Heard implements SessionListener {
 
 export type SessionOptions = {
   readonly isRequestResponse?: boolean;
-  /** Version of the protocol. */
+  /** The protocol version. */
   readonly version?: number;
   readonly start?: Partial<StartMessage>;
 };
