@@ -18,7 +18,7 @@ import { secondCopy } from "./testing/second-copy.ts";
 
 const copy = await secondCopy();
 
-test("an error of another copy of the SDK is what its name says", () => {
+test("an error from another copy of the SDK is an instance of the class with the same name", () => {
   assert.notEqual(copy.TerminalError, TerminalError);
   class Declined extends copy.TerminalError {}
   const declined = new Declined("no money");
@@ -36,7 +36,7 @@ test("an error of another copy of the SDK is what its name says", () => {
   assert.ok(isRetryableError(new copy.RetryableError("later")));
 });
 
-test("a class that users derive has only its own instances", () => {
+test("a user-defined subclass matches only its own instances", () => {
   class Declined extends TerminalError {}
   class Stolen extends Declined {}
   class Unknown extends copy.TerminalError {}
@@ -46,7 +46,7 @@ test("a class that users derive has only its own instances", () => {
   assert.ok(!(new Unknown("x") instanceof Declined));
 });
 
-test("nothing else is an error of the SDK", () => {
+test("other values are not recognized as SDK errors", () => {
   class TerminalErrorOfOthers extends Error {
     code = 1;
     data = 2;
@@ -59,7 +59,7 @@ test("nothing else is an error of the SDK", () => {
   assert.ok(!isTerminalError(new PauseError("x")) && !isTerminalError(new RetryableError("x")));
 });
 
-test("a TerminalError of the first release, which has no mark, is an outcome", () => {
+test("a TerminalError from the first release, which has no marker, is terminal", () => {
   const first = (() => {
     class TerminalError extends Error {
       override readonly name: string = "TerminalError";
@@ -74,7 +74,7 @@ test("a TerminalError of the first release, which has no mark, is an outcome", (
   assert.ok(isTerminalError(new first("no money")));
 });
 
-test("status and code are what callers can get, whatever was given", () => {
+test("status and code are normalized to values that callers can receive", () => {
   const given = [
     [{ code: 402 }, 402, 402],
     [{ code: "declined" }, "declined", 500],
@@ -90,7 +90,7 @@ test("status and code are what callers can get, whatever was given", () => {
   }
 });
 
-test("fields that hold anything at all still make a failure", async () => {
+test("an error with arbitrary field values is still converted to a failure", async () => {
   const odd = Object.assign(new TerminalError("x"), {
     name: Symbol("odd"),
     message: { not: "text" },
@@ -106,7 +106,7 @@ test("fields that hold anything at all still make a failure", async () => {
   assert.equal(cut.message, "\ufffd");
 });
 
-test("an aggregate is an outcome when each of its reasons is one", () => {
+test("an AggregateError is terminal if all of its errors are terminal", () => {
   const closed = new TerminalError("a is closed", { code: "closed", data: { at: 9 } });
   const full = new copy.TerminalError("b is full", { code: 429 });
   const aggregate = new AggregateError([closed, new AggregateError([full])]);

@@ -1,14 +1,14 @@
 /**
- * The errors of the SDK. A TerminalError is an outcome: it ends the invocation and reaches its caller. Any other error ends only
- * the attempt, and the handler's `retry` decides when the next one begins.
+ * The SDK's error classes. A TerminalError is an outcome: it fails the invocation and is delivered to the caller. Any other
+ * error fails only the attempt, and the handler's `retry` policy determines when the next attempt starts.
  */
 import { MarkedError, markErrorClasses, registerErrorClass, UnstorableValueError } from "@holdfast/protocol";
 
-/** Options of TerminalError. */
+/** Options for `TerminalError`. */
 export interface TerminalErrorOptions {
-  /** A code of your own ("card-declined"), or an HTTP status. Callers read it as `error.code`. */
+  /** A custom code such as "card-declined", or an HTTP status. Callers read it as `error.code`. */
   readonly code?: string | number;
-  /** HTTP status of the response that HTTP callers get. Default: `code` if that is a status, else 500. */
+  /** The HTTP status of the response to HTTP callers. Default: `code` if that is a status, otherwise 500. */
   readonly status?: number;
   /** Any value that can be stored. Callers read it as `error.data`. */
   readonly data?: unknown;
@@ -16,7 +16,7 @@ export interface TerminalErrorOptions {
 }
 
 /**
- * Ends the invocation with a failure that is not retried. Thrown in a step, it is the step's recorded outcome.
+ * Fails the invocation without a retry. When thrown in a step, it becomes the step's recorded outcome.
  *
  * Callers catch a TerminalError with the same message, name, code, data and cause. Subclasses that are registered with
  * `registerErrorClass` arrive as instances of their own class.
@@ -39,14 +39,15 @@ export class TerminalError extends MarkedError {
   }
 }
 
-/** Every wire can carry such a number as the code of a failure. */
+/** Accepts any unsigned 32-bit integer, which every protocol can carry as a failure code. */
 function isStatus(value: unknown): value is number {
   return typeof value === "number" && value >>> 0 === value;
 }
 
 /**
- * The invocation was cancelled. Every `ctx` call that the handler is awaiting throws this once, and the handler can then use `ctx` to
- * clean up. After a cancellation, any error outside a step ends the invocation and is not retried.
+ * Thrown when the invocation is cancelled. Every `ctx` call that the handler is awaiting throws this error once, and the
+ * handler can then use `ctx` to clean up. After a cancellation, any error outside a step ends the invocation and is not
+ * retried.
  */
 export class CancelledError extends TerminalError {
   override readonly name: string = "CancelledError";
@@ -56,18 +57,19 @@ export class CancelledError extends TerminalError {
   }
 }
 
-/** A step failed in the last of its `retry.attempts`. `cause` is the last error. */
+/** Thrown when a step has used up its `retry.attempts`. `cause` is the last error. */
 export class StepExhaustedError extends TerminalError {
   override readonly name: string = "StepExhausted";
 }
 
-/** A step took longer than its `timeout`. This counts as one failed execution. */
+/** Thrown when a step exceeds its `timeout`. This counts as one failed execution. */
 export class TimeoutError extends MarkedError {
   override readonly name: string = "TimeoutError";
 }
 
 /**
- * Repeats what threw it. `retryAfter` sets the wait: milliseconds, a duration such as "30s", or the text of a Retry-After header.
+ * Retries the step or attempt that threw it. `retryAfter` sets the delay, as milliseconds, a duration such as "30s", or the
+ * value of a Retry-After header.
  *
  * @example throw new RetryableError("the warehouse is busy", { retryAfter: response.headers.get("retry-after") ?? "1s" });
  */
@@ -84,30 +86,30 @@ export class RetryableError extends MarkedError {
   }
 }
 
-/** Pauses the invocation until an operator resumes it, for errors that a retry cannot help. */
+/** Pauses the invocation until an operator resumes it. Use it for errors that a retry cannot fix. */
 export class PauseError extends MarkedError {
   override readonly name: string = "PauseError";
 }
 
-/** A codec found an unencrypted value where it accepts only encrypted ones. */
+/** Thrown when a codec that accepts only encrypted values finds an unencrypted one. */
 export class UnencryptedValueError extends PauseError {}
 
-/** A handler used the SDK in a way that cannot work. It pauses the invocation, which can continue on a corrected deployment. */
+/** Thrown when a handler uses the SDK incorrectly. It pauses the invocation, which can resume on a fixed deployment. */
 export class UsageError extends PauseError {
   override readonly name: string = "UsageError";
 }
 
-/** A handler returned while something that it started had neither finished nor been awaited. */
+/** Thrown when a handler returns while an operation that it started has neither finished nor been awaited. */
 export class UnawaitedOperationError extends UsageError {
   override readonly name: string = "UnawaitedOperationError";
 }
 
-/** `ctx` was used inside the function of a step. */
+/** Thrown when `ctx` is used inside a step function. */
 export class NestedOperationError extends UsageError {
   override readonly name: string = "NestedOperationError";
 }
 
-/** A value is larger than a message may be. */
+/** Thrown when a value exceeds the maximum message size. */
 export class MessageTooLargeError extends UsageError {
   override readonly name: string = "MessageTooLargeError";
 }
@@ -130,12 +132,12 @@ markErrorClasses({
   UnencryptedValueError,
 });
 
-/** True if the error is the invocation's outcome. */
+/** Returns true if the error is terminal, which makes it the invocation's outcome. */
 export function isTerminalError(error: unknown): error is TerminalError {
   return error instanceof TerminalError || isOfFirstRelease(error);
 }
 
-/** True if the error pauses the invocation until an operator resumes it. */
+/** Returns true if the error pauses the invocation until an operator resumes it. */
 export function isPauseError(error: unknown): error is PauseError | UnstorableValueError {
   return error instanceof PauseError || error instanceof UnstorableValueError;
 }
@@ -145,9 +147,9 @@ export function isRetryableError(error: unknown): error is RetryableError {
 }
 
 /**
- * The TerminalError that an error stands for, if any. `Promise.any` throws an AggregateError: if each of its errors is a
- * TerminalError, a retry would end the same way, so together they become one. Its message joins theirs, its `data` lists them,
- * and its `cause` is the AggregateError.
+ * Returns the TerminalError that an error represents, if any. `Promise.any` throws an AggregateError. If all of its errors
+ * are TerminalErrors, a retry would fail the same way, so they are combined into one. The combined error joins their
+ * messages, lists them in `data`, and has the AggregateError as its `cause`.
  */
 export function terminalErrorOf(error: unknown): TerminalError | undefined {
   if (isTerminalError(error)) return error;
@@ -155,7 +157,7 @@ export function terminalErrorOf(error: unknown): TerminalError | undefined {
   const reasons = error.errors.map(terminalErrorOf).filter((reason) => reason !== undefined);
   const [first] = reasons;
   if (first === undefined || reasons.length < error.errors.length) return undefined;
-  // A cancel rejects all promises with the same error.
+  // A cancellation rejects all promises with the same error.
   if (reasons.every((reason) => reason === first)) return first;
   const isAlike = reasons.every(({ code, status }) => code === first.code && status === first.status);
   return new TerminalError(reasons.map(({ message }) => message).join("; "), {
@@ -168,24 +170,24 @@ export function terminalErrorOf(error: unknown): TerminalError | undefined {
 /** Causes can form a cycle. */
 const CAUSES_MAX = 16;
 
-/** Returns `wanted` if it is `error` or one of its causes. Node's AbortError has the reason of its signal as its cause. */
+/** Returns `wanted` if it is `error` or one of its causes. Node's AbortError has the signal's reason as its cause. */
 export function amongCauses<Wanted>(error: unknown, wanted: Wanted | undefined): Wanted | undefined {
   if (wanted === undefined) return undefined;
   try {
     for (let cause = error, depth = 0; depth < CAUSES_MAX && isError(cause); { cause } = cause, depth++)
       if (cause === wanted) return wanted;
   } catch {
-    // A getter or a Proxy of user code threw.
+    // A user-defined getter or Proxy threw.
   }
   return undefined;
 }
 
-/** Properties that are read of what user code throws, besides its own. */
+/** The properties that the SDK reads from a thrown value, in addition to its own properties. */
 const READ_PROPERTIES = ["name", "message", "cause", "status", "code", "data", "retryAfter"];
 
 /**
- * What user code threw, if it can be read. A getter or a Proxy can throw at any access, and an AggregateError can contain itself.
- * Then it is an error that says so.
+ * Returns the thrown value if its properties can be read, and otherwise an error that reports the problem. A getter or a
+ * Proxy can throw on any access, and an AggregateError can contain itself.
  */
 export function readable(thrown: unknown): unknown {
   try {
@@ -198,9 +200,7 @@ export function readable(thrown: unknown): unknown {
   }
 }
 
-/**
- * Errors of another installed copy of the first release have no mark. They are recognized by their fields and their class name.
- */
+/** Errors from an installed copy of the first SDK release have no marker. They are recognized by their fields and class name. */
 function isOfFirstRelease(error: unknown): boolean {
   if (!isError(error) || !["code", "status", "data"].every((field) => Object.hasOwn(error, field)))
     return false;
@@ -210,7 +210,7 @@ function isOfFirstRelease(error: unknown): boolean {
   return prototype instanceof Error;
 }
 
-/** `instanceof` for any value that user code threw or passed: on a revoked Proxy the plain operator throws. */
+/** A safe `instanceof` for values from user code. The plain operator throws on a revoked Proxy. */
 export function isInstance<T>(value: unknown, ofClass: abstract new (...args: never[]) => T): value is T {
   try {
     return value instanceof ofClass;
@@ -223,7 +223,7 @@ export function isError(value: unknown): value is Error {
   return isInstance(value, Error);
 }
 
-/** The value as text. An object without a prototype cannot be converted, and is shown like any other. */
+/** Converts the value to a string. An object without a prototype cannot be converted, so it is shown as "[object Object]". */
 export function textOf(value: unknown): string {
   try {
     return String(value);
@@ -232,7 +232,7 @@ export function textOf(value: unknown): string {
   }
 }
 
-/** A short description of an argument, for a message that says what to pass instead. */
+/** Returns a short description of an invalid argument, for use in an error message. */
 export function shown(value: unknown): string {
   if (typeof value === "string") return JSON.stringify(cut(value));
   if (typeof value === "function") return "a function";

@@ -4,12 +4,12 @@ import type { ValueCodec } from "./replay/environment.ts";
 
 export * from "./portable-exports.ts";
 
-// On Node, package.json leads to another entry, which implements these two functions. Compilers with "moduleResolution":
-// "bundler" read the types of this entry, whatever runtime the program is for.
+// On Node, package.json resolves to another entry point, which implements these functions. Compilers with
+// "moduleResolution": "bundler" read the types of this entry point, regardless of the target runtime.
 
-/** Serves handlers to a Holdfast server. Node only; elsewhere use `fetchHandler`. */
+/** Serves handlers to a Holdfast server. Node only. On other runtimes, use `fetchHandler`. */
 export declare function serve(options: ServeOptions): Promise<ServedEndpoint>;
-/** Makes a codec that encrypts every value with AES-256-GCM. Node only. */
+/** Creates a codec that encrypts every value with AES-256-GCM. Node only. */
 export declare function aesGcmCodec(options: AesGcmCodecOptions): ValueCodec;
-/** Turns a fetch handler into a request listener of Node's HTTP servers, for Express and Fastify. On Node only. */
+/** Converts a fetch handler to a request listener for Node HTTP servers, including Express and Fastify. Node only. */
 export declare function toNodeHandler(handle: (request: Request) => Promise<Response>): NodeHandler;

@@ -1,6 +1,6 @@
 /**
- * Parts of an endpoint, for programs that assemble one themselves, such as the simulator with its clock and network. Not for
- * users: these names change without notice.
+ * The building blocks of an endpoint, for programs that assemble their own, such as the simulator with its simulated clock
+ * and network. This is not a public API, and these names may change without notice.
  */
 export { definitionsIn } from "./definition/definition.ts";
 export { endpointManifest } from "./endpoint/manifest.ts";

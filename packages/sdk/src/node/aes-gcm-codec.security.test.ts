@@ -16,7 +16,7 @@ const OTHER = new Uint8Array(32).fill(2);
 const codec = aesGcmCodec({ keys: { a: KEY }, current: "a" });
 const step: ValuePlace = { kind: "step", journal: "1f", completionId: 3 };
 const secret = { card: "4111 1111 1111 1111", at: new Date(0) };
-/** Written by the first version. Never edit: a later version must go on reading it. */
+/** A value written by the first version. Never edit it, because later versions must still be able to read it. */
 const FIRST_VERSION = '["$encrypted","v1","a","QfinYWPHpyt+eUVEKTE1BG0IO+mM8V9N5okotOHYiVeCJ8qHfw=="]';
 
 const places: readonly ValuePlace[] = [
@@ -40,7 +40,7 @@ function text(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString("utf8");
 }
 
-test("a value comes back as it was, and its stored form tells nothing of it", () => {
+test("a value round-trips, and its stored form does not contain the plaintext", () => {
   for (const place of places) {
     const bytes = codec.encode(secret, "it", place);
     assert.deepEqual(codec.decode(bytes, place), secret);
@@ -49,14 +49,14 @@ test("a value comes back as it was, and its stored form tells nothing of it", ()
   }
 });
 
-test("what the first version wrote is still read", () => {
+test("a value written by the first version can still be read", () => {
   assert.deepEqual(
     codec.decode(Buffer.from(FIRST_VERSION), { kind: "state", service: "s", key: "k", name: "n" }),
     "hello 1",
   );
 });
 
-test("a value that is moved to any other place does not open there", () => {
+test("a value that is moved to another location cannot be decrypted", () => {
   for (const from of places) {
     const bytes = codec.encode(secret, "it", from);
     for (const to of places) {
@@ -70,7 +70,7 @@ test("a value that is moved to any other place does not open there", () => {
   }
 });
 
-test("an output can be decrypted with only a part of its place, if that part is right", () => {
+test("an output can be decrypted with a partial location if that part matches", () => {
   const bytes = codec.encode(secret, "it", {
     kind: "output",
     invocationId: "inv_1",
@@ -93,7 +93,7 @@ test("an output can be decrypted with only a part of its place, if that part is 
   );
 });
 
-test("what lies in one scope opens in no other, nor without one", () => {
+test("a scoped value cannot be decrypted in another scope or without a scope", () => {
   for (const kind of ["state", "promise"] as const) {
     const place = { kind, service: "s", key: "k", name: "n" } as const;
     const bytes = codec.encode(secret, "it", { ...place, scope: "a" });
@@ -107,7 +107,7 @@ test("what lies in one scope opens in no other, nor without one", () => {
   }
 });
 
-test("a call takes the output of the invocation that it made, and not another one's of the same handler and key", async () => {
+test("a call accepts its own callee's output, but not that of another invocation of the same handler and key", async () => {
   const acceptsPlain = aesGcmCodec({ keys: { a: KEY }, current: "a", acceptPlain: ["input"] });
   const outcomeWith = async (invocationId: string): Promise<AttemptEnd> => {
     const place: ValuePlace = { kind: "output", invocationId, service: "echo", handler: "back", key: "" };
@@ -118,7 +118,7 @@ test("a call takes the output of the invocation that it made, and not another on
     };
     const { engine } = drive((ctx) => ctx.call(echo.back, "x"), options);
     const end = await engine.run();
-    // The same when all of it is in the journal from the beginning.
+    // The result is the same when everything is replayed from the journal.
     const replayed = drive((ctx) => ctx.call(echo.back, "x"), {
       ...options,
       engine: {
@@ -133,7 +133,7 @@ test("a call takes the output of the invocation that it made, and not another on
   assert.match(errorIn(await outcomeWith("inv_of_3")).message, /moved here from another place/);
 });
 
-test("a stored form with any bit changed does not give another value", () => {
+test("flipping any bit of the stored form never yields a different value", () => {
   const bytes = codec.encode("hello", "it", step);
   for (let bit = 0; bit < bytes.length * 8; bit++) {
     const changed = Buffer.from(bytes);
@@ -145,12 +145,12 @@ test("a stored form with any bit changed does not give another value", () => {
       assert.ok(error instanceof PauseError, String(error));
       continue;
     }
-    // Base64 has characters without meaning; what opens is what was written.
+    // Some changes to base64 text have no effect. If decryption succeeds, it returns the original value.
     assert.equal(value, "hello");
   }
 });
 
-test("a new key is used for what is new, and old values are read with theirs", () => {
+test("new values use the new key, and old values are read with their original key", () => {
   const old = codec.encode(secret, "it", step);
   const rotated = aesGcmCodec({ keys: { a: KEY, b: OTHER }, current: "b" });
   assert.deepEqual(rotated.decode(old, step), secret);
@@ -159,7 +159,7 @@ test("a new key is used for what is new, and old values are read with theirs", (
   assert.throws(() => codec.decode(fresh, step), /the key "b", which this handler does not have/);
 });
 
-test("dropping a key makes its values unreadable, which pauses and loses nothing", () => {
+test("removing a key makes its values unreadable, which pauses the invocation without data loss", () => {
   const bytes = codec.encode(secret, "it", step);
   const without = aesGcmCodec({ keys: { b: OTHER }, current: "b" });
   assert.throws(
@@ -168,7 +168,7 @@ test("dropping a key makes its values unreadable, which pauses and loses nothing
   );
 });
 
-test("another key under the same id is told apart, and the message does not give the value away", () => {
+test("a different key with the same id is detected, and the error does not leak the value", () => {
   const impostor = aesGcmCodec({ keys: { a: OTHER }, current: "a" });
   assert.throws(
     () => impostor.decode(codec.encode(secret, "it", step), step),
@@ -181,13 +181,13 @@ test("another key under the same id is told apart, and the message does not give
   );
 });
 
-test("a key id in the envelope is bound to the value: it cannot be relabelled", () => {
+test("the key id in the envelope is authenticated and cannot be changed", () => {
   const both = aesGcmCodec({ keys: { a: KEY, b: KEY }, current: "a" });
   const relabelled = text(both.encode(secret, "it", step)).replace('"v1","a"', '"v1","b"');
   assert.throws(() => both.decode(Buffer.from(relabelled), step), PauseError);
 });
 
-test("values in clear are refused, except where they were said to come from outside", () => {
+test("unencrypted values are rejected unless acceptPlain lists their kind", () => {
   const plain = Buffer.from('{"amount":5}');
   const input: ValuePlace = { kind: "input", service: "shop", handler: "pay", key: "" };
   assert.throws(() => codec.decode(plain, input), /is not encrypted.*acceptPlain: \["input"\]/s);
@@ -196,7 +196,7 @@ test("values in clear are refused, except where they were said to come from outs
   assert.throws(() => lenient.decode(plain, step), /is not encrypted/);
 });
 
-test("only inputs are the same each time: idempotency keys need that, and nothing else gives equality away", () => {
+test("only inputs are encrypted deterministically, as idempotency keys require", () => {
   for (const place of places) {
     const twice = [codec.encode(secret, "it", place), codec.encode(secret, "it", place)].map(text);
     assert.equal(twice[0] === twice[1], place.kind === "input", place.kind);
@@ -210,7 +210,7 @@ test("only inputs are the same each time: idempotency keys need that, and nothin
   assert.equal(nonces.size, 4, "another value or another place has another nonce");
 });
 
-test("keys that cannot be keys are refused when the codec is made", () => {
+test("invalid keys are rejected when the codec is created", () => {
   assert.throws(() => aesGcmCodec({ keys: { a: randomBytes(16) }, current: "a" }), /must be 32 random bytes/);
   assert.throws(() => aesGcmCodec({ keys: { 'a"': KEY }, current: 'a"' }), /cannot be a key's id/);
   for (const current of ["b", "__proto__", "constructor"])

@@ -1,12 +1,13 @@
 /**
- * Encrypts values in the handler's process, so that engine, disk and backups hold only what they cannot read. docs/encryption.md
- * lists what stays unencrypted.
+ * Encrypts values in the handler's process, so that the engine, its disk and its backups contain only ciphertext for them.
+ * docs/encryption.md lists what stays unencrypted.
  *
- * The stored form is JSON, so that everything that passes values on (ingress, admin API, clients) can handle it:
+ * The stored form is JSON, so that every component that forwards values (ingress, admin API, clients) can handle it:
  *     ["$encrypted","v1","<key id>","<nonce, ciphertext and tag in base64>"]
  *
- * Outputs have a fifth item, the place as the writer knew it, because a reader may know only part of it. The form is an array, because
- * the plain encoding leaves arrays as they are: a caller who has the key can pass the stored form on as an ordinary input.
+ * Outputs have a fifth item, the writer's full `ValuePlace`, because a reader may know only part of it. The form is an array
+ * because the plain encoding leaves arrays unchanged, so a caller that has the key can pass the stored form as an ordinary
+ * input.
  */
 import { createCipheriv, createDecipheriv, createHmac, randomBytes } from "node:crypto";
 
@@ -25,11 +26,12 @@ const TAG_BYTES = 16;
 const KEY_ID = /^[A-Za-z0-9._-]{1,64}$/;
 
 /**
- * Makes a codec that encrypts every value with AES-256-GCM and binds it to its place. Bytes that were moved to another step,
- * handler or key cannot be decrypted, nor can outputs that are read by the id of another invocation. The place of an input names
- * no invocation, so the inputs of one handler and key could be swapped.
+ * Creates a codec that encrypts every value with AES-256-GCM and binds it to its location (`ValuePlace`). Bytes that were
+ * moved to another step, handler or key cannot be decrypted, nor can an output that is read with the id of another
+ * invocation. The location of an input does not include the invocation, so inputs for the same handler and key could be
+ * swapped.
  *
- * @throws TypeError if a key does not have 32 bytes, an id is invalid, or `current` is not among the ids.
+ * @throws TypeError if a key is not 32 bytes long, an id is invalid, or `current` is not one of the ids.
  * @example
  * await serve({ services, codec: aesGcmCodec({ keys: { "2026-11": newKey, "2026-05": oldKey }, current: "2026-11" }) });
  */
@@ -67,9 +69,9 @@ class AesGcmCodec implements ValueCodec {
   }
 
   /**
-   * Derived from key, place and value, so that equal inputs of the same handler and key have equal bytes: the engine compares
-   * those when two calls have the same idempotency key. A nonce repeats only if all three are equal, so it reveals no more than
-   * that.
+   * Derives the nonce from the encryption key, the location and the value, so that equal inputs for the same handler and key
+   * have equal bytes. The engine compares those bytes when two calls have the same idempotency key. A nonce repeats only if
+   * all three are equal, so it reveals nothing beyond that equality.
    */
   #inputNonce(where: string, plain: Uint8Array): Uint8Array {
     const nonceKey = createHmac("sha256", this.#current).update("nonce of inputs").digest();
@@ -93,8 +95,8 @@ class AesGcmCodec implements ValueCodec {
           "Add the key to the options of aesGcmCodec and resume the invocation. If the key was destroyed on purpose, the value is lost: kill the invocation.",
       );
     }
-    // Only outputs are read with less than the writer knew. For all else the place must match exactly: a value with a scope is
-    // not one without.
+    // Only outputs can be read with a partial location. For all other values the location must match exactly, so a scoped
+    // value cannot be read as an unscoped one.
     const where = (place.kind === "output" ? envelope.where : undefined) ?? placeText(place);
     const plain = fits(where, place) ? open(key, envelope, where) : undefined;
     if (plain !== undefined) return decodeValue(plain);
@@ -114,7 +116,7 @@ function readEnvelope(bytes: Uint8Array): Envelope | undefined {
   try {
     items = JSON.parse(text);
   } catch {
-    // Not JSON, so not encrypted. If plain values are accepted here, decoding reports what is wrong.
+    // The value is not JSON, so it is not encrypted. If plain values are accepted here, decoding reports the error.
     return undefined;
   }
   if (!Array.isArray(items) || items.some((item) => typeof item !== "string")) return undefined;
@@ -134,7 +136,7 @@ function open(key: Uint8Array, { keyId, sealed }: Envelope, where: string): Uint
   try {
     return Buffer.concat([decipher.update(sealed.subarray(NONCE_BYTES, end)), decipher.final()]);
   } catch {
-    // The library does not say why. The caller reports the place.
+    // The crypto library gives no reason. The caller reports the location.
     return undefined;
   }
 }
@@ -143,12 +145,12 @@ function boundTo(keyId: string, where: string): Uint8Array {
   return new TextEncoder().encode(`holdfast value ${VERSION}\n${keyId}\n${where}`);
 }
 
-/** The place as text. Its fields are sorted, so that equal places give equal text. */
+/** Serializes the location. The fields are sorted, so that equal locations produce equal strings. */
 function placeText(place: ValuePlace): string {
   return JSON.stringify(Object.entries(place).toSorted(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-/** True if the place that the writer stored agrees with every field that the reader knows. */
+/** Returns true if the location that the writer stored matches every field that the reader knows. */
 function fits(where: string, place: ValuePlace): boolean {
   let written: unknown;
   try {

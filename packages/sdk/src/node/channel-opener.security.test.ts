@@ -6,7 +6,7 @@ import { ChannelOpener } from "./channel-opener.ts";
 
 const KEY = new Uint8Array(32).fill(5);
 
-/** A record as the format describes it, written here a second time on purpose. */
+/** Builds a record from the format specification. This deliberately duplicates the implementation. */
 function record(number: number, payload: Uint8Array, key: Uint8Array = KEY): Buffer {
   const counter = Buffer.alloc(8);
   counter.writeBigUInt64BE(BigInt(number));
@@ -30,7 +30,7 @@ function opened(opener: ChannelOpener, chunks: Iterable<Uint8Array>): string[] {
   return texts;
 }
 
-test("records are opened in order, however the stream is cut", () => {
+test("records are opened in order, however the stream is split", () => {
   for (let size = 1; size <= stream.length; size++) {
     const chunks = Array.from({ length: Math.ceil(stream.length / size) }, (_, index) =>
       stream.subarray(index * size, (index + 1) * size),
@@ -39,7 +39,7 @@ test("records are opened in order, however the stream is cut", () => {
   }
 });
 
-test("a stream with any bit changed gives nothing from that record on", () => {
+test("flipping any bit yields no payloads from that record onward", () => {
   const whole = payloads.map(String);
   for (let bit = 0; bit < stream.length * 8; bit++) {
     const changed = Buffer.from(stream);
@@ -53,12 +53,12 @@ test("a stream with any bit changed gives nothing from that record on", () => {
       isRefused = true;
     }
     assert.deepEqual(texts, whole.slice(0, texts.length), `bit ${bit}`);
-    // A record that was made longer waits for bytes that never come; nothing of it got through either.
+    // A record whose length was increased waits for bytes that never arrive, so it is not delivered either.
     assert.ok(isRefused || texts.length < whole.length, `bit ${bit}`);
   }
 });
 
-test("a record that is repeated, left out, moved, or from another connection is refused", () => {
+test("a record that is repeated, omitted, reordered or from another connection is rejected", () => {
   const [first, second, third] = payloads.map((payload, index) => record(index, payload)) as [
     Buffer,
     Buffer,
@@ -75,7 +75,7 @@ test("a record that is repeated, left out, moved, or from another connection is 
     assert.throws(() => opened(new ChannelOpener(KEY), records), /did not come from the engine/, what);
 });
 
-test("an announcement larger than a record may be is refused before anything is gathered for it", () => {
+test("an invalid record length is rejected before any data is buffered", () => {
   for (const length of [0, 256 * 1024 + 1, 0xffff_ffff]) {
     const header = Buffer.alloc(20);
     header.writeUInt32BE(length);

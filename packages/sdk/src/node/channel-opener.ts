@@ -1,6 +1,6 @@
 /**
- * Checks and removes the tags of the records that an engine sends over a signed connection. Records that the engine did not send
- * throw.
+ * Verifies and strips the authentication tags of the records that an engine sends over a signed connection. Throws on a
+ * record that the engine did not send.
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
 
@@ -14,9 +14,9 @@ export class ChannelOpener {
   #count = 0n;
   readonly #header = new Uint8Array(RECORD_HEADER_BYTES);
   #headerFilled = 0;
-  /** Length of the payload that is arriving. */
+  /** The length of the payload that is being received. */
   #payloadBytes = 0;
-  /** Buffer for a payload that arrives in pieces. Allocated with the announced length, which is limited. */
+  /** The buffer for a payload that arrives in pieces. It is allocated with the announced length, which is bounded. */
   #payload: Uint8Array | undefined;
   #payloadFilled = 0;
 
@@ -25,8 +25,8 @@ export class ChannelOpener {
   }
 
   /**
-   * Returns the payloads that `chunk` completes, in order. Throws at the first record with a wrong tag, and the connection is
-   * unusable then.
+   * Returns the payloads that `chunk` completes, in order. Throws at the first record with an invalid tag, after which the
+   * connection is unusable.
    */
   push(chunk: Uint8Array): readonly Uint8Array[] {
     const payloads: Uint8Array[] = [];

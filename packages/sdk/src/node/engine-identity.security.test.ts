@@ -37,7 +37,7 @@ function identity(
   return new EngineIdentity(options.keys ?? [claims.key], options.authorities, () => now);
 }
 
-/** Signs whatever it is told to, as an attacker with a key of their own, or a faulty engine, could. */
+/** Signs arbitrary claims, as an attacker with their own key or a faulty engine could. */
 function signed(change: Partial<SignatureClaims>, key = privateKey): string {
   const changed = { ...claims, ...change };
   return formatSignature(changed, sign(null, Buffer.from(signedText(request, changed)), key));
@@ -49,7 +49,7 @@ function reasonFor(verifier: EngineIdentity, asked: SignedRequest, signature: st
   return verdict.reason;
 }
 
-test("the vector of version 1 is signed and read as it was", () => {
+test("the version 1 test vector is signed and verified unchanged", () => {
   assert.equal(signedText(request, claims), text);
   assert.equal(formatSignature(claims, sign(null, Buffer.from(text), privateKey)), header);
   const { x } = createPublicKey(privateKey).export({ format: "jwk" });
@@ -59,7 +59,7 @@ test("the vector of version 1 is signed and read as it was", () => {
   assert.deepEqual(verdict, { ok: true, claims, text });
 });
 
-test("a header with any bit changed is refused", () => {
+test("a header with any bit flipped is rejected", () => {
   const bytes = Buffer.from(header, "latin1");
   for (let bit = 0; bit < bytes.length * 8; bit++) {
     const changed = Buffer.from(bytes);
@@ -68,7 +68,7 @@ test("a header with any bit changed is refused", () => {
   }
 });
 
-test("a header with a field cut, doubled or swapped with its neighbour is refused", () => {
+test("a header with a field removed, duplicated or swapped with its neighbor is rejected", () => {
   const parts = header.split(".");
   for (let index = 0; index < parts.length; index++) {
     const without = parts.toSpliced(index, 1);
@@ -82,7 +82,7 @@ test("a header with a field cut, doubled or swapped with its neighbour is refuse
   }
 });
 
-test("a signature counts for the request it was made for and no other", () => {
+test("a signature is valid only for the request that it was created for", () => {
   const others: SignedRequest[] = [
     { ...request, method: "POST" },
     { ...request, method: "get" },
@@ -115,13 +115,13 @@ test("every claim is covered by the signature", () => {
   }
 });
 
-test("a request that is not signed, or by a key that was not given, is refused", () => {
+test("a request that is unsigned or signed with an unknown key is rejected", () => {
   assert.match(reasonFor(identity(), request, undefined), /not signed/);
   const stranger = formatPublicKey(new Uint8Array(32).fill(1));
   assert.match(reasonFor(identity({ keys: [stranger] }), request, header), /none of identityKeys/);
 });
 
-test("there is no weaker version and no other algorithm to be talked into", () => {
+test("a request cannot downgrade the version or select another algorithm", () => {
   const rest = header.slice(header.indexOf("."));
   const tokenLike = (head: object): string =>
     `${Buffer.from(JSON.stringify(head)).toString("base64url")}.${Buffer.from(JSON.stringify({ aud: request.path })).toString("base64url")}.`;
@@ -146,7 +146,7 @@ test("there is no weaker version and no other algorithm to be talked into", () =
   for (const attempt of attempts) assert.equal(identity().verify(request, attempt).ok, false, attempt);
 });
 
-test("clocks may differ by a minute and not by more", () => {
+test("clocks may differ by at most one minute", () => {
   const at = (now: number): boolean => identity({ now }).verify(request, header).ok;
   assert.equal(at(claims.issuedAt - 60_000), true);
   assert.equal(at(claims.issuedAt - 60_001), false);
@@ -159,12 +159,12 @@ test("clocks may differ by a minute and not by more", () => {
   );
 });
 
-test("a signature that claims to be valid for hours is refused, though it is genuine", () => {
+test("a signature that is valid for hours is rejected, even if it is authentic", () => {
   const long = signed({ expiresAt: claims.issuedAt + HOUR_MS });
   assert.match(reasonFor(identity(), request, long), /for longer than/);
 });
 
-test("a request is heard once", () => {
+test("a request is accepted only once", () => {
   const verifier = identity();
   assert.equal(verifier.verify(request, header).ok, true);
   assert.match(reasonFor(verifier, request, header), /repeats an earlier request/);
@@ -172,18 +172,18 @@ test("a request is heard once", () => {
   assert.equal(verifier.verify(request, signed({ nonce: other })).ok, true);
 });
 
-test("nonces of refused requests are not remembered, so an attacker cannot use up the nonce of a later request", () => {
+test("nonces of rejected requests are not stored, so an attacker cannot use up the nonce of a later request", () => {
   const verifier = identity();
   assert.equal(verifier.verify({ ...request, path: "/other" }, header).ok, false);
   assert.equal(verifier.verify(request, header).ok, true);
 });
 
-test("two keys are accepted while one is replaced", () => {
+test("two keys are accepted during a key rotation", () => {
   const newKey = formatPublicKey(new Uint8Array(32).fill(1));
   assert.equal(identity({ keys: [newKey, claims.key] }).verify(request, header).ok, true);
 });
 
-test("with identityAuthorities a request for another endpoint is refused whatever its Host header says", () => {
+test("with identityAuthorities, a request for another endpoint is rejected regardless of its Host header", () => {
   const named = ["handlers.internal:9080"];
   assert.equal(identity({ authorities: named }).verify(request, header).ok, true);
   const elsewhere = { ...request, authority: "evil.internal:9080" };
@@ -198,13 +198,13 @@ test("with identityAuthorities a request for another endpoint is refused whateve
   );
 });
 
-test("a request that opens no channel opens no connection", () => {
+test("a request without a key share cannot open a channel", () => {
   const verdict = identity().verify(request, signed({ channel: "" }));
   assert.ok(verdict.ok);
   assert.equal(openChannel(verdict), undefined);
 });
 
-test("each connection has a share of its own, so a repeated upgrade could not be continued with old records", () => {
+test("each connection has its own key share, so a replayed upgrade cannot reuse old records", () => {
   const verdict = identity().verify(request, header);
   assert.ok(verdict.ok);
   const shares = [openChannel(verdict), openChannel(verdict)].map((channel) => channel?.share ?? "");
@@ -212,7 +212,7 @@ test("each connection has a share of its own, so a repeated upgrade could not be
   for (const share of shares) assert.equal(decodeBase64Url(share)?.length, 32);
 });
 
-test("what is no public key is refused when the endpoint starts", () => {
+test("an invalid public key is rejected when the endpoint starts", () => {
   for (const wrong of [
     "",
     "publickeyv1_",

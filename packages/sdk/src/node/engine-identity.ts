@@ -1,6 +1,6 @@
 /**
- * Lets only trusted engines run handlers: checks the signature of a request, and the records on the connection that it opens.
- * Their format is in protocol's request-signature.ts.
+ * Ensures that only trusted engines can run handlers. Verifies the signature of a request, and the records on the connection
+ * that the request opens. The formats are described in request-signature.ts in the protocol package.
  */
 import {
   createHash,
@@ -23,20 +23,20 @@ export type Verdict =
   | { readonly ok: true; readonly claims: SignatureClaims; readonly text: string }
   | Refusal;
 
-/** Result of a key exchange: the share for the response, and the opener for the engine's records. */
+/** The result of a key exchange: the key share for the response, and the opener for the engine's records. */
 export type OpenedChannel = { readonly share: string; readonly opener: ChannelOpener };
 
 export class EngineIdentity {
   readonly #keys: ReadonlyMap<string, KeyObject>;
   readonly #rules: SignatureRules;
 
-  /** @param authorities Addresses under which engines call this endpoint, as "host:port". Default: the Host header. */
+  /** @param authorities The "host:port" addresses at which engines call this endpoint. Default: the Host header. */
   constructor(keys: readonly string[], authorities: readonly string[] | undefined, now: () => number) {
     this.#keys = new Map(keys.map((text) => [text, importKey(text)]));
     this.#rules = new SignatureRules(keys, authorities, now);
   }
 
-  /** Checks that a request without a body was signed by a trusted engine, for this endpoint, and is not a repetition. */
+  /** Verifies that a request without a body was signed for this endpoint by a trusted engine, and is not a replay. */
   verify(request: SignedRequest, header: string | undefined): Verdict {
     const read = this.#rules.read(request, header, false);
     if (!read.ok) return read;
@@ -48,8 +48,8 @@ export class EngineIdentity {
 }
 
 /**
- * Completes the key exchange of a verified upgrade. Undefined if the engine sent no share: its records could then not be
- * authenticated.
+ * Completes the key exchange of a verified upgrade. Returns undefined if the engine sent no key share, because its records
+ * could not be authenticated.
  */
 export function openChannel({ claims, text }: Extract<Verdict, { ok: true }>): OpenedChannel | undefined {
   if (claims.channel === "") return undefined;

@@ -6,7 +6,7 @@ import { SDK_NAME } from "../endpoint/manifest.ts";
 import * as portable from "../index.ts";
 import * as node from "./index.ts";
 
-test("the entry for Node offers what the portable one does, and what needs Node", () => {
+test("the Node entry point exports everything in the portable one, plus the Node-only functions", () => {
   assert.deepEqual(
     Object.keys(node).toSorted(),
     [...Object.keys(portable), "serve", "aesGcmCodec", "toNodeHandler"].toSorted(),
@@ -17,13 +17,13 @@ test("the entry for Node offers what the portable one does, and what needs Node"
       ?.flatMap((names) => names.split(/[\s,]+/).filter((name) => name !== ""))
       ?.toSorted() ?? [];
   assert.deepEqual(exported("./index.ts"), exported("../index.ts"));
-  // The portable entry declares them, and has to declare what they are.
+  // The portable entry point only declares these functions, so its types must match the implementations.
   const declared: Pick<typeof portable, "serve" | "aesGcmCodec" | "toNodeHandler"> = node;
   const real: Pick<typeof node, "serve" | "aesGcmCodec" | "toNodeHandler"> = declared;
   assert.equal(typeof real.serve, "function");
 });
 
-test("the name in the manifest carries the version of the package", () => {
+test("the SDK name in the manifest contains the package version", () => {
   const manifest = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8")) as {
     version: string;
   };

@@ -1,4 +1,7 @@
-/** Bundlers read the types of the portable entry, which has to declare what only Node has, and to do without the types of Node. */
+/**
+ * Bundlers read the types of the portable entry point, which must declare the Node-only exports without depending on Node's
+ * types.
+ */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { symlinkSync, writeFileSync } from "node:fs";
@@ -23,7 +26,7 @@ export const endpoint: ServedEndpoint = await serve({ services: [mail], codec })
 
 const PROJECTS = [
   ["esnext", "bundler", ["node"], SERVED],
-  // For browsers and workers, where nobody has the types of Node.
+  // Browser and worker projects do not have Node's types.
   ["esnext", "bundler", [], HANDLERS],
 ] as const;
 

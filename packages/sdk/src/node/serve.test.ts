@@ -55,7 +55,7 @@ async function dial(endpoint: ServedEndpoint, engine?: string): Promise<NativeCl
   return client;
 }
 
-test("discovery, health and everything else", async () => {
+test("serves discovery and health, and rejects other requests", async () => {
   const { url } = await start({ basePath: "/app" });
   const discovery = await fetch(`${url}/discover`);
   assert.equal(discovery.headers.get("content-type"), MANIFEST_MEDIA_TYPE);
@@ -73,7 +73,7 @@ test("discovery, health and everything else", async () => {
   assert.equal((await fetch(`${url}/discover`, { method: "POST" })).status, 405);
 });
 
-test("a path in front is one with or without its slashes", async () => {
+test("normalizes leading and trailing slashes in the base path", async () => {
   for (const basePath of ["app", "/app/", "//app"]) {
     const { url } = await start({ basePath });
     assert.equal(new URL(url).pathname, "/app");
@@ -82,7 +82,7 @@ test("a path in front is one with or without its slashes", async () => {
   assert.equal(new URL((await start({ basePath: "/" })).url).pathname, "/");
 });
 
-test("a limit that is no number is refused at once", async () => {
+test("rejects an invalid limit at startup", async () => {
   for (const name of ["sessionsMax", "frameBytesMax", "messageBytesMax"]) {
     for (const wrong of [Number.NaN, -1, 0, "many"]) {
       await assert.rejects(start({ [name]: wrong }), {
@@ -93,7 +93,7 @@ test("a limit that is no number is refused at once", async () => {
   }
 });
 
-test("an upgrade to something else is refused with a reason", async () => {
+test("rejects an upgrade to another protocol or path, with a reason", async () => {
   const { url } = await start();
   for (const [protocol, path, status] of [
     ["websocket", "/holdfast/v1", 426],
@@ -105,7 +105,7 @@ test("an upgrade to something else is refused with a reason", async () => {
   }
 });
 
-test("an endpoint closes although a refused client keeps its connection", async () => {
+test("closes even if a rejected client keeps its connection open", async () => {
   const endpoint = await start();
   const { host, port } = new URL(endpoint.url);
   const guest = connect({ host: "127.0.0.1", port: Number(port), allowHalfOpen: true });
@@ -119,7 +119,7 @@ test("an endpoint closes although a refused client keeps its connection", async 
   guest.destroy();
 });
 
-test("an engine that asks is told which process this is, and first what it is executing", async () => {
+test("sends its instance id to an engine that requests it, and reports its executing steps first", async () => {
   const endpoint = await start();
   const [silent, ...curious] = [
     await dial(endpoint),
@@ -139,7 +139,7 @@ test("an engine that asks is told which process this is, and first what it is ex
   );
 });
 
-test("an engine that started again hears which attempts its old connection still has, which may not know that it is gone", async () => {
+test("reports to a restarted engine the attempts that are still open on its old connection", async () => {
   const endpoint = await start();
   const before = await dial(endpoint, "first life");
   before.open(1, { service: "tested", handler: "waits", input: undefined });
@@ -153,7 +153,7 @@ test("an engine that started again hears which attempts its old connection still
   assert.equal((await told("second life")).length, 1);
 });
 
-test("an engine that another server has taken over from can send nothing any more", async () => {
+test("accepts nothing from an engine after another server has taken over its log", async () => {
   const endpoint = await start();
   const client = async (term?: string): Promise<NativeClient> => {
     const dialled = await NativeClient.dial(endpoint.url, "engine", term);
@@ -177,7 +177,7 @@ async function refusedUpgrade(url: string, term: string): Promise<{ readonly sta
   return { status: answer.statusCode };
 }
 
-test("pings are answered, also between sessions", async () => {
+test("responds to pings, even with no open session", async () => {
   const client = await dial(await start());
   client.writer.appendPing(new Uint8Array([1, 2, 3]));
   client.flush();
@@ -185,7 +185,7 @@ test("pings are answered, also between sessions", async () => {
   assert.deepEqual([...(client.frame(FrameType.Pong)?.body ?? [])], [1, 2, 3]);
 });
 
-test("a session that has used up its credit waits for more", async () => {
+test("blocks a session that has used up its credit until it receives more", async () => {
   const client = await dial(await start());
   client.open(1, { service: "tested", handler: "large", input: undefined });
   const proposals = (): number =>
@@ -198,13 +198,13 @@ test("a session that has used up its credit waits for more", async () => {
   await until(() => proposals() === 3);
 });
 
-test("credit is granted back for what was received", async () => {
+test("returns credit for received bytes", async () => {
   const client = await dial(await start());
   client.open(1, { service: "tested", handler: "echo", input: "x".repeat(INITIAL_SESSION_CREDIT_BYTES / 2) });
   await until(() => client.frame(FrameType.Credit) !== undefined);
 });
 
-test("a closed session aborts its steps; one for an unknown handler says so", async () => {
+test("aborts the steps of a closed session, and reports an unknown handler", async () => {
   const client = await dial(await start());
   client.open(1, { service: "tested", handler: "slow", input: undefined });
   await until(() => client.messages(1).length === 1);
@@ -219,7 +219,7 @@ test("a closed session aborts its steps; one for an unknown handler says so", as
   assert.match(error.message, /this endpoint serves no handler "tested\/gone" any more\. Add it again/);
 });
 
-test("more sessions than allowed are refused by name, the others go on", async () => {
+test("rejects sessions beyond sessionsMax, naming the option, and keeps the others running", async () => {
   const client = await dial(await start({ sessionsMax: 1 }));
   client.open(1, { service: "tested", handler: "waits", input: undefined });
   client.open(2, { service: "tested", handler: "echo", input: "x" });
@@ -229,7 +229,7 @@ test("more sessions than allowed are refused by name, the others go on", async (
   assert.match(decodeReason(refused.body), /sessionsMax/);
 });
 
-test("bytes that are no frames cost the connection, and no more than that", async () => {
+test("closes only the affected connection when it receives invalid frames", async () => {
   const endpoint = await start();
   const warned: unknown[] = [];
   const { warn } = console;
@@ -247,7 +247,7 @@ test("bytes that are no frames cost the connection, and no more than that", asyn
   await until(() => next.messages(1).length === 2);
 });
 
-test("closing says goodbye, lets what waits suspend, and cuts off what does not end", async () => {
+test("on close, sends GoAway, suspends waiting attempts and aborts those that do not finish", async () => {
   const endpoint = await start({ drainTimeout: "50ms" });
   const client = await dial(endpoint);
   client.open(1, { service: "tested", handler: "waits", input: undefined });
@@ -262,7 +262,7 @@ test("closing says goodbye, lets what waits suspend, and cuts off what does not 
   assert.equal(stopped.length, before + 1);
 });
 
-test("an old Node is told what to do", () => {
+test("rejects an old Node version with upgrade instructions", () => {
   requireNode("24.1.0");
   assert.throws(
     () => requireNode("18.20.8"),
@@ -270,7 +270,7 @@ test("an old Node is told what to do", () => {
   );
 });
 
-test("an invalid or repeated definition is refused at the start", async () => {
+test("rejects an invalid or duplicate definition at startup", async () => {
   await assert.rejects(serve({ services: [{} as never], port: 0 }), /services\[0\] is not a definition/);
   await assert.rejects(
     serve({ services: [tested, tested], port: 0 }),

@@ -1,4 +1,4 @@
-/** Serves handlers over HTTP on Node: discovery, health, and the native wire as an upgrade on the same port. */
+/** Serves handlers over HTTP on Node. One port provides discovery, health checks, and an upgrade to the native protocol. */
 import { randomBytes } from "node:crypto";
 import {
   createServer,
@@ -45,7 +45,7 @@ const HOST = "127.0.0.1";
 const SESSIONS_MAX = 10_000;
 const DRAIN_TIMEOUT: Duration = "10s";
 const NODE_MAJOR_MIN = 20;
-/** Silence after which a connection counts as lost. The engine pings every ten seconds. */
+/** A connection that is silent for this long is considered lost. The engine pings every ten seconds. */
 const SILENCE_MS_MAX = 60_000;
 
 /**
@@ -82,7 +82,7 @@ class NodeEndpoint implements ServedEndpoint {
   readonly #connections = new Map<NativeConnection, Peer>();
   readonly #drainMs: number;
   readonly #terms = new Terms();
-  /** Random id of this process. Engines use it to tell replicas behind one address apart. */
+  /** A random id for this process. Engines use it to distinguish replicas that share an address. */
   readonly #instance: string = encodeBase64Url(randomBytes(INSTANCE_BYTES));
   #isClosing = false;
   #closed: Promise<void> | undefined;
@@ -198,7 +198,7 @@ class NodeEndpoint implements ServedEndpoint {
     }
   }
 
-  /** Invocations with attempts that engines other than this one have open. */
+  /** Returns the invocations that have open attempts on connections from other engines. */
   #openFor(engine: unknown): readonly string[] {
     return [...this.#connections].flatMap(([connection, peer]) =>
       peer.engine === engine ? [] : connection.invocationIds,
@@ -226,7 +226,7 @@ class NodeEndpoint implements ServedEndpoint {
     });
     this.#connections.set(connection, { socket, engine, term });
     this.#terms.begin(term);
-    // What their engines have sent may still be on its way.
+    // Close the connections of former leaders, whose messages may still be in flight.
     for (const peer of this.#connections.values()) if (this.#terms.isOver(peer.term)) peer.socket.destroy();
     socket.write(
       `HTTP/1.1 101 ${STATUS_CODES[101]}\r\nConnection: Upgrade\r\nUpgrade: ${NATIVE_WIRE_PROTOCOL}\r\n` +
@@ -243,7 +243,7 @@ class NodeEndpoint implements ServedEndpoint {
     }
     socket.on("data", receive);
     socket.on("drain", () => connection.resume());
-    // HTTP sockets stay half open by default, but an engine that has ended its side is gone.
+    // HTTP sockets stay half-open by default, but an engine that has closed its side is gone.
     socket.on("end", () => socket.destroy());
     socket.on("close", () => {
       this.#connections.delete(connection);
@@ -256,13 +256,13 @@ class NodeEndpoint implements ServedEndpoint {
 /** The engine at the other end of a connection. */
 interface Peer {
   readonly socket: Duplex;
-  /** Instance id that the engine sent; `undefined` if it sent none. */
+  /** The instance id that the engine sent, or `undefined` if it sent none. */
   readonly engine: unknown;
-  /** Value of TERM_HEADER. */
+  /** The value of `TERM_HEADER`. */
   readonly term: unknown;
 }
 
-/** Result of a verified upgrade. Empty if the endpoint has no `identityKeys`. */
+/** The result of a verified upgrade. It is empty if the endpoint has no `identityKeys`. */
 interface Trust {
   readonly deployment?: string;
   readonly share?: string;
@@ -304,7 +304,7 @@ function signatureOf({ headers }: IncomingMessage): string | undefined {
   return typeof value === "string" ? value : undefined;
 }
 
-/** Time in which a socket may end by itself before it is destroyed. */
+/** How long a socket has to close on its own before it is destroyed. */
 const SOCKET_END_MS_MAX = 1_000;
 
 interface NetworkSocket {
@@ -317,8 +317,8 @@ function hasTimeout(socket: object): socket is NetworkSocket {
 }
 
 /**
- * Throws a TypeError for counts below 1 and for NaN, which is what a missing environment variable becomes: no count would exceed
- * NaN.
+ * Throws a TypeError for a count below 1 or NaN. A missing environment variable becomes NaN, which would disable the limit
+ * because no count exceeds it.
  */
 function requireCounts(options: ServeOptions): void {
   for (const name of ["sessionsMax", "frameBytesMax", "messageBytesMax"] as const) {
@@ -329,7 +329,7 @@ function requireCounts(options: ServeOptions): void {
   }
 }
 
-/** "api", "/api" and "/api/" are one path. */
+/** Normalizes the path, so that "api", "/api" and "/api/" are equivalent. */
 function pathFrom(path = ""): string {
   const inner = path.replaceAll(/^\/+|\/+$/g, "");
   return inner === "" ? "" : `/${inner}`;
@@ -352,12 +352,12 @@ function refuse(socket: Duplex, status: number, message: string): void {
       "X-Content-Type-Options: nosniff\r\n" +
       `Content-Length: ${new TextEncoder().encode(body).length}\r\n\r\n${body}`,
   );
-  // A socket that is not read does not notice that the other end has closed.
+  // A socket that is not being read does not detect that the peer has closed it.
   socket.resume();
   setTimeout(() => socket.destroy(), SOCKET_END_MS_MAX).unref();
 }
 
-/** Longest delay of setTimeout, ms. */
+/** The maximum delay of setTimeout, in milliseconds. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
 async function withinMs(work: Promise<unknown>, ms: number): Promise<void> {

@@ -1,14 +1,14 @@
-/** Which engine leads each log that several servers share, as the engines say when they connect. */
+/** Tracks the leader of each log that several servers share, based on the term that each engine sends when it connects. */
 
 const TERM = /^([\w-]{1,64}) (\d{1,15})$/;
-/** Logs that are remembered. An endpoint serves one, or a few. */
+/** The maximum number of tracked logs. An endpoint normally serves one or a few. */
 const LOGS_MAX = 100;
 
 export class Terms {
   /** The newest epoch by log. */
   readonly #epochs = new Map<string, number>();
 
-  /** `term`: the value of TERM_HEADER, or whatever was sent in its place. */
+  /** `term` is the unvalidated value of `TERM_HEADER`. */
   begin(term: unknown): void {
     const [, log = "", epoch] = TERM.exec(String(term)) ?? [];
     if (epoch === undefined || Number(epoch) <= (this.#epochs.get(log) ?? 0)) return;
@@ -18,7 +18,7 @@ export class Terms {
     if (this.#epochs.size > LOGS_MAX && oldest !== undefined) this.#epochs.delete(oldest);
   }
 
-  /** True if an engine has connected that leads in a later epoch. */
+  /** Returns true if a leader with a later epoch has connected. */
   isOver(term: unknown): boolean {
     const [, log = "", epoch] = TERM.exec(String(term)) ?? [];
     return epoch !== undefined && Number(epoch) < (this.#epochs.get(log) ?? 0);

@@ -1,4 +1,4 @@
-/** Adapts a fetch handler to frameworks that use the requests of Node. */
+/** Adapts a fetch handler to frameworks that use Node's request and response objects. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
@@ -7,20 +7,20 @@ import type { ReadableStream as NodeReadableStream } from "node:stream/web";
 import type { NodeHandler } from "../node-options.ts";
 
 type AppRequest = IncomingMessage & {
-  /** Set by Express: the whole path. `url` lacks the part at which a router is mounted. */
+  /** The full path, set by Express. `url` omits the prefix at which a router is mounted. */
   readonly originalUrl?: string;
   /** Set by a body parser. */
   readonly body?: unknown;
 };
 
 /**
- * Turns a fetch handler into a request listener of Node's HTTP servers, for Express, Fastify and `http.createServer`.
+ * Converts a fetch handler to a request listener for Node HTTP servers, including Express, Fastify and `http.createServer`.
  *
  * @example app.use("/api/holdfast", toNodeHandler(fetchHandler([mail, counter])));
  */
 export function toNodeHandler(handle: (request: Request) => Promise<Response>): NodeHandler {
   return async (given, givenResponse) => {
-    // The types of node:http2 have the same members, as far as they are used here.
+    // The node:http2 types have all the members that are used here.
     const [request, response] = [given as AppRequest, givenResponse as ServerResponse];
     const { status, headers, body } = await answerTo(request, handle);
     response.writeHead(status, Object.fromEntries(headers));
@@ -28,7 +28,7 @@ export function toNodeHandler(handle: (request: Request) => Promise<Response>): 
       response.end();
       return;
     }
-    // It rejects if the client closes the connection, and cancels the body.
+    // If the client closes the connection, the pipeline rejects and cancels the body.
     await pipeline(Readable.fromWeb(body as NodeReadableStream), response).catch(() => {});
   };
 }

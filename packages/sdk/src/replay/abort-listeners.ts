@@ -1,6 +1,7 @@
 /**
- * Contains errors in the listeners of the SDK's abort signals. Runtimes report such an error as an uncaught exception, which ends
- * the process and all of its invocations. A listener of `ctx.cancelSignal` would do that again in every replay.
+ * Catches errors thrown by listeners on the SDK's abort signals. Runtimes report such an error as an uncaught exception,
+ * which terminates the process and all of its invocations. A listener on `ctx.cancelSignal` would do so again on every
+ * replay.
  */
 import type { AsyncContexts, CapturedContext } from "./async-contexts.ts";
 import { isCalledBy } from "./call-stack.ts";
@@ -17,18 +18,18 @@ const GUARDS = Symbol("guards");
 
 type GuardedSignal = AbortSignal & {
   [HOST]: ListenerHost;
-  /** One guard for each listener, so that adding it twice has no effect and removing it works. */
+  /** One guard per listener, so that adding a listener twice has no effect and removing it works. */
   [GUARDS]?: WeakMap<Listener, Guard>;
 };
 
 /**
- * An AbortController whose listeners run in the asynchronous context in which they were added. Their errors and rejections are
- * logged. A signal that is derived with `AbortSignal.any` has listeners of its own, which are not covered.
+ * Creates an AbortController whose listeners run in the asynchronous context in which they were added. Their errors and
+ * rejections are logged. Listeners on a signal derived with `AbortSignal.any` are not covered.
  */
 export function guardedController(host: ListenerHost): AbortController {
   const controller = new AbortController();
   const signal = controller.signal as GuardedSignal;
-  // Every step that reads its signal has a controller, so all of them share the methods.
+  // Every step that reads its signal has a controller, so the methods are shared between them.
   Object.defineProperties(signal, METHODS);
   Object.defineProperty(signal, HOST, { value: host });
   return controller;
@@ -76,7 +77,8 @@ class Guard {
     try {
       if (this.#context !== undefined) return this.#context.runInAsyncScope(call);
     } catch {
-      // Cloudflare Workers reject a context from another request, in which a cancellation arrives. The listener has not run yet.
+      // Cloudflare Workers reject a context from another request, and a cancellation arrives in another request. The
+      // listener has not run yet.
     }
     call();
   }
@@ -104,7 +106,7 @@ export function asListener(host: ListenerHost, callback: () => void): void {
 /** "reason" includes `throwIfAborted()`. `AbortSignal.any` only copies the reason, which counts as a check. */
 export type SignalUse = "check" | "reason" | "removal";
 
-/** Calls back whenever code reads the aborted signal, or removes a listener from it. */
+/** Calls `onUse` whenever code reads the aborted signal or removes a listener from it. */
 export function watchUses(signal: AbortSignal, onUse: (use: SignalUse) => void): void {
   const watch = (
     key: keyof AbortSignal,

@@ -7,7 +7,7 @@ import { drive, failureIn, valueOf } from "../testing/drive.ts";
 
 const tenants = new AsyncLocalStorage<string>();
 
-test("every step runs in the context in which it was called: after waits, when retried, on a replay, as an undo", async () => {
+test("every step runs in the context of its call, including after waits, on retry, on replay and as an undo", async () => {
   const seen: Array<string | undefined> = [];
   const look = (): void => void seen.push(tenants.getStore());
   const { engine } = drive((ctx) =>
@@ -34,7 +34,7 @@ test("every step runs in the context in which it was called: after waits, when r
   assert.deepEqual(seen, Array(7).fill("own"));
 });
 
-test("a handler starts without an async context, whichever code delivered its messages", async () => {
+test("a handler starts without an async context, regardless of which code delivered its messages", async () => {
   const { engine } = drive(() => tenants.getStore() ?? "none");
   assert.equal(valueOf(await tenants.run("another invocation's", () => engine.run())), "none");
 });

@@ -1,35 +1,38 @@
 /**
- * The asynchronous contexts (`AsyncLocalStorage`) in which handlers run: those of the user, which carry a tenant or a trace, and
- * those of the SDK, which tell whose code is running.
+ * Manages the asynchronous contexts (`AsyncLocalStorage`) in which handlers run. User contexts carry data such as a tenant
+ * or a trace. The SDK's contexts identify which handler or step is running.
  *
- * Messages arrive, timers fire and results are recorded in whatever context is active at that moment, often that of another
- * invocation. So a handler starts outside of all contexts, and code that runs later than it was passed in runs in the context
- * that was captured with the call.
+ * Messages arrive, timers fire and results are recorded in whichever context happens to be active, often that of another
+ * invocation. A handler therefore starts outside all contexts, and a deferred callback runs in the context that was captured
+ * when it was passed in.
  */
 export interface AsyncContexts {
-  /** Runs a handler in a context of its own, outside of all others. */
+  /** Runs a handler in its own context, outside all others. */
   runHandler<Result>(session: HandlerOwner, callback: () => Result): Result;
-  /** Session of the handler that the calling code belongs to. */
+  /** Returns the session of the handler that the calling code belongs to. */
   handler(): HandlerOwner | undefined;
-  /** Runs the function of a step in the context of its attempt's steps. */
+  /** Runs a step function in the context of its attempt's steps. */
   runStep<Step, Result>(steps: object, callback: (step: Step) => Result, step: Step): Result;
-  /** The `steps` of the step that the calling code belongs to, also after an `await`. */
+  /** Returns the `steps` of the step that the calling code belongs to, even after an `await`. */
   step(): object | undefined;
-  /** Runs an abort listener in a context that names the attempt's steps. */
+  /** Runs an abort listener in a context that identifies the attempt's steps. */
   runAbortListener(steps: object, callback: () => void): void;
-  /** The `steps` of the abort listener that the calling code belongs to, also after an `await`. */
+  /** Returns the `steps` of the abort listener that the calling code belongs to, even after an `await`. */
   abortListener(): object | undefined;
-  /** Runs `callback`. `listener` also receives each unhandled rejection of the code that it starts, except excused errors. */
+  /**
+   * Runs `callback`, and also passes each unhandled rejection from the code that it starts to `listener`. Errors marked with
+   * `excuseError` are skipped.
+   */
   watchRejections<Result>(listener: (reason: unknown) => void, callback: () => Result): Result;
-  /** The listener of the innermost `watchRejections` that the calling code belongs to. */
+  /** Returns the listener of the innermost `watchRejections` that the calling code belongs to. */
   rejectionListener(): ((reason: unknown) => void) | undefined;
-  /** Captures the present context, to run something in it later. */
+  /** Captures the current context, so that code can run in it later. */
   capture(): CapturedContext;
 }
 
 /** The session that a handler's code belongs to. */
 interface HandlerOwner {
-  /** A promise of the handler's code was rejected, and nothing has handled that so far. */
+  /** Called when a promise in the handler's code is rejected and the rejection has not been handled. */
   unhandledRejection(reason: unknown): void;
 }
 
@@ -49,7 +52,7 @@ interface AsyncHooks {
   readonly AsyncResource?: new (type: string) => CapturedContext;
 }
 
-/** Reads the module through `process`, because an import would tie the package to one runtime. */
+/** Loads the module through `process`, because an import would tie the package to one runtime. */
 function createAsyncContexts(): AsyncContexts | undefined {
   const { process } = globalThis as {
     readonly process?: { readonly getBuiltinModule?: (name: string) => AsyncHooks | undefined };
@@ -87,12 +90,12 @@ export function excuseError(error: unknown): void {
 }
 
 /**
- * Keeps an unhandled rejection in one handler from ending the process, and with it all other invocations.
+ * Prevents an unhandled rejection in one handler from terminating the process and all other invocations in it.
  *
- * A cancel rejects everything that a handler has started, and other failures do the same. If the handler awaits only one of those
- * promises at that moment, the others are rejected unhandled, and Node would end the process: in every attempt again. So
- * rejections in a handler's code are logged by its session. All others have the effect that they would have without this
- * listener. It is installed once, if the runtime has this event.
+ * A cancellation rejects every operation that a handler has started, and so do other failures. If the handler is awaiting
+ * only one of those promises, the other rejections are unhandled, and Node would terminate the process on every attempt.
+ * Rejections in a handler's code are therefore logged by its session. All other rejections behave as they would without this
+ * listener. The listener is installed once, if the runtime supports the event.
  */
 export function guardRejections(): void {
   const { process } = globalThis as RuntimeGlobals;
