@@ -1,15 +1,15 @@
 /**
- * Labels a call of `ctx` with the variables and fields to which the source code assigns its result. A label survives edits that
- * move the call to another line or function, which a line number does not. A hash of the statements' text distinguishes calls with
- * the same names.
+ * Labels a `ctx` call with the variables and fields to which the source code assigns its result. Unlike a line number, a
+ * label survives edits that move the call to another line or function. A hash of the statements' source distinguishes calls
+ * with the same names.
  */
 import { hash32 } from "./hash.ts";
 
-/** Names and the hash, separated by spaces. `NO_SOURCE` if the statements cannot be read. */
+/** The names and the hash, separated by spaces, or `NO_SOURCE` if the statements cannot be read. */
 export type Label = string;
 
 export const NO_SOURCE: Label = "?";
-/** Precedes the hash. No name begins with it. */
+/** The prefix of the hash. No name starts with it. */
 export const HASH_MARK = "#";
 
 /** A captured stack. Formatting it costs more than capturing it, and happens when `stack` is read. */
@@ -26,20 +26,23 @@ interface Runtime {
 const FRAMES_MAX = 4;
 const CACHED_MAX = 2_000;
 const LABEL_LENGTH_MAX = 200;
-/** Longer lines are minified, and their names can change places from one build to the next. */
+/** Longer lines are assumed to be minified, and minified names can be swapped between builds. */
 const LINE_LENGTH_MAX = 1_000;
 const FIELD = /^\s*\{?\s*["']?[\w$]+["']?\s*:/;
-/** Lines above a field in which the start of its object is searched. */
+/** The number of lines above a field to search for the start of its object. */
 const OBJECT_LINES_MAX = 20;
 /** Bounds the text that `textsBefore` returns for a frame. */
 const LINES_BEFORE_MAX = 100;
 const FRAME = /^\s+at (?:async )?(?:.*? \()?(.+):(\d+):(\d+)\)?$/;
 /** The first frame that is not the handler's code. `callHandler` is in `program-table.ts`. */
 const END = /^\s+at callHandler\b/;
-/** Node's own frames precede the asynchronous ones. Their number depends on the phase of the event loop, so they must not count. */
+/**
+ * Matches Node's own frames, which precede the asynchronous ones. Their number depends on the event loop phase, so they must
+ * be ignored.
+ */
 const RUNTIME_FRAME = /[ (]node:|\(<anonymous>\)$/;
 const RUNTIME_FRAMES_MAX = 5;
-/** What a formatter or a compiler changes: white space, quotes, separators, and the type arguments of a call. */
+/** Text that a formatter or a compiler may change: whitespace, quotes, separators, and the type arguments of a call. */
 const FORMATTING = /[\s"'`,;]|(?<=\w)<[^()\n]*>(?=\()/g;
 /** Words that do not distinguish one value from another. */
 const COMMON = new Set(["const", "let", "var", "await", "async", "return", "this", "ctx", "id", "promise"]);
@@ -75,7 +78,7 @@ export class CallLabels {
     return label;
   }
 
-  /** For each frame in the handler's code, innermost first, the source text that precedes its call. */
+  /** Returns the source that precedes the call in each of the handler's frames, innermost first. */
   textsBefore({ stack }: Trace): string[] {
     return framesOf(typeof stack === "string" ? stack : "").map((frame) => {
       const { lines, row, column } = this.#positionOf(frame);
@@ -96,7 +99,7 @@ export class CallLabels {
       const caller = this.#siteOf(frame);
       const outer = namesBefore(caller?.before ?? "");
       text += caller?.text ?? "";
-      // In `const { a, b } = create(ctx)`, the names inside `create` are the more precise ones.
+      // In `const { a, b } = create(ctx)`, the names inside `create` are more precise.
       if (!outer.some((name) => names.includes(name))) names.push(...outer);
     }
     const hash = hash32(utf8.encode(text.replaceAll(FORMATTING, ""))).toString(36);
@@ -108,7 +111,7 @@ export class CallLabels {
     return siteIn(lines, row, column);
   }
 
-  /** `row` and `column` count from 0. `lines` is empty if the file cannot be read. */
+  /** `row` and `column` are zero-based. `lines` is empty if the file cannot be read. */
   #positionOf(frame: string): { lines: readonly string[]; row: number; column: number } {
     const [, file, row, column] = FRAME.exec(frame) ?? [];
     if (file === undefined) return { lines: [], row: 0, column: 0 };
@@ -127,14 +130,14 @@ function framesOf(stack: string): string[] {
 }
 
 interface Site {
-  /** The line up to the call. If it continues an assignment, the line above precedes it. */
+  /** The line up to the call. If the line continues an assignment, the previous line is prepended. */
   readonly before: string;
   readonly after: string;
-  /** Both, with a mark at the call. For a field, the lines from the start of its object precede them. */
+  /** `before` and `after`, with a marker at the call. For a field, the lines from the start of its object are prepended. */
   readonly text: string;
 }
 
-/** `row` and `column` count from 0. */
+/** `row` and `column` are zero-based. */
 function siteIn(lines: readonly string[], row: number, column: number): Site | undefined {
   const [above = "", line] = [lines[row - 1], lines[row]];
   if (line === undefined || line.length > LINE_LENGTH_MAX) return undefined;
@@ -154,7 +157,7 @@ const RECEIVER = /(?:[\w$]+\??\.)+$/;
 const PATTERN_KEY = /[\w$]+\s*:(?=[^{}]*\}\s*=)/g;
 const LIST_ASSIGNMENT = /\[([^[\]]*)\]\s*=[^;[]*\[([^;[\]]*)$/;
 
-/** The names in the text before a call, back to the start of its statement, argument or field. */
+/** Returns the names in the source before a call, back to the start of its statement, argument or field. */
 function namesBefore(text: string): string[] {
   const code = text.replaceAll(LITERAL_OR_COMMENT, " ").replace(RECEIVER, "").replaceAll(PATTERN_KEY, "");
   const [, targets, items = ""] = LIST_ASSIGNMENT.exec(code) ?? [];
@@ -182,7 +185,7 @@ interface FileSystem {
   readFileSync(location: unknown, encoding: "utf8"): string;
 }
 
-/** Reads the module through `process`, because an import would tie the package to one runtime. */
+/** Loads `node:fs` through `process`, because an import would tie the package to one runtime. */
 export function readSourceFile(location: string): string | undefined {
   const { process, URL } = globalThis as {
     readonly process?: { readonly getBuiltinModule?: (name: string) => FileSystem | undefined };

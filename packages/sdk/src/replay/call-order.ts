@@ -1,29 +1,29 @@
-/** Detects that two calls of one method of `ctx` have changed places, from their recorded and their current labels. */
+/** Detects that two calls to the same `ctx` method were swapped, by comparing their recorded and current labels. */
 import { NO_SOURCE, traceOf, type CallLabels, type Label, type Trace } from "./call-labels.ts";
 
-/** Later calls of a method get no label, which bounds the cost of a loop. */
+/** Calls to a method beyond this number are not labeled, which bounds the cost of a loop. */
 const LABELLED_MAX = 1_000;
-/** A replay compares each distinct pair of labels with all others. */
+/** Bounds the cost of a replay, which compares each distinct pair of labels with all others. */
 const PAIRS_MAX = 100;
 const SEPARATOR = "|";
-/** Stands for the label before it. */
+/** Represents a repeat of the previous label. */
 const REPEATED = "=";
 
-/** The names of one call: in the journal, and in the current code. */
+/** The names of one call, in the journal and in the current code. */
 interface Pair {
   readonly before: readonly string[];
   readonly now: readonly string[];
 }
 
 export type Reordering =
-  /** The call that is assigned to `name` has another position. */
+  /** The call that is assigned to `name` is at a different position. */
   | { readonly kind: "moved"; readonly name: string }
-  /** At least two calls were renamed, so they may have changed places. */
+  /** At least two calls were renamed, so they may have been swapped. */
   | { readonly kind: "renamed" }
   | { readonly kind: "no-source" };
 
 export class CallOrder {
-  /** Number of calls so far. */
+  /** The number of calls so far. */
   calls = 0;
   readonly #method: string;
   readonly #labels: CallLabels;
@@ -41,14 +41,14 @@ export class CallOrder {
     if ((this.calls += 1) <= LABELLED_MAX) this.#traces.push(traceOf(entry));
   }
 
-  /** The labels that a new command has to record. A single call needs none: it cannot change places. */
+  /** Returns the labels that a new command must record. A single call needs no label, because it cannot be reordered. */
   record(): string | undefined {
     if (this.calls < 2 || this.#traces.length === 0) return undefined;
     const labels = this.#takeLabels();
     return labels.map((label, index) => (label === labels[index - 1] ? REPEATED : label)).join(SEPARATOR);
   }
 
-  /** Call with what `record` returned, once the number of calls has been found equal. */
+  /** Call with the recorded result of `record`, after checking that the number of calls is equal. */
   compare(recorded: string): Reordering | undefined {
     const [entries, labels] = [recorded.split(SEPARATOR), this.#takeLabels()];
     const pairs = (this.#pairs ??= new Map<string, Pair>());
@@ -56,7 +56,7 @@ export class CallOrder {
     let before: Label = "";
     for (const [index, entry] of entries.entries()) {
       if (entry !== REPEATED) before = entry;
-      // Counted from the end, because a restart can drop the command that recorded the earlier labels.
+      // Index from the end, because a restart can drop the command that recorded the earlier labels.
       const now = labels.at(index - entries.length) ?? NO_SOURCE;
       if (before === NO_SOURCE || now === NO_SOURCE) return { kind: "no-source" };
       const key = before + SEPARATOR + now;
@@ -76,8 +76,8 @@ export class CallOrder {
 }
 
 /**
- * A name is stable if exactly the same calls have it before and now. Two calls with different stable names have kept their places.
- * So has the only call without one.
+ * A name is stable if exactly the same calls have it in the journal and in the current code. Two calls with different stable
+ * names have kept their positions. If only one call has no stable name, it has also kept its position.
  */
 function reorderingOf(pairs: readonly Pair[]): Reordering | undefined {
   const isStable = (name: string): boolean =>
@@ -96,7 +96,7 @@ function reorderingOf(pairs: readonly Pair[]): Reordering | undefined {
       const name = a.moved.find((moved) => b.now.includes(moved));
       const isAnchored = a.stable.some((stable) => !b.stable.includes(stable));
       const isOtherAnchored = b.stable.some((stable) => !a.stable.includes(stable));
-      // If each call has also kept a name of its own, the moved name may be a helper function's.
+      // If each call has also kept a distinct name, the moved name may belong to a helper function.
       if (name !== undefined && !(isAnchored && isOtherAnchored)) return { kind: "moved", name };
       if (name !== undefined || !(isAnchored || isOtherAnchored)) found = { kind: "renamed" };
     }

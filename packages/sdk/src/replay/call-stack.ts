@@ -5,7 +5,10 @@ interface Traces {
   readonly captureStackTrace?: (holder: object, below: object) => void;
 }
 
-/** True if `caller` is on the call stack. False if the runtime cannot tell. This takes two stack traces, so it is not for hot paths. */
+/**
+ * Returns true if `caller` is on the call stack, and false if it is not or the runtime cannot tell. This captures two stack
+ * traces, so avoid it on hot paths.
+ */
 export function isCalledBy(caller: object): boolean {
   const traces = Error as Traces;
   const { prepareStackTrace, stackTraceLimit } = traces;

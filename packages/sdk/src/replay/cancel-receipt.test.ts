@@ -1,4 +1,4 @@
-/** A handler receives a cancellation once, whether it arrives during a wait of `ctx` or during a timer before that wait. */
+/** A handler receives a cancellation once, whether it arrives during a `ctx` wait or during a timer before that wait. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
@@ -23,7 +23,7 @@ function replay(handler: Handler, journal: readonly JournalMessage[]): FakeEngin
   return drive(handler, { engine: { journal }, environment: { timers: { set: () => () => {} } } }).engine;
 }
 
-/** Completes what it can, and cancels the invocation once the handler has passed its timers. */
+/** Completes all operations that it can, and cancels the invocation once the handler is past its timers. */
 async function cancelLive(handler: Handler): Promise<FakeEngine> {
   let idle = 0;
   const choose = (ready: readonly JournalMessage[]): number | undefined => {
@@ -164,7 +164,7 @@ test("the next sleep throws if the cancellation arrives during a timer after a r
   assert.equal(failureIn(await engine.attempt()).code, 409);
 });
 
-test("a replay of the cleanup has received the same signals as the first run", async () => {
+test("a replay of the cleanup receives the same signals as the first run", async () => {
   const handler: Handler = async (ctx) => {
     let count = 0;
     try {
@@ -194,7 +194,7 @@ test("a replay of the cleanup has received the same signals as the first run", a
   assert.equal(valueOf(await replay(handler, [INPUT, item, item, item, CANCEL, release]).run()), 3);
 });
 
-test("cleanup that begins with a timer may wait for a signal if no race could have absorbed the error", async () => {
+test("cleanup that starts with a timer can wait for a signal if no race could have absorbed the error", async () => {
   const handler: Handler = (ctx) =>
     ctx.signal("never").catch(() => timer().then(() => ctx.signal("acknowledged")));
   assert.equal((await replay(handler, [INPUT, CANCEL]).run()).kind, "suspended");
@@ -230,7 +230,7 @@ test("the commands after a cancellation record the waits that preceded it", asyn
   assert.equal(commands.find(({ name }) => name === "release")?.waitsBeforeCancel, 2);
 });
 
-test("consecutive races over existing promises are not taken for one, so the cleanup may sleep", async () => {
+test("consecutive races over existing promises are not treated as one race, so the cleanup can sleep", async () => {
   const { end } = await cancelLive(async (ctx) => {
     const [deadline, ...jobs] = [ctx.signal("deadline"), ctx.run("quick", () => {}), ctx.signal("slow")];
     await Promise.all(jobs.map((job) => Promise.race([job, deadline]))).catch(timer);
@@ -240,7 +240,7 @@ test("consecutive races over existing promises are not taken for one, so the cle
   assert.equal(end && valueOf(end), "cleaned up");
 });
 
-test("an awakeable that is awaited after a step has not lost a race, so the cleanup may sleep", async () => {
+test("an awakeable that is awaited after a step has not lost a race, so the cleanup can sleep", async () => {
   const { end } = await cancelLive(async (ctx) => {
     await awakeableAfterTimer(ctx).catch(timer);
     await ctx.sleep("1s");
@@ -281,7 +281,7 @@ test("the next wait throws if a listener has only read the reason", async () => 
 });
 
 test("the next wait throws if the handler has only derived a signal from the aborted one", async (t) => {
-  // The SDK needs a stack trace to tell that, whatever the application's limit is.
+  // The SDK needs a stack trace to detect this, regardless of the application's stack trace limit.
   const { stackTraceLimit } = Error;
   t.after(() => void (Error.stackTraceLimit = stackTraceLimit));
   Error.stackTraceLimit = 0;
@@ -329,7 +329,7 @@ describe("ctx.send with a pending cancellation", () => {
   });
 });
 
-describe("the journal of an older SDK replays", () => {
+describe("a journal from an older SDK replays", () => {
   const step = (completionId: number, name: string): Command => ({
     type: MessageType.Run,
     completionId,

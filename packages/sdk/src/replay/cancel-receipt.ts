@@ -1,8 +1,10 @@
 /**
- * Makes the handler receive a cancellation exactly once, even if it is awaiting a promise that is not from `ctx` at the delivery.
+ * Ensures that the handler receives a cancellation exactly once, even if it is awaiting a non-`ctx` promise at the time of
+ * delivery.
  *
- * A replay does not wait for such a promise, so it may deliver the cancellation earlier than the first run did. Both runs agree,
- * because the cancellation stays pending until the handler awaits an operation that it has rejected.
+ * A replay does not wait for such a promise, so it may deliver the cancellation earlier than the first run did. Both runs
+ * behave the same, because the cancellation stays pending until the handler awaits an operation that the cancellation has
+ * rejected.
  */
 import { completionIdsOf, type Command } from "@holdfast/protocol";
 
@@ -12,19 +14,24 @@ import type { Operation, OperationKind, OperationTable } from "./operations.ts";
 import { queueMicrotask, type Turns } from "./turns.ts";
 
 /**
- * - pending: the handler has awaited no rejected operation. New operations are rejected.
- * - uncertain: the error went to a sleep that looks like the timeout of a decided race, or some code has read the aborted signal.
- *   Steps and calls may be cleanup, and run. The next wait is rejected, because the invocation might otherwise never end.
- * - presumed: the error went to another receiver that may have lost a race. The next operation is rejected only if it is
- *   `ctx.signal`. That wait has no command, so the first replay cannot hold the cancellation until the handler has reached it.
+ * - pending: The handler has not awaited a rejected operation. New operations are rejected.
+ * - uncertain: The error went to a sleep that looks like the timeout of a settled race, or code has read the aborted
+ *   signal. Steps and calls may be cleanup, so they run. The next wait is rejected, because the invocation might
+ *   otherwise never complete.
+ * - presumed: The error went to another operation that may have lost a race. The next operation is rejected only if it
+ *   is `ctx.signal`. That wait has no command, so the first replay cannot hold the cancellation until the handler
+ *   reaches it.
  */
 type State = "pending" | "uncertain" | "presumed" | "received";
 
 const WAITS: ReadonlySet<OperationKind> = new Set(["sleep", "signal", "awakeable", "promise", "attach"]);
-/** Handlers need not await these, so their commands are issued even if the operation is rejected. */
+/** Handlers need not await these operations, so their commands are issued even if the operation is rejected. */
 const MESSAGES: ReadonlySet<OperationKind> = new Set(["send", "settle", "reschedule"]);
 
-/** The loser of a race cannot be told from the rest of a `Promise.all`: both were awaited before the last outcome was received. */
+/**
+ * The loser of a race is indistinguishable from the remainder of a `Promise.all`, because both were awaited before the last
+ * outcome was received.
+ */
 function stateAfterRejecting(awaited: readonly Operation[], receipts: number): State {
   if (awaited.length === 0) return "pending";
   if (awaited.some(({ exposed }) => exposed.receiptsBefore === receipts)) return "received";
@@ -32,23 +39,26 @@ function stateAfterRejecting(awaited: readonly Operation[], receipts: number): S
 }
 
 interface Circumstances {
-  /** `ctx.cancelSignal` exists, so its abort may resume the handler. */
+  /** True if `ctx.cancelSignal` exists, so aborting it may resume the handler. */
   readonly hasSignal: boolean;
   readonly beganOnOlderSdk: boolean;
 }
 
 export class CancelReceipt {
-  /** Older SDKs rejected exactly one new operation if none was awaited at the delivery. True until that operation. */
+  /**
+   * Older SDKs rejected exactly one new operation if none was being awaited at delivery. This is true until that operation
+   * starts.
+   */
   isPendingForOlderSdk: boolean;
   readonly #error: CancelledError;
   readonly #turns: Turns;
-  /** Round of `Turns` in which the handler may be reacting to the cancellation; 0 if there is none. */
+  /** The round of `Turns` in which the handler may be reacting to the cancellation, or 0 if there is none. */
   #turn = 0;
   #state: State;
   #hasListenerTakenReason = false;
   #isListenerRemoved = false;
 
-  /** Rejects the operations in flight. */
+  /** Rejects the in-flight operations. */
   constructor(
     error: CancelledError,
     operations: OperationTable,
@@ -60,7 +70,8 @@ export class CancelReceipt {
     this.isPendingForOlderSdk = operations.awaited().length === 0;
     const unsettled = operations.unsettled();
     const awaited = unsettled.filter(({ exposed }) => exposed.awaited);
-    // Older SDKs counted any awaited operation as the receiver, and the handler may already be in its cleanup.
+    // Older SDKs treated any awaited operation as having received the cancellation, so the handler may already be cleaning
+    // up.
     this.#state =
       beganOnOlderSdk && awaited.length > 0
         ? "received"
@@ -70,8 +81,9 @@ export class CancelReceipt {
   }
 
   /**
-   * Call when code outside a step uses the aborted `ctx.cancelSignal`. Its reason stands in for the thrown error. A listener may only
-   * log the reason, so it counts once a listener has been removed too: the wait that the listener belonged to has presumably ended.
+   * Call when code outside a step uses the aborted `ctx.cancelSignal`. Reading its reason is equivalent to receiving the
+   * thrown error. A listener might only log the reason, so its read counts only after a listener has also been removed,
+   * which suggests that the listener's wait has ended.
    */
   signalUsed(use: SignalUse, isInListener: boolean): void {
     if (use === "removal") this.#isListenerRemoved = true;
@@ -102,7 +114,7 @@ export class CancelReceipt {
     return !isMessage;
   }
 
-  /** The next recorded command is that of an older SDK, so the replay repeats what that SDK did. */
+  /** Reproduces the behavior of an older SDK, which recorded the next command. */
   #rejectsAsOlderSdk(operation: Operation, isRecorded: boolean): boolean {
     const isCleanup = isRecorded && (this.#state === "received" || this.#state === "presumed");
     const isRejected = this.isPendingForOlderSdk && !isCleanup;
@@ -110,7 +122,7 @@ export class CancelReceipt {
     this.#state = "received";
     if (!isRejected) return false;
     this.#reject(operation);
-    // A recorded command was in flight when the cancellation arrived. Of a call, only the id was rejected.
+    // A recorded command was in flight when the cancellation arrived. For a call, only its id was rejected.
     return !isRecorded || operation.kind === "call id";
   }
 

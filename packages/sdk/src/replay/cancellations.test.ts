@@ -1,4 +1,4 @@
-/** What a cancellation does to a handler that fails, and `ctx.cancelSignal`. */
+/** Tests how a cancellation affects a handler that fails, and tests `ctx.cancelSignal`. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
@@ -23,7 +23,7 @@ import { errorOf } from "./failure.ts";
 
 type Handler = (ctx: Context) => unknown;
 
-/** A step with an undo function, or any step of an older SDK. */
+/** A step with an undo function, or any step recorded by an older SDK. */
 function step(completionId: number, name: string): Command {
   return { type: MessageType.Run, completionId, name };
 }
@@ -41,7 +41,7 @@ function ran(completionId: number): Notification {
   return { type: MessageType.RunCompletion, completionId, result: { kind: "value", value: encodeValue(1) } };
 }
 
-/** The grace period of a replay never ends, so the handler may await promises of its own. */
+/** Replays with an unlimited grace period, so the handler may await its own promises. */
 function replay(handler: Handler, journal: readonly JournalMessage[]): Driven {
   return drive(handler, { engine: { journal }, environment: { timers: { set: () => () => {} } } });
 }
@@ -247,7 +247,7 @@ describe("a cancellation that arrives while the handler awaits no operation", ()
     assert.deepEqual(undone, ["a 1"]);
   });
 
-  test("replays the journal of an older SDK, which left out that undo step", async () => {
+  test("replays a journal from an older SDK, which omitted that undo step", async () => {
     const undone: string[] = [];
     const { engine } = replay(
       async (ctx) => {
@@ -291,11 +291,11 @@ describe("a cancellation that arrives while the handler awaits no operation", ()
   });
 });
 
-describe("the idempotency key of an undo step whose command a crash has lost", () => {
+describe("the idempotency key of an undo step whose command was lost in a crash", () => {
   const pay = (ctx: Context, keys: string[], run: () => unknown = () => 1): Promise<unknown> =>
     ctx.run("pay", run, { undo: (_, { idempotencyKey }) => void keys.push(idempotencyKey) });
 
-  test("is kept if only the first run read ctx.cancelSignal", async () => {
+  test("is stable if only the first run read ctx.cancelSignal", async () => {
     const keys: string[] = [];
     const handler: Handler = (ctx) =>
       pay(ctx, keys, () => delay(3_600_000, undefined, { signal: ctx.cancelSignal }));
@@ -305,7 +305,7 @@ describe("the idempotency key of an undo step whose command a crash has lost", (
     assert.deepEqual(keys, [keys[0], keys[0]]);
   });
 
-  test("is kept if only one of the attempts fails outside a step", async () => {
+  test("is stable if only one of the attempts fails outside a step", async () => {
     const keys: string[] = [];
     for (const fails of [true, false]) {
       const handler: Handler = async (ctx) => {
@@ -323,7 +323,7 @@ describe("the idempotency key of an undo step whose command a crash has lost", (
     assert.deepEqual(keys, [keys[0], keys[0]]);
   });
 
-  test("is kept if the cancellation arrives after the crash", async () => {
+  test("is stable if the cancellation arrives after the crash", async () => {
     const keys: string[] = [];
     const handler: Handler = (ctx) => pay(ctx, keys).then(() => Promise.reject(new TerminalError("no")));
     const { engine } = drive(handler);
@@ -365,7 +365,7 @@ describe("ctx.cancelSignal", () => {
     assert.equal(signal?.aborted, true);
   });
 
-  test("aborts with the error of the interrupted waits, also if it is read afterwards", async () => {
+  test("aborts with the same error as the interrupted waits, even if it is first read later", async () => {
     const { engine } = cancelWhenIdle(async (ctx) => {
       const error = await ctx.signal("never").catch((reason: unknown) => reason);
       return [ctx.cancelSignal.reason === error, ctx.abortSignal.aborted];
@@ -394,7 +394,7 @@ describe("ctx.cancelSignal", () => {
     });
   }
 
-  test("ends a wait outside of ctx, and the invocation", async () => {
+  test("interrupts a wait outside ctx, which ends the invocation", async () => {
     const undone: string[] = [];
     const { engine } = cancelWhenIdle(async (ctx) => {
       await undoable(ctx, "a", undone);
@@ -439,7 +439,7 @@ describe("ctx.cancelSignal", () => {
     assert.equal(valueOf(await engine.attempt()), "clean");
   });
 
-  test("logs the errors of listeners, also those of a step's signal, and honours removeEventListener", async () => {
+  test("logs errors from listeners, including those on a step's signal, and honors removeEventListener", async () => {
     const fail = (message: string) => (): never => {
       throw new Error(message);
     };

@@ -1,13 +1,15 @@
 /**
- * The cancellations of one attempt: when the handler receives each one, and how the invocation ends if the handler fails.
+ * Manages the cancellations of one attempt: when the handler receives each one, and how the invocation ends if the handler
+ * fails.
  *
- * A replay delivers notifications without waiting for promises that are not from `ctx`, such as the timer of a library. An early
- * result is kept until its command is issued. An early cancellation would interrupt another wait than it did the first time. So a
- * cancellation is held until the handler has repeated every command that it issued before it received that cancellation, and as many
- * waits without a command as the first command after that cancellation states.
+ * A replay delivers notifications without waiting for promises that do not come from `ctx`, such as a library's timer. A
+ * result that arrives early is kept until its command is issued. A cancellation that arrives early would interrupt a
+ * different wait than it did originally. A cancellation is therefore held until the handler has reissued every command that
+ * it originally issued before receiving it. The handler must also have started the recorded number of waits without a
+ * command. That number is stored in the first command after the cancellation.
  *
- * A failure outside a step is not recorded, so a replay after a crash may fail elsewhere, or not at all. The recorded undo steps and
- * the recorded output therefore take precedence over what the code does at their position.
+ * A failure outside a step is not recorded, so a replay after a crash may fail elsewhere, or not at all. The recorded undo
+ * steps and the recorded output therefore take precedence over what the code does at their position.
  */
 import {
   completionIdsOf,
@@ -33,34 +35,37 @@ import type { Steps } from "./steps.ts";
 import { undoNamesOf, type Undoable } from "./undo.ts";
 
 interface Queued {
-  /** Number of recorded commands that the handler issued before it received this cancellation. */
+  /** The number of recorded commands that the handler issued before it received this cancellation. */
   commandsBefore: number;
-  /** Number of waits without a command that the handler began before that. 0 until a later command has recorded it. */
+  /**
+   * The number of waits without a command that the handler started before it received this cancellation. It is 0 until a
+   * later command records it.
+   */
   waitsBefore: number;
-  /** Number of commands that precede it in the journal. */
+  /** The number of commands that precede this cancellation in the journal. */
   readonly position: number;
-  /** Completion ids of the results that follow this cancellation in the journal. */
+  /** The completion ids of the results that follow this cancellation in the journal. */
   readonly laterResults: Set<number>;
 }
 
-/** Derived completion ids of undo steps begin here, above those of any journal. The undo of a transaction has several steps. */
+/** Derived completion ids for undo steps start here, above the ids of any journal. Undoing a transaction takes several steps. */
 const UNDO_IDS_FROM = 1_000_000_000;
 const IDS_PER_UNDO = 10;
 
-/** Created with the first cancellation or the first use of `ctx.cancelSignal`, because most attempts have neither. */
+/** Created on the first cancellation or the first use of `ctx.cancelSignal`, because most attempts have neither. */
 export class Cancellations {
-  /** The next notification is a cancellation that waits for the replay of the commands before it. */
+  /** True if the next notification is a cancellation that is waiting for the preceding commands to be replayed. */
   isHeld = false;
-  /** The handler has failed. The session ends the invocation, and ignores the handler from now on. */
+  /** True if the handler has failed. The session then ends the invocation and ignores the handler. */
   isEnding = false;
-  /** The outcome of such an invocation, while its cancellation is still queued. */
+  /** The outcome of an invocation whose handler has failed, while its cancellation is still queued. */
   waitingOutcome: CancelledError | undefined = undefined;
   readonly #commands: Commands;
   readonly #operations: OperationTable;
   readonly #steps: Steps;
   readonly #undoables: readonly Undoable[];
   readonly #queued: Queued[] = [];
-  /** Of the last cancellation that interrupted the handler. */
+  /** The receipt of the last cancellation that interrupted the handler. */
   #receipt: CancelReceipt | undefined = undefined;
   /** Identifies the synchronous part of abort listeners in a runtime without asynchronous contexts. */
   #isAborting = false;
@@ -81,7 +86,7 @@ export class Cancellations {
 
   // -- delivery ---------------------------------------------------------------------------------------------------------
 
-  /** True if a cancellation is waiting for its delivery. */
+  /** True if a cancellation is waiting to be delivered. */
   get isQueued(): boolean {
     return this.#queued.length > 0;
   }
@@ -120,19 +125,19 @@ export class Cancellations {
     }
   }
 
-  /** Call when a cancellation is the next notification. Returns true if it has to wait. */
+  /** Call when the next notification is a cancellation. Returns true if it must wait. */
   hold(): boolean {
     const { commandsBefore = 0, waitsBefore = 0 } = this.#queued[0] ?? {};
     const { replayed } = this.#commands;
-    // A replay that has issued a later command with fewer waits will never begin the rest of them.
+    // A replay that has issued a later command after fewer waits will never start the remaining waits.
     const lacksWaits = replayed === commandsBefore && this.#operations.waitsWithoutCommand < waitsBefore;
     this.isHeld = !this.isEnding && (replayed < commandsBefore || lacksWaits);
     return this.isHeld;
   }
 
   /**
-   * Call when the replay is stuck. Returns true if that ends a hold. An older SDK whose replay delivered a cancellation early marked
-   * the next command like one that was in flight.
+   * Call when the replay is stuck. Returns true if this releases a held cancellation. When an older SDK delivered a
+   * cancellation early during a replay, it marked the next command as if it had been in flight.
    */
   releases(): boolean {
     const next = this.#queued[0];
@@ -142,7 +147,7 @@ export class Cancellations {
     return true;
   }
 
-  /** Returns the outcome that waited for this delivery, if there is one. */
+  /** Returns the outcome that was waiting for this delivery, if any. */
   dequeue(): CancelledError | undefined {
     const { waitingOutcome } = this;
     this.#queued.shift();
@@ -152,7 +157,7 @@ export class Cancellations {
     return waitingOutcome;
   }
 
-  /** Rejects the operations in flight, and aborts their steps and the signal. */
+  /** Rejects the in-flight operations, and aborts their steps and the signal. */
   interrupt(): void {
     const error = new CancelledError();
     const { turns } = this.#steps.environment;
@@ -167,12 +172,12 @@ export class Cancellations {
     if (this.isEnding) this.#receipt = undefined;
   }
 
-  /** `ctx.cancelSignal`. */
+  /** Implements `ctx.cancelSignal`. */
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = guardedController(this.#steps);
       watchUses(this.#controller.signal, (use) => {
-        // The function of a step does not run in a replay.
+        // Ignore uses inside a step, because a step function does not run on replay.
         if (!this.#steps.isInside) this.#receipt?.signalUsed(use, this.#isInListener);
       });
       this.#abortSignal();
@@ -187,7 +192,7 @@ export class Cancellations {
     asListener(this.#steps, () => this.#controller?.abort(this.#reason));
   }
 
-  /** The operations of an abort listener are cleanup: they are not rejected, and leave the cancellation pending. */
+  /** Operations started by an abort listener are cleanup. They are not rejected, and they leave the cancellation pending. */
   get #isInListener(): boolean {
     return this.#isAborting || this.#steps.environment.contexts?.abortListener() === this.#steps;
   }
@@ -198,8 +203,8 @@ export class Cancellations {
   }
 
   /**
-   * The id of a called invocation that the session has to cancel, because the id arrived after the cancellation. The engine cancels
-   * the calls that it knows, but this one was still in flight.
+   * Returns the id of a callee that the session must cancel, because the id arrived after the cancellation. The engine
+   * cancels the calls that it knows about, but this call was still in flight.
    */
   lateCallee({ call }: Operation, result: NotificationResult): string | undefined {
     // An attempt that failed before it reached the call has recorded its undo steps without that command.
@@ -210,23 +215,27 @@ export class Cancellations {
 
   // -- the end after a failure ------------------------------------------------------------------------------------------
 
-  /** "final" if this failure outside a step ends the invocation. Otherwise the attempt fails, with the note if there is one. */
+  /**
+   * Returns "final" if this failure outside a step ends the invocation. Otherwise only the attempt fails, with the returned
+   * note if there is one.
+   */
   judge({ code }: ErrorMessage): "final" | { readonly note: string } | undefined {
     const { start, environment, hasBegunUndo, isClosed } = this.#steps;
     if ((!this.isQueued && !this.isDelivered) || this.isEnding || hasBegunUndo || isClosed) return undefined;
     if (code !== USER_ERROR && code !== JOURNAL_MISMATCH) return undefined;
     const unreached = this.#unreached();
-    // Replay checks and the test engine's `replay: "always"` exist to report code that does not get through its journal.
+    // Replay checks and the test engine's `replay: "always"` exist to report code that cannot replay its journal.
     if (start.isTrial === true && unreached.length > 0) return undefined;
     if (code === JOURNAL_MISMATCH && (start.isTrial === true || environment.isWatched === true))
       return undefined;
-    // The handler had begun its own cleanup. Restoring the code lets that finish, whereas ending here would drop the rest of it.
-    // A recorded undo step or output shows that an earlier attempt has already ended the handler.
+    // The handler had started its own cleanup. Restoring the code lets the cleanup finish, whereas ending here would skip
+    // the rest of it. A recorded undo step or output shows that an earlier attempt has already ended the handler.
     const { replayed, recorded } = this.#commands;
     const isCleaningUp =
       replayed + unreached.length === recorded && recorded > (this.#newest?.commandsBefore ?? 0);
     if (code === JOURNAL_MISMATCH && isCleaningUp) return undefined;
-    // The undo function of a step is known only once the code has reached the step. No undo is left out, or run out of order.
+    // A step's undo function is known only once the code has reached the step. An undo must never be skipped or run out of
+    // order.
     const step = unreached.find(({ type, hasNoUndo }) => type === MessageType.Run && hasNoUndo !== true);
     if (step === undefined) return "final";
     const note =
@@ -236,8 +245,8 @@ export class Cancellations {
   }
 
   /**
-   * Call after a final failure. Returns the outcome if the undo steps can begin. They wait for the delivery of the cancellation, so
-   * that they see the same step results whether or not a later replay fails at this point again.
+   * Call after a final failure. Returns the outcome if the undo steps can start. They wait until the cancellation is
+   * delivered, so that they see the same step results whether or not a later replay fails at this point again.
    */
   beginEnding(error: ErrorMessage): CancelledError | undefined {
     const outcome = cancelledAfter(error);
@@ -249,7 +258,7 @@ export class Cancellations {
       this.waitingOutcome = outcome;
       return undefined;
     }
-    // If the handler failed before the delivery, nothing has aborted the signal, and its steps may be waiting for that.
+    // If the handler failed before the delivery, the signal has not been aborted yet, and steps may be waiting on it.
     this.#abortSignal(outcome);
     return outcome;
   }
@@ -261,8 +270,8 @@ export class Cancellations {
   }
 
   /**
-   * Skips the commands that a failed handler has not reached. Returns the output of an attempt that was lost before its end, if it
-   * takes precedence over the outcome of this attempt.
+   * Skips the commands that a failed handler has not reached. Returns the recorded output of an attempt that was interrupted
+   * before it ended, if that output takes precedence over this attempt's outcome.
    */
   skipToRecordedOutput(): OutputCommand | undefined {
     this.#skipUnreached();
@@ -273,14 +282,15 @@ export class Cancellations {
   }
 
   /**
-   * Call before each undo step, with the last completion id used and that of the step to undo. Skips the commands that a failed
-   * handler has not reached, and returns the id before that of the undo step.
+   * Call before each undo step, with the last completion id used and the id of the step to undo. Skips the commands that a
+   * failed handler has not reached, and returns the id that precedes the undo step's id.
    */
   skipToUndo(lastId: number, undoneId: number): number {
     this.#skipUnreached();
     const recorded = this.#commands.peek();
     const isRun = recorded?.type === MessageType.Run;
-    // Older SDKs let a pending cancellation reject the first undo step, which then used a completion id and left no command.
+    // Older SDKs let a pending cancellation reject the first undo step, which consumed a completion id without recording a
+    // command.
     const wasRejected =
       this.#receipt?.isPendingForOlderSdk === true &&
       recorded !== undefined &&
@@ -293,11 +303,12 @@ export class Cancellations {
   }
 
   /**
-   * A crash can lose the command of a step that has run, and the next attempt may stop at another point. The next free id, and with
-   * it the idempotency key, would then differ. So after a cancellation, the id of an undo step follows from the step to undo.
+   * A crash can lose the command of a step that has run, and the next attempt may stop at a different point. The next free
+   * id, and therefore the idempotency key, would then differ. After a cancellation, the id of an undo step is therefore
+   * derived from the step that it undoes.
    *
-   * The next free id remains where a lost undo step may have used it: if the handler threw a TerminalError before the delivery, or
-   * if an older SDK began the invocation.
+   * The next free id is still used where a lost undo step may already have used it: if the handler threw a TerminalError
+   * before the delivery, or if an older SDK started the invocation.
    */
   #idBeforeNewUndo(lastId: number, undoneId: number): number {
     const isDerived = this.#steps.hasBegunUndo
@@ -308,14 +319,14 @@ export class Cancellations {
     return lastId > first && lastId < first + IDS_PER_UNDO ? lastId : first;
   }
 
-  /** Recorded commands of the handler that the code has not repeated. Recorded undo steps and the output follow them. */
+  /** Returns the handler's recorded commands that the code has not reissued. Recorded undo steps and the output follow them. */
   #unreached(): readonly Command[] {
     return this.#commands.unreached(
       (command) => command.type === MessageType.Output || this.#isUndo(command),
     );
   }
 
-  /** A handler may give one of its own steps a name with the prefix of undo steps, so the whole name is compared. */
+  /** A handler may give one of its own steps a name that starts with the undo prefix, so the whole name is compared. */
   #isUndo({ type, name = "" }: Command): boolean {
     return (
       type === MessageType.Run &&
@@ -333,12 +344,13 @@ export class Cancellations {
   }
 }
 
-/** Longest message and stack of the error that is stored as the cause of a cancellation, in characters. */
+/** The maximum length, in characters, of the message and the stack that are stored as the cause of a cancellation. */
 const CAUSE_LENGTH_MAX = 1_000;
 
 /**
- * The outcome of a cancelled invocation whose handler failed. Its message is constant, so that a replay with another error has the
- * same output. The cause is a copy without fields, because some libraries attach whole requests to their errors.
+ * Returns the outcome of a cancelled invocation whose handler failed. The message is constant, so that a replay with a
+ * different error has the same output. The cause is a copy without custom fields, because some libraries attach whole
+ * requests to their errors.
  */
 function cancelledAfter({ message, stacktrace }: ErrorMessage): CancelledError {
   const cause = new Error(message.slice(0, CAUSE_LENGTH_MAX).toWellFormed());
@@ -346,7 +358,10 @@ function cancelledAfter({ message, stacktrace }: ErrorMessage): CancelledError {
   return Object.defineProperty(new CancelledError(), "cause", { value: cause });
 }
 
-/** The failure of a cancelled invocation. An error whose data cannot be stored would otherwise pause the invocation. */
+/**
+ * Returns a storable failure for a cancelled invocation. An error whose data cannot be stored would otherwise pause the
+ * invocation.
+ */
 export function storableFailureOf(error: TerminalError): Failure {
   try {
     return failureOf(error);

@@ -1,6 +1,6 @@
 /**
- * The commands of an attempt, in order. Those that earlier attempts recorded come first, and each is compared with what the code
- * issues now.
+ * Tracks the commands of an attempt, in order. Commands recorded by earlier attempts come first, and each one is compared
+ * with the command that the code issues now.
  */
 import {
   commandDifference,
@@ -21,22 +21,22 @@ import type { Positions } from "./positions.ts";
 export type IssuedCommand = Exclude<Command, InputCommand>;
 
 export class Commands {
-  /** Number of cancellations that have been delivered. */
+  /** The number of cancellations that have been delivered. */
   cancels = 0;
-  /** `OperationTable.waitsWithoutCommand` at the last of those deliveries. */
+  /** The value of `OperationTable.waitsWithoutCommand` when the last cancellation was delivered. */
   waitsBeforeCancel = 0;
-  /** The first command was recorded by an SDK that does not set `cancelsBefore`. */
+  /** True if the first command was recorded by an SDK that does not set `cancelsBefore`. */
   beganOnOlderSdk = false;
   readonly #start: StartMessage;
   readonly #environment: Environment;
   readonly #callSites: CallSites;
   readonly #positions: Positions;
-  /** Commands of earlier attempts. Those that the code has issued again are cleared, to free their memory. */
+  /** The commands of earlier attempts. Each is cleared once the code has reissued it, to free memory. */
   readonly #recorded: Array<Command | undefined> = [];
   #next = 0;
-  /** Position of the last command issued; the input is 0. */
+  /** The position of the last command issued. The input is at position 0. */
   #index = 0;
-  /** The last notification since the last command: its completion id, 0 for a signal, undefined if there was none. */
+  /** The most recent notification since the last command: its completion id, 0 for a signal, or undefined if there was none. */
   #delivered: number | undefined = 0;
 
   constructor(start: StartMessage, environment: Environment, callSites: CallSites, positions: Positions) {
@@ -46,28 +46,28 @@ export class Commands {
     this.#positions = positions;
   }
 
-  /** Adds a recorded command of the journal. */
+  /** Adds a recorded command from the journal. */
   load(command: Command): void {
     if (this.#recorded.length === 0) this.beganOnOlderSdk = command.cancelsBefore === undefined;
     this.#recorded.push(command);
   }
 
-  /** Number of recorded commands that the code has not issued again. */
+  /** The number of recorded commands that the code has not reissued. */
   get remaining(): number {
     return this.#recorded.length - this.#next;
   }
 
-  /** Number of recorded commands. */
+  /** The number of recorded commands. */
   get recorded(): number {
     return this.#recorded.length;
   }
 
-  /** Number of recorded commands that the code has issued again, or that were skipped. */
+  /** The number of recorded commands that have been reissued or skipped. */
   get replayed(): number {
     return this.#next;
   }
 
-  /** The recorded commands that the code has not issued again, up to the first one for which `isEnd` is true. */
+  /** Returns the recorded commands that the code has not reissued, up to the first one for which `isEnd` is true. */
   unreached(isEnd: (command: Command) => boolean): Command[] {
     const commands: Command[] = [];
     for (let at = this.#next; ; at++) {
@@ -77,24 +77,24 @@ export class Commands {
     }
   }
 
-  /** Passes over recorded commands that the code will not issue again. */
+  /** Skips recorded commands that the code will not reissue. */
   skip(count: number): void {
     this.#recorded.fill(undefined, this.#next, this.#next + count);
     this.#next += count;
     this.#index += count;
   }
 
-  /** Position of the next command. */
+  /** The position of the next command. */
   get nextIndex(): number {
     return this.#index + 1;
   }
 
-  /** Call before the handler gets a notification. A restart has to know which results each command may depend on. */
+  /** Call before the handler receives a notification. A restart needs to know which results each command may depend on. */
   delivers(completionId = 0): void {
     this.#delivered = completionId;
   }
 
-  /** The next recorded command. */
+  /** Returns the next recorded command. */
   peek(): Command | undefined {
     return this.#recorded[this.#next];
   }
@@ -111,18 +111,21 @@ export class Commands {
     if (this.waitsBeforeCancel > 0)
       (command as { waitsBeforeCancel?: number }).waitsBeforeCancel = this.waitsBeforeCancel;
     if (this.#environment.callSites && entry !== undefined) addCallSite(command, this.#callSites, entry);
-    // The commands that the SDK issues by itself, such as undo steps, can follow a failure that a replay does not repeat.
+    // Commands that the SDK issues itself, such as undo steps, can follow a failure that a replay does not reproduce.
     const positions = entry === undefined ? undefined : this.#positions.record();
     if (positions !== undefined) (command as { positions?: readonly Header[] }).positions = positions;
     const hash = inputHash(command);
     if (hash !== undefined) (command as { inputHash?: number }).inputHash = hash;
   }
 
-  /** Takes `recorded`, the next recorded command. If the code issued another one, leaves it and returns the mismatch. */
+  /**
+   * Consumes `recorded`, the next recorded command. If the code issued a different command, leaves it in place and returns
+   * the mismatch.
+   */
   match(recorded: Command, command: IssuedCommand, entry: Entry | undefined): ErrorMessage | undefined {
     this.#delivered = undefined;
     const difference = replayDifference(recorded, command, this.#environment.codec.isRandomized === true);
-    // A shifted value explains other arguments too, so it is reported first.
+    // A shifted value also explains different arguments, so it is reported first.
     const isComparable = entry !== undefined && (difference === undefined || isSameStep(recorded, command));
     const shift = isComparable ? this.#positions.compare(recorded, command, this.beganOnOlderSdk) : undefined;
     if (difference !== undefined || shift !== undefined)
@@ -155,14 +158,14 @@ export class Commands {
 
 // -- comparing a command with the recorded one -------------------------------------------------------------------------
 
-/** The first difference between the command that the code issues and the recorded one, if it matters for a replay. */
+/** Returns the first difference between the issued command and the recorded one that matters for a replay. */
 function replayDifference(
   recorded: Command,
   now: Command,
   payloadsVary: boolean,
 ): CommandDifference | undefined {
   if (recorded.type !== now.type) return commandDifference(recorded, now);
-  // The stack of a failure is only informative, and differs on a replay.
+  // The stack trace of a failure is only informational, and it differs on replay.
   if (recorded.type === MessageType.Output && now.type === MessageType.Output)
     return outputDifference(recorded, now, payloadsVary);
   return commandDifference(recorded, payloadsVary ? withPayloadOf(recorded, now) : now);
@@ -190,7 +193,7 @@ function outputDifference(
   return commandDifference(recorded, payloadsVary ? { ...now, result } : now);
 }
 
-/** Replaces the payload by the recorded one, for codecs whose bytes differ each time. */
+/** Replaces the payload with the recorded one, for codecs that produce different bytes each time. */
 function withPayloadOf(recorded: Command, now: Command): Command {
   if (recorded.type === MessageType.SetState && now.type === MessageType.SetState)
     return { ...now, value: recorded.value };
@@ -214,23 +217,23 @@ function withPayloadOf(recorded: Command, now: Command): Command {
 // -- the line of user code that issues a command -----------------------------------------------------------------------
 
 /**
- * Call sites of one handler, by kind and name of the command. Reading a stack costs far more than recording a command, so it is
- * read once for each combination.
+ * Caches the call sites of one handler, by command kind and name. Reading a stack costs far more than recording a command,
+ * so the stack is read once per combination.
  */
 export class CallSites {
   readonly #byKind = new Map<number, Map<string, string>>();
 
   /**
-   * Place that called `entry`, e.g. "deploy.ts:14:9", from the first time that this kind and name were seen.
+   * Returns the location that called `entry`, e.g. "deploy.ts:14:9", as of the first time this kind and name were seen.
    *
-   * @param entry The SDK's function that the user called. The stack is read from its caller on.
+   * @param entry The SDK function that the user called. The stack is read starting at its caller.
    */
   of(kind: number, name: string, entry: Entry): string {
     let byName = this.#byKind.get(kind);
     if (byName === undefined) this.#byKind.set(kind, (byName = new Map<string, string>()));
     let place = byName.get(name);
     if (place === undefined) {
-      // Bounded, because names can be made from data ("step 4711").
+      // The cache is bounded, because names can be built from data ("step 4711").
       if (byName.size >= NAMES_MAX) byName.clear();
       byName.set(name, (place = callSite(entry) ?? ""));
     }
@@ -247,7 +250,7 @@ interface StackCapturer {
   captureStackTrace?: (holder: { stack?: string }, entry: Entry) => void;
 }
 
-/** Place that called `entry`. Undefined if the runtime cannot tell. */
+/** Returns the location that called `entry`, or undefined if the runtime cannot provide it. */
 function callSite(entry: Entry): string | undefined {
   const capturer = Error as unknown as StackCapturer;
   if (capturer.captureStackTrace === undefined) return undefined;
@@ -271,7 +274,7 @@ function addCallSite(command: Command, callSites: CallSites, entry: Entry): void
   if (place !== undefined && place !== "") (command as { callSite?: string }).callSite = place;
 }
 
-/** Name that distinguishes a command from others of its kind in the same handler; `undefined` if it has none. */
+/** Returns the name that distinguishes a command from others of its kind in the same handler, or `undefined` if it has none. */
 function siteName(command: Command): string | undefined {
   if (command.name !== undefined) return command.name;
   if ("handler" in command) return `${command.service}/${command.handler}`;
@@ -281,8 +284,9 @@ function siteName(command: Command): string | undefined {
 // -- the hash of a command's input -------------------------------------------------------------------------------------
 
 /**
- * Hash of the value that the user passed to a command; `undefined` for commands without one. It is shown to operators, and checks
- * use it to tell whether running invocations would survive a new version of their code. The engine decides nothing by it.
+ * Returns a hash of the value that the user passed to a command, or `undefined` for a command without a value. The hash is
+ * shown to operators, and checks use it to determine whether in-flight invocations are compatible with new code. It does not
+ * affect the engine's behavior.
  */
 export function inputHash(command: Command): number | undefined {
   switch (command.type) {

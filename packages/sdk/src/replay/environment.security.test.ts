@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { systemEnvironment } from "./environment.ts";
 
-test("what handlers log is one line, whatever callers put into keys and messages", (t) => {
+test("a handler log entry stays on one line, regardless of what callers put in keys and messages", (t) => {
   const printed = t.mock.method(console, "warn", () => {});
   systemEnvironment().log({
     level: "warn",

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { systemEnvironment } from "./environment.ts";
 
-test("a codec may use one buffer for all its values", () => {
+test("a codec may reuse one buffer for all values", () => {
   const buffer = Buffer.alloc(4);
   const codec = {
     isRandomized: true,

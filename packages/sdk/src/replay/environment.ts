@@ -1,4 +1,4 @@
-/** Everything that a session needs and that is not a function of the journal: time, timers, logging, codecs. */
+/** The dependencies of a session that are not derived from the journal: clocks, timers, logging and codecs. */
 import {
   decodeValue,
   encodeValue,
@@ -17,60 +17,70 @@ import { createTurns, systemDefer, type Turns } from "./turns.ts";
 
 export interface Environment {
   readonly turns: Turns;
-  /** Wall clock: milliseconds since the Unix epoch. Only for moments that users name, because it may be set while work goes on. */
+  /** The wall clock, in epoch milliseconds. Use it only for user-specified times, because it can be adjusted at any moment. */
   readonly now: () => number;
-  /** Whole milliseconds since some moment of this process. Measures every duration. */
+  /** Whole milliseconds since an arbitrary point in this process. Used to measure all durations. */
   readonly elapsed: () => number;
-  /** When the endpoint was made, as `elapsed` counts, and what `SchemaNotes.process` keeps for all its attempts. */
+  /**
+   * The time at which the endpoint was created, on the `elapsed` clock, and the state that `SchemaNotes.process` shares
+   * across its attempts.
+   */
   readonly process: { readonly startedAt: number; firstFence?: number };
   readonly timers: Timers;
-  /** The timers of trials. They run also while a test holds the clock. */
+  /** The timers for replay checks. They keep running while a test has paused the clock. */
   readonly trialTimers: Timers;
   readonly codec: ValueCodec;
   readonly log: LogSink;
-  /** Largest value that goes into one message, in bytes. */
+  /** The maximum size of a value in one message, in bytes. */
   readonly messageBytesMax: number;
-  /** A handler that only waits for sleeps of at least this length suspends without a request of the engine. */
+  /** A handler that is waiting only for sleeps of at least this length suspends without a request from the engine. */
   readonly suspendSleepMs: number;
   /**
-   * How long the code may take, after the replay, to issue the remaining recorded commands: it may await something of its own.
+   * How long the code may take to issue the remaining recorded commands after the journal has been replayed. It may be
+   * awaiting a promise of its own.
    */
   readonly replayGraceMs: number;
-  /** True if commands carry the line of code that issued them. */
+  /** True if commands record the line of code that issued them. */
   readonly callSites: boolean;
   readonly labels: CallLabels;
   /**
-   * True if the engine acknowledges the results of steps within the attempt. False if an attempt is one request: the engine sends
-   * nothing after the journal, and the process may stop with the response.
+   * True if the engine acknowledges step results within the attempt. False if an attempt is a single request, in which case
+   * the engine sends nothing after the journal, and the process may stop once it has responded.
    */
   readonly acknowledges: boolean;
-  /** Undefined if the runtime has none. Then uses of `ctx` inside a step are noticed only in its synchronous part. */
+  /**
+   * Undefined if the runtime has no asynchronous contexts. Use of `ctx` inside a step is then detected only in the step's
+   * synchronous part.
+   */
   readonly contexts: AsyncContexts | undefined;
-  /** Shared by all handlers of a process, whichever engine drives them. */
+  /** Shared by all handlers in a process, regardless of which engine drives them. */
   readonly left: LeftExecutions;
   /** See `EndpointHost.awaitedSchemas`. */
   readonly awaitedSchemas?: Set<unknown> | undefined;
   /** See `EndpointHost.isWatched`. */
   readonly isWatched?: boolean | undefined;
-  /** Tells a trial what differs from the journal. */
+  /** Reports a journal mismatch to a replay check. */
   readonly onMismatch?: (mismatch: Mismatch) => void;
-  /** Tells a trial the name and the user's function of each step. */
+  /** Reports the name and the user function of each step to a replay check. */
   readonly onStep?: (name: string, fn: unknown) => void;
-  /** Called in a trial before the attempt suspends. True means that the trial has delivered a notification, so the attempt continues. */
+  /**
+   * Called in a replay check before the attempt suspends. Returns true if the check has delivered a notification, in which
+   * case the attempt continues.
+   */
   readonly wake?: () => boolean;
 }
 
 export interface Timers {
-  /** Calls back once after `ms`. The returned function cancels the timer. */
+  /** Calls `callback` once after `ms`. The returned function cancels the timer. */
   set(ms: number, callback: () => void): () => void;
 }
 
 /**
- * Place of a value, for codecs that bind its bytes to it. It is the same when the value is written and when it is read, except
- * that fields are left out that the reader does not know. `scope` is present only if the invocation has one.
+ * The location of a value, for codecs that bind the encoded bytes to it. It is the same on write and on read, except that a
+ * reader omits the fields that it does not know. `scope` is present only if the invocation has one.
  */
 export type ValuePlace =
-  /** Input of calls to a handler. */
+  /** The input of a call to a handler. */
   | {
       readonly kind: "input";
       readonly service: string;
@@ -78,7 +88,7 @@ export type ValuePlace =
       readonly key: string;
       readonly scope?: string;
     }
-  /** Result of a handler. */
+  /** The result of a handler. */
   | {
       readonly kind: "output";
       readonly invocationId?: string;
@@ -87,7 +97,7 @@ export type ValuePlace =
       readonly key?: string;
       readonly scope?: string;
     }
-  /** Result of a step. `journal` is the same for an invocation and for restarts that keep part of its journal. */
+  /** The result of a step. `journal` is the same for an invocation and for restarts that keep part of its journal. */
   | { readonly kind: "step"; readonly journal: string; readonly completionId: number }
   | {
       readonly kind: "state" | "promise";
@@ -99,35 +109,39 @@ export type ValuePlace =
   | { readonly kind: "awakeable"; readonly id: string }
   | { readonly kind: "signal"; readonly invocationId: string; readonly name: string };
 
-/** Converts values to bytes and back. Encryption goes here: engine and disk hold only the bytes that `encode` returns. */
+/**
+ * Converts values to and from bytes. Implement encryption here, because the engine and its disk store only the bytes that
+ * `encode` returns.
+ */
 export interface ValueCodec {
-  /** Throws UnstorableValueError for a value without a stored form. Its message begins with `root`. */
+  /** Throws UnstorableValueError if the value cannot be stored. The error message starts with `root`. */
   encode(value: unknown, root: string, place: ValuePlace): Uint8Array;
   /**
-   * Throws PauseError for a value that may be readable later, e.g. with a missing key. The invocation then waits for an operator.
+   * Throws PauseError if the value may become readable later, e.g. when a key is missing. The invocation then waits for an
+   * operator.
    */
   decode(bytes: Uint8Array, place: ValuePlace): unknown;
   /** Set this if equal values can have different bytes, e.g. because of a nonce. A replay then does not compare payloads. */
   readonly isRandomized?: boolean;
 }
 
-/** Options of every endpoint. */
+/** Options common to all endpoints. */
 export interface SessionOptions {
-  /** Receives the log of handlers, and the SDK's messages about failed attempts. Default: the console. */
+  /** Receives handler logs and the SDK's messages about failed attempts. Default: the console. */
   readonly log?: LogSink;
   /** Converts values to bytes. Default: JSON with extensions for dates, maps, bigints, bytes and errors. */
   readonly codec?: ValueCodec;
   /** Record which line of code issued each command. Default true. */
   readonly callSites?: boolean;
-  /** Largest value in one message, in bytes. Default: 32 MiB. */
+  /** The maximum size of a value in one message, in bytes. Default: 32 MiB. */
   readonly messageBytesMax?: number;
 }
 
 const SUSPEND_SLEEP_MS = 5_000;
 const REPLAY_GRACE_MS = 250;
-/** Part of a frame's body that is kept for the fields beside the value, in bytes. */
+/** The number of bytes in a frame body that are reserved for fields other than the value. */
 const MESSAGE_FIELDS_BYTES = 64 * 1024;
-/** Longest delay of setTimeout, ms. Longer waits are split. */
+/** The maximum delay of setTimeout, in milliseconds. Longer waits are split. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
 const systemTurns = createTurns(systemDefer());
@@ -137,7 +151,7 @@ const systemLabels = new CallLabels(readSourceFile);
 
 const OWN_CODEC: ValueCodec = { encode: encodeValue, decode: decodeValue };
 
-/** A codec may use one buffer for all its values, and large values are sent later without a copy. */
+/** Copies the codec's output, because a codec may reuse one buffer, and large values are sent later without being copied. */
 function withBytesOfItsOwn(codec: ValueCodec): ValueCodec {
   return {
     encode: (value, root, place) => new Uint8Array(codec.encode(value, root, place)),
@@ -185,7 +199,7 @@ function setTimer(ms: number, callback: () => void): () => void {
 }
 
 function logToConsole(entry: LogEntry): void {
-  // Made safe for a terminal: keys come from callers, and messages are often built from what callers sent.
+  // Escape the line for terminals. Keys come from callers, and messages often contain caller input.
   const line = shownLine(logLine(entry));
   if (entry.fields === undefined) console[entry.level](line);
   else console[entry.level](line, entry.fields);
