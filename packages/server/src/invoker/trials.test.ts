@@ -6,7 +6,7 @@ import { GOES_ON, verdictMessage } from "@holdfast/protocol";
 import { VirtualClock } from "../base/virtual-clock.ts";
 import { Trials } from "./trials.ts";
 
-it("waits for a queued trial while other verdicts arrive, and gives up when the code is silent", async () => {
+it("waits for a queued replay check while other verdicts arrive, and gives up when the code stops responding", async () => {
   const clock = new VirtualClock(0);
   const listeners = [];
   const open = (_start, _journal, listener) => (listeners.push(listener), { abort() {} });

@@ -1,4 +1,4 @@
-/** Asks the code behind a wire for verdicts on journals. */
+/** Runs replay checks: sends journals to a deployment's code and collects the verdicts. */
 
 import type { JournalEntry } from "@holdfast/engine";
 import { noAnswer, verdictIn, type StartMessage, type Verdict } from "@holdfast/protocol";
@@ -8,19 +8,19 @@ import { InProcessWire } from "./in-process-wire.ts";
 import type { Wire } from "./wire.ts";
 
 /**
- * How long the code may give no verdict at all, ms. A single trial can take longer, because the SDK queues them. The SDK gives up on a
- * handler much earlier, unless the handler blocks its thread.
+ * How long the code may go without returning any verdict. A single check can take longer, because the SDK queues checks. The
+ * SDK times out a handler much earlier, unless the handler blocks the thread.
  */
 const ANSWER_MS_MAX = 15_000;
 const SILENT = `no answer within ${ANSWER_MS_MAX / 1_000} s. A handler may be in a loop without await: restart its process`;
 
-/** A process refuses a trial while it has as many attempts as it allows. */
+/** The retry limit for rejected checks. A process rejects a replay check while it is at its attempt limit. */
 const REFUSALS_MAX = 100;
 const REFUSAL_PAUSE_MS = 100;
 
 /**
- * Most trials that another process may be busy with, because its calls wait behind them. One that has taken longer than `BUSY_MS` no
- * longer counts: the SDK waits a moment before some verdicts.
+ * The maximum number of concurrent checks in a remote process, whose real calls queue behind them. A check stops counting
+ * after `BUSY_MS`, because the SDK waits briefly before it returns some verdicts.
  */
 const BUSY_MAX = 16;
 const BUSY_MS = 10;
@@ -30,18 +30,21 @@ const NOT_TRACED = { version: 0, trace: () => ({}) };
 export class Trials {
   readonly #wire: Wire | undefined;
   readonly #clock: Pick<Clock, "after" | "soon">;
-  /** Why no further trial is begun. Each would fail in the same way, and take its time. */
+  /** The reason why no more checks are started. Each would take its full time and then fail in the same way. */
   #givenUp: string | undefined;
   #verdicts = 0;
   readonly #busy = new Set<Promise<void>>();
 
-  /** `wire` carries nothing else, so that no attempt waits behind a journal. Undefined for a program that does not run here. */
+  /**
+   * `wire` must be dedicated to replay checks, so that no attempt queues behind a journal. It is undefined for a program
+   * that does not run here.
+   */
   constructor(wire: Wire | undefined, clock: Pick<Clock, "after" | "soon">) {
     this.#wire = wire;
     this.#clock = clock;
   }
 
-  /** Never rejects. Wait for `room` before the next one. */
+  /** Runs one replay check. Never rejects. Await `room` before starting the next check. */
   judge(start: StartMessage, journal: readonly JournalEntry[]): Promise<Verdict> {
     const verdict = this.#ask(start, journal, 0);
     const busy = new Promise<void>((resolve) => {
@@ -58,7 +61,10 @@ export class Trials {
     return verdict;
   }
 
-  /** Resolves when the code can take another trial. On the engine's own thread that is one at a time, so that it counts as spare time. */
+  /**
+   * Resolves when the code can accept another check. On the engine's own thread, checks run one at a time, so that they
+   * count as spare-time work.
+   */
   async room(): Promise<void> {
     const [oldest] = this.#busy;
     if (this.#busy.size >= (this.#isHere ? 1 : BUSY_MAX)) await oldest;

@@ -1,6 +1,6 @@
 /**
- * Where new code has taken the place of the old, an invocation that it does not fit has nowhere else to go. So it waits for code that
- * fits, and its retry policy neither pauses nor kills it.
+ * Handles invocations that are incompatible with code that replaced the old code in place. Such an invocation has no other
+ * deployment to run on. It therefore waits for compatible code, and its retry policy neither pauses nor kills it.
  */
 
 import type { Tables } from "@holdfast/engine";
@@ -8,16 +8,19 @@ import { JOURNAL_MISMATCH, encodeMessage, ErrorBehavior, MessageType } from "@ho
 
 import type { Sent } from "./bounded-failure.ts";
 
-/** True if other code than the present one answered at `url` when an invocation was created. */
+/** Returns true if `url` served different code when the invocation was created than it does now. */
 export type HadOtherCode = (url: string, createdAt: number) => boolean;
 
-/** The SDK's words for a stored value that its schema refuses, and for a handler that it lacks. They have no code of their own. */
+/**
+ * Matches the SDK's messages for a stored value that fails its schema and for a missing handler. These errors have no
+ * dedicated error code.
+ */
 export const STOPPED_AT_CODE: RegExp =
   / was accepted earlier, and |The schema of the present code adds to |this endpoint serves no handler /;
-/** Fitting code ends the wait at once. This is for code of which no trial can tell, ms. */
+/** The retry delay. Compatible code ends the wait immediately, so this matters only if a replay check is inconclusive. */
 const WAIT_MS = 3_600_000;
 
-/** Returns the message as it is recorded. An error that names its own delay does not count against the policy. */
+/** Returns the message to record. An error that specifies its own retry delay does not count against the retry policy. */
 export function waitIfUnfit(
   tables: Tables,
   hadOtherCode: HadOtherCode | undefined,

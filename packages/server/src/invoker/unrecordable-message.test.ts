@@ -1,4 +1,4 @@
-/** A wire lets something through that the log cannot hold. Only the attempt that it came from may suffer. */
+/** Tests a transport that lets through a message that the log cannot store. Only the sending attempt may be affected. */
 
 import assert from "node:assert/strict";
 import { it } from "node:test";
@@ -14,7 +14,7 @@ import { registration } from "../partition/testing/partition-harness.ts";
 import { script, scriptedManifest } from "./testing/scripted-endpoint.ts";
 import type { Session, SessionListener, Wire } from "./wire.ts";
 
-/** Handlers that end at once; one of them with a message whose type is no number that can be written. */
+/** Simulates handlers that complete immediately. One of them sends a message whose type cannot be encoded. */
 class LeakyWire implements Wire {
   readonly isReachable = true;
   readonly aborted: string[] = [];
@@ -43,7 +43,7 @@ class LeakyWire implements Wire {
   close(): void {}
 }
 
-it("a message that cannot be recorded ends its attempt with the reason, and the partition goes on", async () => {
+it("a message that cannot be recorded ends its attempt with the reason, and the partition keeps running", async () => {
   const failures: Error[] = [];
   const wire = new LeakyWire();
   const engine = await Engine.open({

@@ -1,4 +1,4 @@
-/** The interface between the invoker and the wires: how an attempt is driven, whatever transports its messages. */
+/** The interface between the invoker and the transports. It defines how an attempt is driven, regardless of transport. */
 
 import type { JournalEntry } from "@holdfast/engine";
 import { ProtocolError, type SdkMessage, type StartMessage } from "@holdfast/protocol";
@@ -8,13 +8,13 @@ import type { TraceHeaders } from "../tracing/trace-contexts.ts";
 /** The engine's side of a session. Receives the SDK's messages. */
 export interface SessionListener {
   /**
-   * Called in the order of sending. `body` is the encoded message, which may be kept. `bytes`: what the message counts as until
-   * `consumed`. Default: the length of its body.
+   * Called for each message in the order it was sent. `body` is the encoded message, and the listener may retain it. `bytes`
+   * is the size that the message counts for until `consumed` is called. It defaults to the length of the body.
    */
   onMessage(message: SdkMessage, body: Uint8Array, bytes?: number): void;
   /**
-   * The session ended without Suspension, Error or End. `reached`: false if it never reached the handler's side. Called at most
-   * once, and not after `abort`.
+   * Called when the session ends without Suspension, Error or End. `reached` is false if the session never reached the
+   * handler's side. Called at most once, and never after `abort`.
    */
   onLost(code: LossCode, reason: string, reached: boolean, next?: NextTry): void;
 }
@@ -23,38 +23,41 @@ export type LossCode = "connection-lost" | "protocol-violation" | "message-too-l
 
 /** Overrides the general rules for retrying a lost attempt. */
 export type NextTry = {
-  /** True if the attempt counts for the retry policy, which finally pauses the invocation. */
+  /** True if the attempt counts against the retry policy, which eventually pauses the invocation. */
   readonly isCounted: boolean;
-  /** Replaces the policy's delay. */
+  /** Overrides the retry policy's delay. */
   readonly delayMs?: number;
 };
 
 /** The SDK's side of a session, as the engine uses it. No method throws or calls the listener synchronously. */
 export interface Session {
   deliver(entry: JournalEntry): void;
-  /** A step's result is durable. `entry` is its recorded completion. Must be called in order with `deliver`. */
+  /** Reports that a step's result is durable. `entry` is its recorded completion. Must be called in order with `deliver`. */
   ackRun(completionId: number, entry: JournalEntry): void;
-  /** Asks the handler to finish its running steps, then suspend. `drains`: it begins no further step before that. */
+  /** Asks the handler to finish its running steps and then suspend. With `drains`, it starts no new steps in the meantime. */
   requestSuspend(drains?: boolean): void;
-  /** True if a cancel has come that cannot reach this attempt. */
+  /** True if a cancel has arrived that cannot be delivered to this attempt. */
   readonly missesCancel?: boolean;
-  /** Call after a cancel was delivered, if it should stop running steps. For wires that have no other way to tell the handler. */
+  /**
+   * Stops running steps after a cancel has been delivered. Implemented by transports that cannot notify the handler
+   * otherwise.
+   */
   interrupt?(): void;
-  /** Asks the handler to report what it waits for, in a message `Awaiting`. Returns false if it will not answer. */
+  /** Asks the handler to report what it is waiting for in an `Awaiting` message. Returns false if it will not respond. */
   askAwaited(): boolean;
-  /** Ends the attempt for the engine. The listener is not called any more. */
+  /** Ends the attempt on the engine's side. The listener is not called again. */
   abort(reason: string): void;
-  /** Call when messages were processed. Lets the sender continue. */
+  /** Reports that messages have been processed, which lets the sender continue. */
   consumed(bytes: number): void;
 }
 
-/** What an error in writing or reading a message counts as. */
+/** Maps an error from encoding or decoding a message to a loss code. */
 export function lossCodeOf(error: unknown): LossCode {
   const isTooLarge = error instanceof ProtocolError && error.reason === "frame-too-large";
   return isTooLarge ? "message-too-large" : "protocol-violation";
 }
 
-/** The session of an attempt whose journal cannot be sent. Every further attempt would fail in the same way. */
+/** Returns a session that fails immediately because its journal cannot be sent. Every retry would fail in the same way. */
 export function unsendableSession(listener: SessionListener, code: LossCode, reason: string): Session {
   queueMicrotask(() => listener.onLost(code, reason, true));
   const ignore = (): void => {};
@@ -68,25 +71,25 @@ export function unsendableSession(listener: SessionListener, code: LossCode, rea
   };
 }
 
-/** Data of an attempt that Restate's SDKs get besides the messages. */
+/** The attempt data that Restate's SDKs receive in addition to the messages. */
 export type RestateAttempt = {
-  /** Version of Restate's protocol to which the invocation is pinned. */
+  /** The Restate protocol version that the invocation is pinned to. */
   readonly version: number;
-  /** Computed only if it is sent. */
+  /** Returns the trace headers. They are computed only if they are sent. */
   readonly trace: () => TraceHeaders;
 };
 
 /**
- * Calls `act` when it is certain that no other server has taken over, which is usually at once. Never calls it if one has. A wire asks before
- * it sends what has waited, because the process may have stood still meanwhile.
+ * Calls `act` once it is certain that no other server has taken over, which is usually immediately. Never calls `act` after
+ * a takeover. A transport uses this before it sends delayed data, because the process may have been frozen in the meantime.
  */
 export type WhenLeading = (act: () => void) => void;
 
 /** The connection to one deployment. */
 export interface Wire {
   /**
-   * Opens a session with `start`, then `journal` (exactly `start.knownEntries` entries). `restate` is for handlers with Restate's
-   * SDKs.
+   * Opens a session and sends `start`, followed by `journal` (exactly `start.knownEntries` entries). `restate` is for
+   * handlers that use Restate's SDKs.
    */
   open(
     start: StartMessage,
@@ -94,24 +97,27 @@ export interface Wire {
     listener: SessionListener,
     restate: RestateAttempt,
   ): Session;
-  /** Sends buffered messages now instead of at the end of the turn. */
+  /** Sends buffered messages now instead of at the end of the tick. */
   send(): void;
-  /** False while the deployment does not answer. */
+  /** False while the deployment is not responding. */
   readonly isReachable: boolean;
-  /** While it is not reachable: why its handlers, which run, do not serve this engine, and the way out. */
+  /**
+   * If the deployment is unreachable because its handlers are running but reject this engine, the reason and a suggested
+   * fix.
+   */
   readonly refusal?: string | undefined;
-  /** Looks for the deployment although no attempt needs it, on wires that keep connections between attempts. */
+  /** Tries to reconnect even though no attempt needs the deployment. Only for transports with persistent connections. */
   lookAgain?(): void;
-  /** Open connections to processes of the deployment, on wires that keep them between attempts. */
+  /** The number of open connections to the deployment's processes. Only for transports with persistent connections. */
   readonly connectionCount?: number;
-  /** True if functions of steps can go on without this server, and the next one gets their results. */
+  /** True if step functions can keep running without this server and deliver their results to the next one. */
   readonly handsOver?: true;
   close(): void;
 }
 
 /** The reason why a deployment cannot be reached. */
 export type NoWire = {
-  /** True if it is no longer registered. Otherwise it may become reachable again. */
+  /** True if the deployment is no longer registered. Otherwise it may become reachable again. */
   readonly isGone: boolean;
   readonly reason: string;
 };

@@ -1,4 +1,4 @@
-/** Attempts and engines that were given up and do not know it. What they say must change nothing. */
+/** Tests attempts and engines that have been replaced but keep running. Their messages must have no effect. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -22,7 +22,7 @@ import { Engine } from "../engine/engine.ts";
 import { proposal, run, script, scriptedManifest } from "./testing/scripted-endpoint.ts";
 import { SessionWorld, settle } from "./testing/session-harness.ts";
 
-/** Handlers in this process whose sessions the test plays by hand. */
+/** In-process handlers whose sessions the test drives manually. */
 class Puppets implements HandlerEndpoint {
   readonly manifest = { ...scriptedManifest, wires: ["in-process"] as const };
   readonly sessions: Array<{ readonly start: StartMessage; readonly engine: EngineEnd; aborted: string }> =
@@ -63,8 +63,8 @@ const LAST_WORDS: readonly SdkMessage[] = [
   { type: MessageType.End },
 ];
 
-describe("an attempt that was given up", () => {
-  it("adds nothing once the next one has begun, whatever it still sends", async () => {
+describe("an abandoned attempt", () => {
+  it("records nothing once the next attempt has started, whatever it sends", async () => {
     await using played = await puppetWorld();
     const { puppets, world, id } = played;
     const zombie = await puppets.session(1);
@@ -82,11 +82,11 @@ describe("an attempt that was given up", () => {
     );
   });
 
-  it("is refused by the fold when its messages were on their way to the log as it was given up", async () => {
+  it("is rejected by the state machine if its messages were on their way to the log when it was abandoned", async () => {
     await using played = await puppetWorld();
     const { puppets, world, id } = played;
     const zombie = await puppets.session(1);
-    // In one turn: its messages arrive just after the pause, the invocation resumes, and then they are proposed.
+    // All in one tick: the messages arrive just after the pause, the invocation resumes, and then the messages are proposed.
     const paused = world.request({ kind: "pause", id });
     for (const message of LAST_WORDS) zombie.receive(message);
     const resumed = world.request({ kind: "resume", id, deployment: undefined });
@@ -105,7 +105,7 @@ describe("an attempt that was given up", () => {
     assert.deepEqual([world.status(id), world.row(id).journalLength], ["running", 1]);
   });
 
-  it("hears of it", async () => {
+  it("is notified of the abort", async () => {
     await using played = await puppetWorld();
     const { puppets, world, id } = played;
     await puppets.session(1);
@@ -115,8 +115,8 @@ describe("an attempt that was given up", () => {
   });
 });
 
-describe("an engine that was replaced and does not know it", () => {
-  it("can no longer record anything, tells nobody anything, and says so", async () => {
+describe("an engine that is unaware that it was replaced", () => {
+  it("records nothing, acknowledges nothing and reports its failure", async () => {
     const memory = new LogMemory();
     let passed = 0;
     const gates: Array<() => void> = [];
@@ -132,7 +132,7 @@ describe("an engine that was replaced and does not know it", () => {
         clock: systemClock,
         log: await MemoryLog.open({ memory }),
         store: await MemoryStore.open(),
-        // Each engine with handlers in a process of its own.
+        // Simulate a separate handler process for each engine.
         endpoints: new Map([["embedded", inProcessEndpoint([flow], {}, { left: new LeftExecutions() })]]),
         onFailed,
         onWarning: assert.fail,

@@ -1,18 +1,18 @@
-/** Writes the log to a stream whose reader may be slow, or gone. */
+/** Writes the server log to a stream whose reader may be slow or gone. */
 
 import { jsonLine, textLine, type LogLine } from "./log-line.ts";
 
 export type LogStream = {
   write(text: string): unknown;
   readonly isTTY?: boolean;
-  /** Characters that wait for the reader. */
+  /** The number of buffered characters that the reader has not consumed yet. */
   readonly writableLength?: number;
 };
 
-/** Beyond this, lines are left out: the engine neither waits for a reader nor keeps everything for it. */
+/** Lines are dropped while more than this is buffered. The engine neither blocks on the reader nor buffers without limit. */
 const WAITING_MAX = 1024 * 1024;
 
-/** Stderr of a program that may not listen for its errors. `console` ignores them. */
+/** Writes to stderr through `console`, which ignores stream errors. The host program may have no listener for them. */
 export const standardError: LogStream = {
   write: (text) => console.error(text.trimEnd()),
   get isTTY() {
@@ -24,8 +24,8 @@ export const standardError: LogStream = {
 };
 
 /**
- * `format`: "text", "json", or "auto" for text on a terminal and JSON elsewhere. `eventOf`: name of a line among the events of a
- * command.
+ * Returns a function that writes log lines to `stream`. `format` is "text", "json" or "auto", which selects text on a
+ * terminal and JSON otherwise. `eventOf` returns the event name that a line has in a command's output.
  */
 export function logTo(
   stream: LogStream,

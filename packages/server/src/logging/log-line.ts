@@ -1,28 +1,28 @@
-/** One line of the server's log, as text for people and as JSON for programs. docs/server-log.md lists the kinds. */
+/** Defines a line of the server log and formats it as text or JSON. docs/server-log.md lists the kinds. */
 
 import { shortText, shownLine } from "@holdfast/protocol";
 
-/** From the worst. */
+/** The log levels, most severe first. */
 export const LOG_LEVELS = ["error", "warn", "info"] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
 
 export type LogFields = Readonly<Record<string, string | number | boolean | undefined>>;
 
 export type LogLine = {
-  /** Milliseconds since the Unix epoch, by this machine's clock. */
+  /** The time on this machine's clock, in epoch milliseconds. */
   readonly time: number;
   readonly level: LogLevel;
-  /** What has happened, for programs: a name that stays the same. */
+  /** A stable, machine-readable name for the event. */
   readonly kind: string;
-  /** The same for people. Complete without the fields. */
+  /** A human-readable description of the event. It must be understandable without the fields. */
   readonly message: string;
   readonly fields: LogFields;
 };
 
-/** Longest text in a line, in characters. Some messages contain whole documents. */
+/** The maximum length of a string in a line, in characters. Some messages contain whole documents. */
 const TEXT_LENGTH_MAX = 1_000;
 
-/** Text of others may be of any length. */
+/** Truncates a string, because external input can have any length. */
 export function bounded(text: string): string {
   return shortText(text, TEXT_LENGTH_MAX);
 }
@@ -33,8 +33,8 @@ export function textLine({ time, level, message }: LogLine): string {
 }
 
 /**
- * `event`: name of the line among the events of a command. The escapes of `shownLine` are those of JSON, so the line stays valid,
- * and it is harmless on a terminal.
+ * Formats a line as JSON. `event` is the line's event name in a command's output. `shownLine` uses JSON escape sequences, so
+ * the line remains valid JSON and is safe to print on a terminal.
  */
 export function jsonLine({ time, level, kind, message, fields }: LogLine, event?: string): string {
   const line = { event, time: new Date(time).toISOString(), level, kind, message, ...fields };

@@ -1,19 +1,23 @@
 /**
- * Counts lines that say the same. Of each group the first few pass. The rest is counted, and once a minute the newest of them
- * passes with the count. So a thousand failures for one reason are a handful of lines, and memory has a bound.
+ * Suppresses repeated log lines. The first few lines of each group are written. The rest are counted, and once a minute the
+ * latest one is written with the count. A thousand failures with the same cause thus produce only a handful of lines, and
+ * memory use is bounded.
  */
 
 import type { LogLine } from "./log-line.ts";
 
-/** Time between two looks, ms. */
+/** The length of a counting period. */
 export const PERIOD_MS = 60_000;
-/** Lines of a group that pass in a period at once, unless the period before had more than that. */
+/**
+ * The number of lines per group and period that are written immediately. If the previous period suppressed more than this,
+ * none are.
+ */
 const PASSED_MAX = 5;
-/** More groups than this share one for each kind of line. */
+/** Beyond this number of groups, new groups are merged into one group per kind of line. */
 const GROUPS_MAX = 100;
 
 type Group = {
-  /** Lines that may still pass in this period. */
+  /** The number of lines that may still be written in this period. */
   left: number;
   counted: number;
   newest: LogLine | undefined;
@@ -46,12 +50,12 @@ export class Repeats {
     if (known !== undefined) return known;
     const group: Group = { left: PASSED_MAX, counted: 0, newest: undefined };
     this.#groups.set(own, group);
-    // Without lines there is no timer.
+    // The timer runs only while there are groups.
     this.#timer ??= setInterval(() => this.look(), PERIOD_MS).unref();
     return group;
   }
 
-  /** Ends a period: passes on what was counted, and forgets groups that have been quiet. */
+  /** Ends a period: writes the counts of suppressed lines and removes idle groups. */
   look(): void {
     for (const [name, group] of this.#groups) {
       const { counted, newest, left } = group;
@@ -66,7 +70,7 @@ export class Repeats {
     this.#timer = undefined;
   }
 
-  /** Passes on what was counted so far. */
+  /** Writes the pending counts and stops the timer. */
   close(): void {
     this.look();
     this.#groups.clear();

@@ -15,12 +15,12 @@ function logOf(level: "error" | "warn" | "info" = "info"): ServerLog {
   return new ServerLog(level, (line) => lines.push(line));
 }
 
-describe("the server's log", () => {
+describe("the server log", () => {
   beforeEach(() => {
     lines = [];
   });
 
-  it("has only what its level allows", () => {
+  it("writes only lines at or above its level", () => {
     const log = logOf("warn");
     log.write("info", "started", "ready");
     log.write("warn", "warning", "slow");
@@ -32,7 +32,7 @@ describe("the server's log", () => {
     );
   });
 
-  it("counts a thousand failures that differ in ids and numbers, and is quiet for one that goes on", (t) => {
+  it("collapses a thousand failures that differ only in ids and numbers, and stays quiet if they continue", (t) => {
     t.mock.timers.enable({ apis: ["setInterval"] });
     const log = logOf();
     const fail = (times: number): void => {
@@ -56,7 +56,7 @@ describe("the server's log", () => {
     assert.equal(lines.length, 8);
   });
 
-  it("keeps what is told apart by a group, also if only ids differ", () => {
+  it("keeps lines of different groups separate, even if the groups differ only in ids", () => {
     const log = logOf();
     const [a, b] = ["dp_1AbCdEfGhIjKlMn", "dp_1ZyXwVuTsRqPoNm"];
     for (let i = 0; i < 100; i++) log.write("warn", "attempt-failed", "no answer", {}, `connection ${a}`);
@@ -65,7 +65,7 @@ describe("the server's log", () => {
     log.close();
   });
 
-  it("has a line for everything that an operator did, and counts what was refused", () => {
+  it("writes a line for every operator action, and collapses rejected actions", () => {
     const log = logOf();
     const did = (outcome: string) => {
       for (let i = 0; i < 200; i++)
@@ -78,7 +78,7 @@ describe("the server's log", () => {
     log.close();
   });
 
-  it("stays short when every failure has a reason of its own", () => {
+  it("stays short when every failure has a different reason", () => {
     const log = logOf();
     const letters = (i: number): string =>
       i.toString(26).replace(/\d/g, (digit) => "qrstuvwxyz"[Number(digit)] ?? "");
@@ -89,7 +89,7 @@ describe("the server's log", () => {
     assert.equal(counted, 10_000);
   });
 
-  it("keeps text of others on one line, harmless and short, in both forms", () => {
+  it("escapes and truncates external input to a single safe line, in both formats", () => {
     const log = logOf();
     log.write("warn", "warning", HOSTILE, { key: HOSTILE, reason: "x".repeat(1e6) });
     const [line] = lines;
@@ -103,14 +103,14 @@ describe("the server's log", () => {
   });
 });
 
-describe("the writer of lines", () => {
+describe("the line writer", () => {
   beforeEach(() => {
     lines = [];
   });
 
   const line: LogLine = { time: 0, level: "info", kind: "started", message: "ready", fields: { pid: 7 } };
 
-  it("writes text on a terminal and JSON elsewhere, unless it is told", () => {
+  it("writes text on a terminal and JSON elsewhere, unless a format is specified", () => {
     const written = (isTTY: boolean, format: string): string => {
       let all = "";
       logTo({ isTTY, write: (text) => (all += text) }, format)(line);
@@ -126,7 +126,7 @@ describe("the writer of lines", () => {
     assert.equal(event, json.replace("{", '{"event":"log of info",'));
   });
 
-  it("leaves lines out while nobody reads, and says how many", () => {
+  it("drops lines while the stream is not being read, and reports how many", () => {
     const stream = { writableLength: 0, all: "", write: (text: string) => (stream.all += text) };
     const write = logTo(stream, "text");
     stream.writableLength = 2 ** 21;

@@ -1,11 +1,11 @@
-/** The server's log. Not the log of records, which is `PartitionLog`. */
+/** The server's diagnostic log. For the log of records, see `PartitionLog`. */
 
 import { HoldfastError, withoutValues } from "@holdfast/protocol";
 
 import { bounded, LOG_LEVELS, type LogFields, type LogLevel, type LogLine } from "./log-line.ts";
 import { Repeats } from "./repeats.ts";
 
-/** Group of lines that are all written. */
+/** The group for lines that are never suppressed as repeats. */
 export const NO_REPEATS = "";
 
 export class ServerLog {
@@ -13,14 +13,14 @@ export class ServerLog {
   readonly #write: (line: LogLine) => void;
   readonly #repeats: Repeats;
 
-  /** `level`: the least severe that is written. */
+  /** `level` is the least severe level that is written. */
   constructor(level: LogLevel, write: (line: LogLine) => void) {
     this.#levels = new Set(LOG_LEVELS.slice(0, LOG_LEVELS.indexOf(level) + 1));
     this.#write = write;
     this.#repeats = new Repeats(write);
   }
 
-  /** Lines of the same `group` are repeats of each other. Default: those with the same text except for ids and values. */
+  /** Writes a line. Lines with the same `group` count as repeats. The default group is the message without ids and values. */
   write(
     level: LogLevel,
     kind: string,
@@ -39,7 +39,7 @@ export class ServerLog {
 
   readonly warn = (message: string): void => this.write("warn", "warning", message);
 
-  /** An error that the server itself caused. */
+  /** Logs an internal server error. */
   readonly defect = (error: unknown): void => {
     if (error instanceof HoldfastError && error.code === "document-unreadable")
       return this.write("error", error.code, `${error.message}. ${error.hint}`);
@@ -53,7 +53,7 @@ export class ServerLog {
     );
   };
 
-  /** Writes what was counted so far. */
+  /** Writes the pending counts of suppressed lines. */
   close(): void {
     this.#repeats.close();
   }

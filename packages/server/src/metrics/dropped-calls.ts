@@ -1,8 +1,8 @@
-/** Counts the calls that each running singleton has caused to be dropped. A restart resets the counts. */
+/** Counts the calls that were dropped because of each running singleton. A restart resets the counts. */
 
 import { groupKeyOf, type Invocation } from "@holdfast/engine";
 
-/** Further groups are not counted. */
+/** The maximum number of groups that are counted. */
 const GROUPS_MAX = 10_000;
 
 export class DroppedCalls {
@@ -20,7 +20,7 @@ export class DroppedCalls {
     } else if (code !== "superseded") this.#byGroup.delete(group);
   }
 
-  /** `row` must be the call of its group that is in flight. */
+  /** Returns the number of calls dropped because of `row`, which must be the in-flight call of its group. */
   causedBy(row: Readonly<Invocation>): number {
     return this.#byGroup.get(dropGroupOf(row) ?? "") ?? 0;
   }

@@ -1,11 +1,14 @@
-/** Collects the invocations that ended with a step not undone. Retention may remove such an invocation before anything searches for it. */
+/**
+ * Collects invocations that ended with a step that was not undone. Retention could remove such an invocation before a search
+ * finds it.
+ */
 
 import { newestFailure, type Invocation } from "@holdfast/engine";
 import { isUndoName, shortText, UNDO_PREFIX, type Tags } from "@holdfast/protocol";
 
 /** The SDK lists the failed undo steps under this key in the metadata of the invocation's failure. */
 export const NOT_UNDONE = "holdfast.not-undone";
-/** Per handler, between two calls of `take`. Further ones are only counted. */
+/** The maximum number of entries per handler between two calls to `take`. Additional ones are only counted. */
 export const FAILED_UNDOS_MAX = 200;
 const CAUSE_LENGTH_MAX = 400;
 
@@ -28,7 +31,7 @@ export type HandlerUndos = {
 export class FailedUndos {
   #byHandler = new Map<string, HandlerUndos>();
 
-  /** Ignores an invocation without a failed undo step, and one that is already listed. */
+  /** Records a failed undo. Ignores invocations that have no failed undo step or are already listed. */
   note(row: Readonly<Invocation>): void {
     const cause = causeOf(row);
     if (cause === undefined) return;

@@ -1,6 +1,6 @@
 /**
- * Everything that is measured. `/metrics`, its page (docs/metrics.md), and the tests of alerts and dashboard are made from this
- * table. Names and labels are part of the API: dashboards of others use them.
+ * Defines all metrics. `/metrics`, its documentation (docs/metrics.md) and the alert and dashboard tests are derived from
+ * this table. Names and labels are part of the public API, because users' dashboards depend on them.
  */
 
 export type FamilyKind = "counter" | "gauge" | "histogram";
@@ -8,9 +8,9 @@ export type FamilyKind = "counter" | "gauge" | "histogram";
 export type Family = {
   readonly kind: FamilyKind;
   readonly labels?: readonly string[];
-  /** What it counts, as one sentence without a period. */
+  /** What the metric measures, as one sentence without a period. */
   readonly meaning: string;
-  /** What to do, or to think of, when it moves. Markdown. */
+  /** What to do or consider when the value changes, in Markdown. */
   readonly advice: string;
 };
 
@@ -385,7 +385,7 @@ const process = {
   },
 } as const satisfies Readonly<Record<string, Family>>;
 
-/** In the order of the page, by heading. */
+/** The metric families by heading, in the order in which the documentation lists them. */
 export const FAMILY_GROUPS = {
   Invocations: invocations,
   "Attempts and steps": attempts,

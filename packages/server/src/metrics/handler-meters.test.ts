@@ -6,7 +6,7 @@ import { HandlerMeters, OTHER } from "./handler-meters.ts";
 import { writeMetrics } from "./metrics-text.ts";
 import { readMetrics } from "./testing/read-metrics.ts";
 
-test("ten thousand handlers share the lines of a few, and none of their invocations is lost", () => {
+test("ten thousand handlers are aggregated into a few series without losing any invocation", () => {
   const group = { service: "wide", status: "queued", deployment: "d", result: "" };
   const counts = Array.from({ length: 10_000 }, (_, at) => ({ ...group, handler: `h${at}`, count: 1 }));
   const meters = new HandlerMeters([...counts, { ...group, handler: "busy", count: 500 }]);
@@ -27,7 +27,7 @@ test("ten thousand handlers share the lines of a few, and none of their invocati
   assert.equal(meters.count("queued"), 10_500);
 });
 
-test("an invocation that is killed before it was due has taken no time", async (t) => {
+test("an invocation that is killed before it is due has a duration of zero", async (t) => {
   const harness = await AdminHarness.start();
   t.after(() => harness.close());
   const { engine } = harness;

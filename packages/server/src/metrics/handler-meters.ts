@@ -1,6 +1,6 @@
 /**
- * Counts invocations, attempts and steps by handler. The numbers by status are exact: they begin with the store's counts, and
- * follow every record after it. So reading them takes the same time for a million invocations as for one.
+ * Counts invocations, attempts and steps per handler. The counts by status are exact: they are initialized from the store
+ * and updated with every later record. Reading them therefore takes constant time, however many invocations exist.
  */
 
 import type { FoldWatcher, Invocation, InvocationStatus, Target } from "@holdfast/engine";
@@ -14,12 +14,12 @@ import { addLatest } from "./latest-durations.ts";
 import { ALL_HANDLERS, RejectedRequests } from "./rejected-requests.ts";
 import { sample, type Sample } from "./sample.ts";
 
-/** Handlers with numbers of their own. Further ones are counted together, so that the page stays short. */
+/** The maximum number of handlers with their own series. The rest are aggregated to keep `/metrics` short. */
 const HANDLERS_MAX = 100;
-/** In place of the names of further ones. No service, handler or deployment can have this name. */
+/** The label for the aggregated series. No service, handler or deployment can have this name. */
 export const OTHER = "(other)";
 
-/** Names of steps of one handler whose durations are added up between two calls of `takeSteps`. */
+/** The maximum number of step names per handler whose durations are tracked between two calls to `takeSteps`. */
 const STEP_NAMES_MAX = 50;
 
 export type StepTime = {
@@ -28,7 +28,7 @@ export type StepTime = {
   readonly step: string;
   count: number;
   ms: number;
-  /** The most recent durations, ms. */
+  /** The most recent durations, in milliseconds. */
   readonly latest: number[];
 };
 
@@ -52,9 +52,9 @@ export class HandlerMeter {
   };
   accepted = 0;
   readonly ended = { succeeded: 0, failed: 0, cancelled: 0, killed: 0 };
-  /** Calls that expired in a queue. They are also counted as failed. */
+  /** The number of calls that expired in a queue. They are also counted as failed. */
   expired = 0;
-  /** Running times of the most recent calls that succeeded in one attempt, ms. The history takes them. */
+  /** The run times of the most recent calls that succeeded in one attempt, in milliseconds. The history consumes them. */
   readonly latest: number[] = [];
   readonly durations: Histogram = new Histogram(WAIT_BOUNDS_MS);
   readonly attempts: Record<AttemptOutcome, number> = {
@@ -73,7 +73,7 @@ export class HandlerMeter {
     this.handler = handler;
   }
 
-  /** Call for every message of a handler. */
+  /** Call this for every message from a handler. */
   received(message: SdkMessage): void {
     if (message.type === MessageType.ProposeRunCompletion) {
       if (message.result.kind === "failure") this.steps.failed += 1;
@@ -106,12 +106,12 @@ export class HandlerMeters implements FoldWatcher {
     any: 0,
   };
   #size = 0;
-  /** False while recovery repeats the records of earlier processes. They change numbers by status, but are no new events. */
+  /** False while recovery replays the records of earlier processes. Those update the status counts but are not new events. */
   #isLive = false;
 
-  /** `counts`: those of the checkpoint that recovery begins with. */
+  /** `counts` are the counts in the checkpoint that recovery starts from. */
   constructor(counts: readonly InvocationCount[]) {
-    // If there are too many, the busiest get numbers of their own.
+    // If there are too many handlers, the busiest get their own series.
     for (const { service, handler, status, count } of counts.toSorted((a, b) => b.count - a.count))
       this.of({ service, handler }).byStatus[status as InvocationStatus] += count;
   }
@@ -145,7 +145,7 @@ export class HandlerMeters implements FoldWatcher {
     const meter = this.of(row.target);
     meter.byStatus[row.status] -= 1;
     meter.byStatus[status] += 1;
-    // Recovery repeats these too, because the process may have died before it stored the incident.
+    // Do this during recovery too, because the process may have died before it stored the incident.
     if (row.result?.kind === "failure") this.failedUndos.note(row);
     if (!this.#isLive) return;
     if (status === "completed") {
@@ -154,7 +154,7 @@ export class HandlerMeters implements FoldWatcher {
       if (hasExpired(row)) meter.expired += 1;
       if (row.attempt === 1 && row.result?.kind !== "failure")
         addLatest(meter.latest, row.completedAt - row.startedAt);
-      // One that is killed before it was due has not waited. Sums of histograms must not decrease.
+      // An invocation that is killed before it is due has a duration of 0, because histogram sums must not decrease.
       meter.durations.add(Math.max(0, row.completedAt - acceptedAt(row)));
     } else if (status === "suspended") this.#suspensions[eventOf(row)] += 1;
   }
@@ -171,7 +171,7 @@ export class HandlerMeters implements FoldWatcher {
       stepTimes.set(step, { service, handler, step, count: 1, ms, latest: [ms] });
   }
 
-  /** The durations of steps since the last call. */
+  /** Returns and resets the step durations collected since the last call. */
   takeSteps(): StepTime[] {
     const times: StepTime[] = [];
     for (const { stepTimes } of this.all()) {
@@ -220,21 +220,24 @@ function samplesOf(meter: HandlerMeter): Sample[] {
   ];
 }
 
-/** Time from which an invocation waits: a scheduled one only from when it is due. */
+/** Returns the time at which an invocation started waiting. For a scheduled invocation, that is the time it became due. */
 export function acceptedAt({ createdAt, scheduledAt }: Readonly<Invocation>): number {
   return Math.max(createdAt, scheduledAt);
 }
 
-/** True if the call waited in a queue until its `expireAfter`. With `expireAfter: 0`, a call is rejected by design and never waits. */
+/**
+ * Returns true if the call waited in a queue until its `expireAfter`. With `expireAfter: 0`, a call is rejected by design
+ * and never waits.
+ */
 export function hasExpired({ result, attempt, extras }: Readonly<Invocation>): boolean {
   if (result?.kind !== "failure" || attempt > 0 || extras?.queueing?.expireAfterMs === 0) return false;
   return result.failure.metadata?.some(([, value]) => value === "queue-expired") === true;
 }
 
-/** What a debounce or a singleton has ended has not failed. */
+/** Calls that a debounce or a singleton ended count as cancelled, not as failed. */
 const CANCEL_NAMES = new Set(["CancelledError", "superseded", "dropped"]);
 
-/** A cancel is known by its text (of the engine and of Restate's SDKs), or by the name of the SDK's error. */
+/** Classifies a result. A cancel is recognized by its message (engine and Restate SDKs) or by the name of the SDK's error. */
 function outcomeOf(result: Result): keyof HandlerMeter["ended"] {
   if (result.kind !== "failure") return "succeeded";
   const { code, message, metadata = [] } = result.failure;

@@ -1,20 +1,20 @@
-/** Counts durations in fixed buckets. Adding one costs a few comparisons and two additions, and creates no object. */
+/** Counts durations in fixed buckets. Adding a value costs a few comparisons and two additions, and allocates nothing. */
 
-/** Upper bounds of the buckets, ms, for what people and other programs wait for: from milliseconds to a day. */
+/** Upper bucket bounds for durations that callers wait for, from milliseconds to a day. */
 export const WAIT_BOUNDS_MS: readonly number[] = [
   5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 10_000, 60_000, 600_000, 3_600_000, 86_400_000,
 ];
-/** For writes to the disk and delays of a thread: from a fraction of a millisecond to ten seconds. */
+/** Upper bucket bounds for disk writes and thread delays, from a fraction of a millisecond to ten seconds. */
 export const DELAY_BOUNDS_MS: readonly number[] = [
   0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 10_000,
 ];
 
 export type HistogramReading = {
-  /** Upper bounds of the buckets but the last, which has none, in seconds. */
+  /** The upper bounds of the buckets, in seconds. The last bucket has no bound. */
   readonly bounds: readonly number[];
-  /** One more than there are bounds. Not cumulative. */
+  /** The count per bucket, not cumulative. Has one more element than `bounds`. */
   readonly counts: readonly number[];
-  /** Seconds. */
+  /** The sum of all values, in seconds. */
   readonly sum: number;
 };
 

@@ -1,15 +1,15 @@
-/** The most recent durations of each handler and step. Unlike a mean, their median is not distorted by one slow call. */
+/** Keeps the most recent durations of each handler and step. Unlike a mean, their median is not skewed by one slow call. */
 
 export const LATEST_MAX = 9;
-/** The series that was updated least recently is dropped beyond this number. */
+/** Beyond this number of series, the least recently updated one is dropped. */
 const SERIES_MAX = 1_000;
 
 type Measured = { readonly service: string; readonly handler: string; readonly step?: string };
 
 export type Durations = Measured & {
-  /** Oldest first, ms. */
+  /** The durations in milliseconds, oldest first. */
   readonly latest: number[];
-  /** Number and sum of all values that have passed through `latest`. */
+  /** The count and sum of all values that have ever been added to `latest`. */
   count: number;
   sumMs: number;
 };

@@ -1,6 +1,6 @@
 import { FAMILY_GROUPS, type Family } from "./families.ts";
 
-/** The tables of docs/metrics.md. */
+/** Generates the tables in docs/metrics.md. */
 export function metricsDocument(): string {
   return Object.entries(FAMILY_GROUPS as Readonly<Record<string, Readonly<Record<string, Family>>>>)
     .map(([heading, group]) => {

@@ -5,7 +5,7 @@ import { Histogram } from "./histogram.ts";
 import { formatFor, writeMetrics } from "./metrics-text.ts";
 import { sample } from "./sample.ts";
 
-test("clients get OpenMetrics if they name it, and otherwise the older text", () => {
+test("clients get OpenMetrics if they explicitly accept it, and the Prometheus format otherwise", () => {
   const prometheus =
     "application/openmetrics-text;version=1.0.0;q=0.5,text/plain;version=0.0.4;q=0.3,*/*;q=0.1";
   assert.equal(formatFor(prometheus), "openmetrics");
@@ -13,7 +13,7 @@ test("clients get OpenMetrics if they name it, and otherwise the older text", ()
     assert.equal(formatFor(accept), "prometheus");
 });
 
-test("samples of a family stand together, with its help and type, and counters differ between the formats", () => {
+test("samples are grouped by family with help and type, and counter names differ between the formats", () => {
   const samples = [
     sample("holdfast_steps_total", 1, "s", "a", "failed"),
     sample("holdfast_running_attempts", 3),
@@ -38,12 +38,12 @@ test("samples of a family stand together, with its help and type, and counters d
   assert.match(open, /\n# EOF\n$/);
 });
 
-test("a label is one value, whatever is in it", () => {
+test("a label value is escaped, whatever it contains", () => {
   const text = writeMetrics([sample("holdfast_suspensions_total", 1, 'a"} 5\n\\b')], "prometheus");
   assert.match(text, /^holdfast_suspensions_total\{event="a\\"\} 5\\n\\\\b"\} 1$/m);
 });
 
-test("a histogram has cumulative buckets in seconds, and a value on a bound belongs to it", () => {
+test("a histogram has cumulative buckets in seconds with inclusive upper bounds", () => {
   const histogram = new Histogram([5, 1_000]);
   for (const ms of [1, 5, 6, 1_000, 1_001]) histogram.add(ms);
   const text = writeMetrics([sample("holdfast_log_append_seconds", histogram.read())], "openmetrics");

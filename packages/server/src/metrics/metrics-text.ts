@@ -1,4 +1,4 @@
-/** Writes samples in the two text formats that Prometheus and its relatives read. */
+/** Writes samples in the OpenMetrics and Prometheus text formats. */
 
 import { families, type FamilyName } from "./families.ts";
 import type { HistogramReading } from "./histogram.ts";
@@ -13,7 +13,7 @@ export const METRICS_TYPE: Readonly<Record<MetricsFormat, string>> = {
 
 const TOTAL = "_total";
 
-/** OpenMetrics for clients that name it, and the older format for everyone else. */
+/** Returns OpenMetrics if the client explicitly accepts it, and the older Prometheus format otherwise. */
 export function formatFor(accept: string | undefined): MetricsFormat {
   const isNamed = (accept ?? "").split(",").some((range) => {
     const [type = "", ...parameters] = range.split(";").map((part) => part.trim().toLowerCase());
@@ -22,7 +22,7 @@ export function formatFor(accept: string | undefined): MetricsFormat {
   return isNamed ? "openmetrics" : "prometheus";
 }
 
-/** The samples of each family together, as both formats demand, in the order of `families`. */
+/** Formats the samples, grouped by family as both formats require, in the order of `families`. */
 export function writeMetrics(samples: readonly Sample[], format: MetricsFormat): string {
   const byName = Map.groupBy(samples, ({ name }) => name);
   const lines: string[] = [];
@@ -30,7 +30,7 @@ export function writeMetrics(samples: readonly Sample[], format: MetricsFormat):
     const present = byName.get(name);
     if (present === undefined) continue;
     const { kind, meaning } = families[name];
-    // In OpenMetrics, the name of a counter's family lacks the suffix of its samples.
+    // In OpenMetrics, the family name of a counter omits the `_total` suffix of its samples.
     const family = format === "openmetrics" && kind === "counter" ? name.slice(0, -TOTAL.length) : name;
     lines.push(`# HELP ${family} ${escaped(meaning, format)}`, `# TYPE ${family} ${kind}`);
     for (const each of present) writeSample(lines, each);
@@ -39,7 +39,7 @@ export function writeMetrics(samples: readonly Sample[], format: MetricsFormat):
   return `${lines.join("\n")}\n`;
 }
 
-/** In help texts, only the newer format escapes quotes. */
+/** Escapes a string. Only OpenMetrics escapes quotes in help text. */
 function escaped(text: string, format: MetricsFormat): string {
   const plain = text.replaceAll("\\", "\\\\").replaceAll("\n", "\\n");
   return format === "openmetrics" ? plain.replaceAll('"', '\\"') : plain;
@@ -72,7 +72,7 @@ function inBraces(pairs: readonly string[]): string {
   return pairs.length === 0 ? "" : `{${pairs.join(",")}}`;
 }
 
-/** The form that OpenMetrics prescribes, in both formats, so that a bucket is the same series whichever was read. */
+/** Formats a bound as OpenMetrics requires. Both formats use this form, so a bucket is the same series in either. */
 function boundText(bound: number): string {
   return Number.isInteger(bound) ? `${bound}.0` : String(bound);
 }

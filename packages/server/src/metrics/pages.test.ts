@@ -1,4 +1,4 @@
-/** What is written about metrics, and made from them, names those that exist. */
+/** Tests that the documentation, alerts and dashboards refer only to metrics that exist. */
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -11,11 +11,11 @@ import { metricsDocument } from "./metrics-document.ts";
 
 const ROOT = new URL("../../../../", import.meta.url);
 
-test("docs/metrics.md has the table of metrics", () => {
+test("docs/metrics.md contains the current table of metrics", () => {
   assertGenerated("docs/metrics.md", metricsDocument(), "metrics");
 });
 
-test("names say what a metric is", () => {
+test("metric names follow the naming conventions", () => {
   for (const [name, { kind, labels = [] }] of Object.entries(families)) {
     assert.match(name, /^holdfast_[a-z]+(_[a-z]+)*$/);
     assert.equal(name.endsWith("_total"), kind === "counter", name);

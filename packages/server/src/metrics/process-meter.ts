@@ -1,4 +1,4 @@
-/** Measures the process: versions, memory, processor time, and how late its main thread is. */
+/** Measures the process: versions, memory, CPU time and event-loop delay. */
 
 import { getHeapStatistics } from "node:v8";
 
@@ -6,7 +6,7 @@ import packageJson from "../../package.json" with { type: "json" };
 import { DELAY_BOUNDS_MS, Histogram } from "./histogram.ts";
 import { sample, type Sample } from "./sample.ts";
 
-/** Time between two measurements of the delay, ms. */
+/** The interval between measurements of the event-loop delay. */
 const INTERVAL_MS = 100;
 
 export class ProcessMeter {

@@ -1,4 +1,4 @@
-/** Counts the requests that the ingress rejects because they do not fit the registered code. They create no invocation. */
+/** Counts requests that the ingress rejects as incompatible with the registered code. They create no invocation. */
 
 import { HoldfastError, shortText } from "@holdfast/protocol";
 
@@ -11,7 +11,7 @@ export type Rejections = Handler & {
   readonly samples: readonly RejectedBody[];
 };
 
-/** Shows whether an earlier release would have accepted the request. It stays in memory, and is never shown. */
+/** A sample used to check whether an earlier release would have accepted the request. Kept in memory and never displayed. */
 export type RejectedBody = { readonly body: Uint8Array; readonly contentType: string | undefined };
 
 export const ALL_HANDLERS = "*";
@@ -27,12 +27,12 @@ export class RejectedRequests {
   readonly #wasCalled: (name: Handler) => boolean;
   #byHandler = new Map<string, Rejections>();
 
-  /** `wasCalled` excludes names that never existed, such as those that a scanner tries. */
+  /** `wasCalled` filters out names that never existed, such as those that a scanner probes. */
   constructor(wasCalled: (name: Handler) => boolean) {
     this.#wasCalled = wasCalled;
   }
 
-  /** Ignores all other errors. */
+  /** Counts the error if it is such a rejection. Ignores all other errors. */
   note(error: unknown, request?: RejectedBody): void {
     if (!(error instanceof HoldfastError)) return;
     const { service, handler = ALL_HANDLERS, promise, awakeable } = error.details;
@@ -46,7 +46,7 @@ export class RejectedRequests {
     const message = shortText(error.message, MESSAGE_LENGTH_MAX);
     const isKept =
       request !== undefined && samples.length < SAMPLES_MAX && request.body.length <= SAMPLE_BYTES_MAX;
-    // The copy releases the connection's buffer.
+    // Copy the body, so that the connection's buffer can be released.
     const added = isKept ? [{ ...request, body: new Uint8Array(request.body) }] : [];
     this.#byHandler.set(key, {
       service,
@@ -57,7 +57,7 @@ export class RejectedRequests {
     });
   }
 
-  /** The rejections since the last call, by "service/handler". */
+  /** Returns and resets the rejections since the last call, keyed by "service/handler". */
   take(): ReadonlyMap<string, Rejections> {
     const taken = this.#byHandler;
     this.#byHandler = new Map();

@@ -2,17 +2,17 @@ import { errorCatalogue } from "@holdfast/protocol";
 
 import { sample, type Sample } from "./sample.ts";
 
-/** All begin at zero, because Prometheus does not see the first increase of a counter that was not there before. */
+/** All counters start at zero, because Prometheus misses the first increase of a counter that did not exist before. */
 const REFUSALS = Object.entries(errorCatalogue)
   .filter(([, { source }]) => source === "ingress")
   .map(([code]) => [code, 0] as const);
 
-/** Counts what an HTTP server answers. The keys are bounded: HTTP statuses, and codes of the error catalogue. */
+/** Counts the responses of an HTTP server. The keys are bounded: HTTP status codes and codes from the error catalog. */
 export class RequestMeter {
   readonly #statuses = new Map<number, number>();
   readonly #refusals = new Map<string, number>(REFUSALS);
 
-  /** `refusal`: code of the server's own error. */
+  /** Counts a response. `refusal` is the error code if the server itself rejected the request. */
   answered(status: number, refusal: string | undefined): void {
     this.#statuses.set(status, (this.#statuses.get(status) ?? 0) + 1);
     if (refusal !== undefined) this.#refusals.set(refusal, (this.#refusals.get(refusal) ?? 0) + 1);

@@ -1,7 +1,7 @@
 import type { FamilyName } from "./families.ts";
 import type { HistogramReading } from "./histogram.ts";
 
-/** One measured value. `labels` has the values of the family's labels, in their order. */
+/** One measured value. `labels` holds the label values in the order that the family declares. */
 export type Sample = {
   readonly name: FamilyName;
   readonly labels: readonly string[];

@@ -1,9 +1,9 @@
 /**
- * Makes the values of the column `claim`, and recognizes this engine's own: ENGINE:RUN:NUMBER.
+ * Generates values for the `claim` column and recognizes this engine's own claims. The format is ENGINE:RUN:NUMBER.
  *
- * A copy of the log has the same ENGINE. Each process therefore has a random RUN, and records every NUMBER in its log before it uses
- * it. A claim that was begun after the copy is in only one of the two logs. The record of a run is never removed, because a rejected
- * row keeps its claim for any length of time.
+ * A copy of the log has the same ENGINE. Each process therefore has a random RUN and records every NUMBER in its log before
+ * using it. A claim created after the copy appears in only one of the two logs. The record of a run is never removed,
+ * because a rejected row can keep its claim indefinitely.
  */
 
 import { randomUUID } from "node:crypto";
@@ -11,7 +11,7 @@ import { randomUUID } from "node:crypto";
 import { documentText } from "../engine/documents.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 
-/** Selects the claims of an engine and its copies, except those of the runs in `copies` that have a higher number. */
+/** Matches the claims of an engine and its copies, except claims whose number is higher than their run's entry in `copies`. */
 export type Claimant = { readonly engine: string; readonly copies: ReadonlyMap<string, string> };
 
 const ENGINE_ID = "outbox/engine";
@@ -24,7 +24,7 @@ export class Claims {
   readonly #engine: EngineAccess;
   readonly #run = randomUUID();
   #count = 0;
-  /** By ENGINE:RUN, for runs whose claims were found to be a copy's: the last number that is in this log. */
+  /** For each ENGINE:RUN that was found to have claims from a copy, the last number that this log contains. */
   readonly #copies = new Map<string, string>();
 
   constructor(engine: EngineAccess) {
@@ -46,7 +46,7 @@ export class Claims {
     return `${this.claimant.engine}:${this.#run}:${number}`;
   }
 
-  /** Also adds a copy's claim to `claimant`, so that its rows do not fill the next page. */
+  /** Returns true for this engine's claims. Also records a copy's claim in `claimant`, so its rows do not fill the next page. */
   isOwn(claim: string): boolean {
     const { engine } = this.claimant;
     if (!claim.startsWith(engine)) return false;

@@ -8,11 +8,13 @@ import type { Connection, ConnectionOptions } from "mysql2/promise";
 import { isLoopbackAddress } from "../http/access.ts";
 
 /**
- * Wraps a statement in a transaction of its own, sent in one packet. No session variable changes, because a proxy may give the session
- * to another program next. READ COMMITTED takes no gap locks, which would block the application's inserts.
+ * Wraps a statement in its own transaction, which is sent in one packet. It changes no session variables, because a proxy
+ * may hand the session to another program next. READ COMMITTED avoids gap locks, which would block the application's
+ * inserts.
  */
 function inTransaction(sql: string): string {
-  // With sql_safe_updates, the server rejects a write whose plan it considers too broad. MariaDB reads the first comment, MySQL the second.
+  // With sql_safe_updates, the server rejects a write whose plan it considers too broad. MariaDB reads the first comment,
+  // and MySQL reads the second.
   const statement = sql.replace(
     /^(UPDATE|DELETE) /,
     "/*M! SET STATEMENT sql_safe_updates = 0 FOR */ $1 /*+ SET_VAR(sql_safe_updates = OFF) */ ",
@@ -20,22 +22,22 @@ function inTransaction(sql: string): string {
   return `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; START TRANSACTION; ${statement}; COMMIT AND NO CHAIN`;
 }
 
-/** Rejects with an error that says what is wrong with the address, without the password. */
+/** Rejects if the address is invalid. The error explains the problem and does not include the password. */
 export async function mysqlConnection(url: string, timeout: number) {
   const { host, port, ...options } = readAddress(url);
   const { createConnection } = await loadDriver();
   let socket: Socket | undefined;
   let opened: Promise<Connection> | undefined;
   let isClosed = false;
-  // The socket is ours, because the driver only half closes it, which a frozen server never answers.
+  // Manage the socket here, because the driver only half-closes it and a frozen server would never close its side.
   const drop = (): void => {
     socket?.destroy();
     opened = undefined;
   };
   const open = async (): Promise<Connection> => {
-    // Node compares the certificate with `_host`, and else with "localhost" if the host is an IP address.
+    // Node verifies the certificate against `_host`. Without it, Node would use "localhost" if the host is an IP address.
     socket = Object.assign(connect({ host, port, noDelay: true }), { _host: host });
-    // After an error the next statement fails, and says why.
+    // After a socket error, the next statement fails and reports the reason.
     socket.on("error", () => undefined);
     const connection = await createConnection({
       ...options,
@@ -70,7 +72,7 @@ export async function mysqlConnection(url: string, timeout: number) {
 
 function readAddress(text: string): ConnectionOptions & { readonly host: string; readonly port: number } {
   const url = URL.parse(text);
-  // Else a part of the password would be taken for the host, which is looked up and shown.
+  // Without this check, part of the password could be parsed as the host, which is then resolved and shown in errors.
   if (
     url === null ||
     url.hash !== "" ||
@@ -102,14 +104,15 @@ function readAddress(text: string): ConnectionOptions & { readonly host: string;
     user,
     password,
     database,
-    // Without TLS, MySQL 8 has the password encrypted with a key that it sends. Anybody on the way could send another.
+    // Without TLS, MySQL 8 sends a key for encrypting the password. A man-in-the-middle could substitute another key.
     allowPublicKeyRetrieval: isLoopbackAddress(host),
     ...(tls === "off" ? {} : { ssl }),
   };
 }
 
 async function loadDriver(): Promise<Pick<typeof import("mysql2/promise"), "createConnection">> {
-  // In a `try`, or else bundlers refuse every program with `Holdfast.open` in it, because few have the driver.
+  // Keep the import inside `try`. Otherwise bundlers fail on every program that uses `Holdfast.open` without this optional
+  // driver.
   try {
     return (await import("mysql2/promise")).default;
   } catch (cause) {

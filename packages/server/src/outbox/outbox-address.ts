@@ -1,4 +1,4 @@
-/** Reads where an outbox is. No message has the address in it, because that has the password. */
+/** Parses the address of an outbox. Error messages never include the address, because it contains the password. */
 
 import { HoldfastError } from "@holdfast/protocol";
 
@@ -7,7 +7,7 @@ export type Dialect = "postgres" | "mysql" | "sqlite";
 export type OutboxAddress = {
   readonly dialect: Dialect;
   readonly url: string;
-  /** Name of the table, and of its schema if it has one. Both are safe in a statement. */
+  /** The table name and the optional schema name. Both are safe to interpolate into SQL. */
   readonly table: string;
   readonly schema: string | undefined;
 };
@@ -19,7 +19,7 @@ const SCHEMES: ReadonlyArray<readonly [RegExp, Dialect]> = [
   [/^(mysql|mariadb):\/\//i, "mysql"],
   [/^sqlite:./i, "sqlite"],
 ];
-/** PostgreSQL cuts names at 63 characters, and that of the index is longer than that of the table. */
+/** PostgreSQL truncates identifiers at 63 characters, and the index name is longer than the table name. */
 const NAME = /^[a-z_][a-z0-9_]{0,54}$/;
 
 /** Throws `config-invalid`. */
@@ -28,7 +28,7 @@ export function readOutboxAddress(given: string, name: string): OutboxAddress {
   const dialect = SCHEMES.find(([scheme]) => scheme.test(url))?.[1];
   if (dialect === undefined)
     throw invalidOutbox("outbox.url does not begin with postgres://, mysql:// or sqlite:");
-  // Other tools name the schema in the address.
+  // Other tools specify the schema in the URL.
   const inUrl = dialect === "postgres" ? /[?&]schema=([^&]*)/.exec(url)?.[1] : undefined;
   const [table = "", schema = inUrl, ...more] = name.split(".").toReversed();
   if (!NAME.test(table) || !NAME.test(schema ?? "main") || more.length > 0)

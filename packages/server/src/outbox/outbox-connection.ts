@@ -1,4 +1,4 @@
-/** A connection to the database of an outbox. It is opened when it is needed, and again after a failure. Drivers are loaded here. */
+/** A connection to an outbox database. It opens on demand and reopens after a failure. This file also loads the drivers. */
 
 import { existsSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
@@ -9,14 +9,14 @@ import { mysqlConnection } from "./mysql-connection.ts";
 import { invalidOutbox, type OutboxAddress } from "./outbox-address.ts";
 
 export type OutboxConnection = {
-  /** Commits one statement. Rejects after some seconds without an answer. */
+  /** Runs and commits one statement. Rejects if there is no response within a few seconds. */
   query(text: string): Promise<ReadonlyArray<readonly unknown[]>>;
   close(): Promise<void>;
 };
 
 const ANSWER_MS = 10_000;
 
-/** Rejects with `config-invalid` if the address cannot be used or the driver is missing. It does not ask the database. */
+/** Rejects with `config-invalid` if the address is invalid or the driver is missing. Does not contact the database. */
 export async function outboxConnection({ dialect, url }: OutboxAddress): Promise<OutboxConnection> {
   try {
     if (dialect === "sqlite") return sqliteConnection(url.replace(/^sqlite:(\/\/)?/i, ""));
@@ -41,14 +41,17 @@ async function postgresConnection(url: string): Promise<OutboxConnection> {
   };
 }
 
-/** It waits for no lock, because that would stop the engine's thread. A statement that finds the file locked fails, and is tried again. */
+/**
+ * Never waits for a lock, because that would block the engine's thread. If the file is locked, the statement fails and is
+ * retried later.
+ */
 function sqliteConnection(path: string): OutboxConnection {
   let db: DatabaseSync | undefined;
   let isClosed = false;
   return {
     async query(text) {
       if (isClosed) throw new Error("The connection is closed");
-      // A mistyped path would give an empty database, and rows that nobody takes.
+      // A mistyped path would create an empty database, and the real rows would never be processed.
       if (db === undefined && !existsSync(path)) throw new Error(`there is no file ${path}`);
       db ??= new DatabaseSync(path, { returnArrays: true });
       return db.prepare(text).all() as unknown as unknown[][];

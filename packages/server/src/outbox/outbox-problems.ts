@@ -8,13 +8,13 @@ export type OutboxState = {
   readonly table: string;
   readonly failing: { readonly forMs: number; readonly reason: string } | undefined;
   readonly counts: OutboxCounts | undefined;
-  /** A claim of another engine under which rows have been waiting for a long time. */
+  /** Another engine's claim whose rows have been waiting for a long time. */
   readonly abandonedClaim: string | undefined;
   /** How long keys have been kept beyond their retention, not counting the wait between polls. */
   readonly heldMs: number;
 };
 
-/** Failures for a shorter time are no problem: a connection was closed, or SQLite's file was locked. */
+/** Shorter failures are not reported. They occur when a connection is closed or the SQLite file is locked. */
 const FAILING_MS_MIN = 2_000;
 const HELD_MS_MIN = 5 * 60_000;
 const HELD = "Idempotency keys and workflow runs do not expire";

@@ -1,4 +1,4 @@
-/** A scripted endpoint of the native wire: tests decide what it sends, and when. */
+/** A scripted native transport endpoint. Tests control what it sends and when. */
 
 import { createServer } from "node:http";
 import type { Socket } from "node:net";
@@ -42,7 +42,7 @@ export const script = {
   other: { service: "script", handler: "other", kind: "plain" } as HandlerRef<[input?: undefined], string>,
 };
 
-/** Start of a first attempt of `script.go`. */
+/** The Start message of a first attempt of `script.go`. */
 export const START: StartMessage = {
   type: MessageType.Start,
   invocationId: "inv_1foAirY4KKzi4tTP0Tg6aeuiRBSQFCQt9k",
@@ -82,19 +82,19 @@ export class ScriptedSession {
     this.connection.flush();
   }
 
-  /** Sends a frame with any type and body. */
+  /** Sends a frame with an arbitrary type and body. */
   sendRaw(type: number, body: Uint8Array): void {
     this.connection.writer.append(type, this.number, body);
     this.connection.flush();
   }
 
-  /** Ends the invocation with a text as its result. */
+  /** Completes the invocation with a string result. */
   finish(text: string): void {
     const value = new TextEncoder().encode(JSON.stringify(text));
     this.send({ type: MessageType.Output, result: { kind: "value", value } }, { type: MessageType.End });
   }
 
-  /** The decoded messages after Start. */
+  /** Returns the decoded messages that followed Start. */
   messages(): Message[] {
     return this.received
       .filter(({ type }) => type < FrameType.Ping)

@@ -1,4 +1,4 @@
-/** An engine for tests that must pass with every wire. */
+/** An engine harness for tests that must pass with every transport. */
 
 import assert from "node:assert/strict";
 import { generateKeyPairSync, type KeyObject } from "node:crypto";
@@ -22,28 +22,28 @@ import { networkRules } from "../network-rules.ts";
 import { endpointsOf } from "../own-endpoints.ts";
 import { RequestSigner } from "../request-signer.ts";
 
-/** Address rules without any configuration. */
+/** Returns the default address rules, with no allowed or denied networks configured. */
 export function anyAddress(): EndpointAddresses {
   return new EndpointAddresses(networkRules({ allowed: [], denied: [] }));
 }
 
-/** Handlers, and the way to reach them. */
+/** Describes how the engine reaches a set of handlers. */
 export interface Reach {
   /** Handlers in the engine's process. */
   readonly endpoints?: ReturnType<typeof endpointsOf>;
-  /** URL of a deployment. */
+  /** The URL of a deployment. */
   readonly url?: string;
-  /** Key with which the engine signs its requests. */
+  /** The key that the engine uses to sign its requests. */
   readonly identity?: KeyObject;
   close?(): Promise<void>;
 }
 
 export type ReachHandlers = (services: readonly Servable[]) => Promise<Reach>;
 
-/** Handlers in the engine's own process. */
+/** Runs the handlers in the engine's own process. */
 export const inProcess: ReachHandlers = (services) => Promise.resolve({ endpoints: endpointsOf(services) });
 
-/** Handlers behind a socket on this machine. */
+/** Serves the handlers on a local socket. */
 export const overSocket: ReachHandlers = async (services) => {
   const served = await serve({ services, port: 0, drainTimeout: "1s" });
   return { url: served.url, close: () => served.close() };
@@ -58,7 +58,7 @@ export function overSignedSocket(identity: KeyObject): ReachHandlers {
   };
 }
 
-/** Handlers below a path of an app, which accepts only requests that this engine has signed. */
+/** Mounts the handlers under a path of an app that accepts only requests signed by this engine. */
 export function overRequests(http: "1.1" | "2"): ReachHandlers {
   const identity = generateKeyPairSync("ed25519").privateKey;
   const { publicKey } = new RequestSigner(identity, Date.now);
@@ -78,7 +78,7 @@ export type WorldOptions = {
   readonly drainMs?: number;
 };
 
-/** Successive engines on the same log and store, and their handlers. */
+/** A sequence of engines that share one log and store, together with their handlers. */
 export class SessionWorld {
   engine!: Engine;
   client!: LocalClient;
@@ -124,7 +124,7 @@ export class SessionWorld {
     return this.request({ ...registration(this.engine.deploymentId(), url, found), breaking: true, force });
   }
 
-  /** `to`: the name of a signal, or the index of an awakeable. */
+  /** Sends a signal. `to` is the name of a signal or the index of an awakeable. */
   signal(id: string, to: string | number, json: unknown): Promise<OutcomeDetail> {
     const [name, index] = typeof to === "string" ? [to, undefined] : [undefined, to];
     const value = new TextEncoder().encode(JSON.stringify(json));
@@ -137,13 +137,13 @@ export class SessionWorld {
     return outcome.detail ?? {};
   }
 
-  /** Simulates a crash, and starts the next engine on what is durable. */
+  /** Simulates a crash and starts a new engine from the durable state. */
   async crash(): Promise<void> {
     this.engine.abandon();
     await this.#start();
   }
 
-  /** Size of all rows of the newest checkpoint. */
+  /** The total size of the rows in the latest checkpoint. */
   get storedBytes(): number {
     const rows = [...this.#storeMemory.tables.values()].flatMap((table) => [...table.values()]);
     return rows.reduce((sum, { value }) => sum + value.length, 0);
@@ -163,7 +163,7 @@ export class SessionWorld {
     return this.engine.tables.journal(this.row(id)).map((entry) => decodeMessage(entry.type, entry.body));
   }
 
-  /** The reason of its pause or of its last failed attempt: "code: message". */
+  /** Returns the reason for the invocation's pause or last failed attempt, as "code: message". */
   reason(id: string): string {
     const event = this.row(id).events.at(-1);
     return `${event?.code}: ${event?.message}`;
@@ -174,7 +174,7 @@ export class SessionWorld {
   }
 
   async close(): Promise<void> {
-    // Ends everything that a test has left running.
+    // Release anything that the test left blocked.
     this.log.resume();
     await this.engine.close();
     await this.#reach.close?.();
@@ -182,14 +182,14 @@ export class SessionWorld {
 }
 
 /**
- * Gives whatever must not happen its chance. Engine and handlers share this process, so a message between them takes some turns of the
- * event loop, however busy the machine is.
+ * Waits long enough for any unwanted event to occur. The engine and the handlers share this process, so a message between
+ * them takes only a few event-loop ticks, however busy the machine is.
  */
 export function settle(): Promise<void> {
   return turns(50);
 }
 
-/** Settings with which a failed attempt is followed at once by the next. */
+/** Returns settings that retry a failed attempt immediately. */
 export function quickRetries(maxAttempts: number): Pick<FoldSettings, "retryPolicy"> {
   return {
     retryPolicy: { initialIntervalMs: 1, factor: 1, maxIntervalMs: 1, maxAttempts, onMaxAttempts: "pause" },

@@ -1,4 +1,4 @@
-/** What stands between engine and handlers in tests: it balances connections, cuts them, or changes their bytes. */
+/** A test proxy between the engine and handlers. It can balance connections, cut them or modify their bytes. */
 
 import { connect, createServer, type Socket } from "node:net";
 
@@ -6,17 +6,20 @@ import { listen, type Listener } from "../../http/testing/loopback.ts";
 
 export type Direction = "toHandler" | "toEngine";
 
-/** Each returns what to forward instead of a chunk. `count`: number of earlier chunks in this direction on this connection. */
+/**
+ * Each function returns the bytes to forward in place of a chunk. `count` is the number of earlier chunks in the same
+ * direction on the same connection.
+ */
 export type Tampering = Partial<Record<Direction, (chunk: Buffer, count: number) => Uint8Array>>;
 
 export class TcpProxy {
-  /** Ports on this machine. Each new connection goes to the next, as with a Kubernetes Service. */
+  /** Local ports. New connections are assigned round-robin, as with a Kubernetes Service. */
   targets: readonly number[] = [];
-  /** All bytes that engines sent, by connection. */
+  /** All bytes that engines sent, grouped by connection. */
   readonly recorded: Buffer[][] = [];
   /** Bytes forwarded in each direction. */
   readonly forwarded: Record<Direction, number> = { toHandler: 0, toEngine: 0 };
-  /** Cuts the connection that takes `forwarded` to this number. Undefined again when that has happened. */
+  /** Cuts the connection on which `forwarded` reaches this byte count. Reset to undefined afterwards. */
   cut: { readonly direction: Direction; readonly at: number } | undefined;
   readonly #sockets = new Set<Socket>();
   #listener!: Listener;
@@ -45,7 +48,7 @@ export class TcpProxy {
     let count = 0;
     this.#sockets.add(from);
     from.setNoDelay(true);
-    from.on("error", () => {}); // "close" follows.
+    from.on("error", () => {}); // A "close" event follows.
     from.on("close", () => {
       this.#sockets.delete(from);
       to.destroy();
@@ -56,7 +59,7 @@ export class TcpProxy {
       if (chunk.length < left) to.write(tampering[direction]?.(chunk, count++) ?? chunk);
       else {
         this.cut = undefined;
-        // Bytes before the cut arrive. Bytes behind it do not, in either direction.
+        // Bytes before the cut are delivered. Bytes after it are dropped in both directions.
         to.write(chunk.subarray(0, left), () => to.destroy());
         from.pause();
       }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 
-/** Reads the text of `/metrics`: values by name with labels, as they are written. */
+/** Parses the output of `/metrics` into values keyed by metric name and labels, exactly as written. */
 export function readMetrics(text: string): ReadonlyMap<string, number> {
   const lines = text.split("\n").filter((line) => line !== "" && !line.startsWith("#"));
   return new Map(
