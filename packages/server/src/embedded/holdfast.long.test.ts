@@ -1,6 +1,6 @@
 /**
- * The engine inside a program that is killed at any moment, again and again. Handlers and engine die together; what the
- * program's ledger says must hold whatever the moment was.
+ * Tests an embedded engine whose process is repeatedly killed at arbitrary moments. The handlers and the engine die
+ * together. The invariants of the program's ledger must hold regardless of when the kills happen.
  */
 
 import assert from "node:assert/strict";
@@ -43,21 +43,21 @@ function lines(): string[][] {
     .map((line) => line.split(" "));
 }
 
-/** Waits until the program has written so many lines more, whatever the machine's speed. */
+/** Waits until the ledger has `count` lines or the program exits, so that the test does not depend on the machine's speed. */
 async function linesBeyond(count: number, child: Child): Promise<void> {
   let hasEnded = false;
   void child.exited.then(() => (hasEnded = true));
   await until(() => hasEnded || lines().length >= count);
 }
 
-/** What a program prints until it ends. */
+/** Waits for a program to exit, and returns its standard output. */
 async function outputOf(child: Child): Promise<string> {
   const { code, stdout, stderr } = await child.ended;
   assert.equal(code, 0, stderr);
   return stdout;
 }
 
-/** What the ledger proves to be wrong. */
+/** Returns the invariant violations that the ledger shows. */
 function violations(): string[] {
   const found: string[] = [];
   const passed = new Set<string>();
@@ -73,18 +73,18 @@ function violations(): string[] {
   return found;
 }
 
-/** Lines to wait for before each kill. The program writes the first just before it opens its directory. */
+/** The number of lines to wait for before each kill. The program writes its first line just before it opens its directory. */
 const MOMENTS = [1, 2, 4, 1, 12, 40, 90, 1, 300, 1_000];
 const KILLS_MAX = 50;
 
-/** True if the ledger proves something: many flows have ended, and a kill fell into a step, which then ran again. */
+/** Returns true once the ledger is meaningful: many flows have completed, and a kill interrupted a step that then ran again. */
 function hasTriedEnough(): boolean {
   const named = (wanted: string) => lines().flatMap(([event, name]) => (event === wanted ? [name] : []));
   const ran = named("ran");
   return named("ended").length >= 8 && ran.length > new Set(ran).size;
 }
 
-describe("a program that is killed again and again", () => {
+describe("a program that is killed repeatedly", () => {
   it("loses nothing that was acknowledged, and repeats no recorded step", async () => {
     for (let round = 0; round < MOMENTS.length || !hasTriedEnough(); round++) {
       assert.ok(round < KILLS_MAX, "too little has happened");
@@ -105,7 +105,7 @@ describe("a program that is killed again and again", () => {
     assert.deepEqual(violations(), []);
   });
 
-  it("keeps its directory to itself while it lives, and says who has it", async () => {
+  it("locks its directory while it runs, and the lock error identifies the owner", async () => {
     const before = lines().length;
     await using child = start("load");
     await linesBeyond(before + 5, child);
@@ -120,7 +120,7 @@ describe("a program that is killed again and again", () => {
     await next.close();
   });
 
-  it("leaves a directory that the server can go on with", async () => {
+  it("leaves a directory that the server can take over", async () => {
     const config = loadConfig({ arguments: { data: dir, "ingress.port": 0, "admin.port": 0 } });
     const server = await startServer({ config, onWarning: () => {} });
     try {
@@ -137,7 +137,7 @@ describe("a program that is killed again and again", () => {
 });
 
 describe("a program that only waits", () => {
-  it("is told that it closes the engine before it has what it awaits", async () => {
+  it("gets a warning if it closes the engine while it is still awaiting a result", async () => {
     using directory = new TemporaryDirectory();
     const sleeper = service("sleeper", { sleep: (ctx) => ctx.sleep("1d") });
     const warnings = [];
@@ -150,7 +150,7 @@ describe("a program that only waits", () => {
     assert.match(warnings.join("\n"), /any more: 1\. If an `await` is missing/);
   });
 
-  it("stays alive until what it waits for has come, and ends when it closes the engine", async () => {
+  it("stays alive until the awaited result arrives, and exits after it closes the engine", async () => {
     assert.equal(await outputOf(start("nap", join(folder, "nap"))), "rested\n");
   });
 });

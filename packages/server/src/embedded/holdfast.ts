@@ -1,4 +1,4 @@
-/** Runs the engine inside a user's program, on a directory that `holdfast serve` can also open later. */
+/** Runs the engine inside an application's process. `holdfast serve` can open the same data directory later. */
 
 import { existsSync } from "node:fs";
 
@@ -33,33 +33,33 @@ import { LocalClient } from "./local-client.ts";
 import { openConsole, type ConsoleOptions } from "./own-console.ts";
 
 export type HoldfastOptions = {
-  /** Directory for log and checkpoints. Created if needed. Only one process can use it at a time. */
+  /** The directory for the log and checkpoints. It is created if needed. Only one process can use it at a time. */
   readonly dir: string;
-  /** Definitions created with `service`, `object` and `workflow` of the SDK. */
+  /** The definitions to serve, created with the SDK's `service`, `object` and `workflow`. */
   readonly services: readonly Servable[];
-  /** Overrides of the defaults for timeouts, retries, retention, and the size of journals and state. */
+  /** Overrides the default timeouts, retries, retention, and size limits of journals and state. */
   readonly settings?: Partial<FoldSettings>;
   readonly limits?: Partial<EngineLimits>;
-  /** A table in your database whose rows start invocations: docs/outbox.md. */
+  /** A table in your database whose rows start invocations. See docs/outbox.md. */
   readonly outbox?: OutboxOptions;
-  /** How long `close` waits for running steps, e.g. "30s". A number is milliseconds. Default "10s". */
+  /** How long `close` waits for running steps, as a duration such as "30s" or a number of milliseconds. Default: "10s". */
   readonly drainTimeout?: string | number;
   /**
-   * Called when the engine has failed, because a disk sync failed or an invariant was violated. It acknowledges nothing more.
-   * Default: print the reason and exit with status 70, so that a supervisor restarts the process.
+   * Called when the engine fails because a disk sync failed or an invariant was violated. A failed engine acknowledges no
+   * further requests. Default: print the reason and exit with status 70, so that a supervisor restarts the process.
    */
   readonly onFailed?: (reason: Error) => void;
-  /** Receives the log of handlers, and messages about failed attempts. Default: the console. */
+  /** Receives the handlers' log entries, and messages about failed attempts. Default: the global `console`. */
   readonly log?: LogSink;
   /** Serves the console and the admin API, e.g. `{ port: 9070 }`. Default: no port is opened. */
   readonly console?: ConsoleOptions;
-  /** Receives warnings of the engine. Default: console.warn. */
+  /** Receives the engine's warnings. Default: `console.warn`. */
   readonly onWarning?: (message: string) => void;
 };
 
 type Parts = {
   readonly dir: string;
-  /** Everything that is open, closed in reverse order. */
+  /** All open resources. They are closed in reverse order. */
   readonly running: AsyncDisposableStack;
   readonly processMeter: ProcessMeter;
   readonly outbox: Outbox | undefined;
@@ -69,9 +69,9 @@ type Parts = {
 };
 
 export class Holdfast extends LocalClient {
-  /** The engine itself, for programs that serve its ingress and admin API. */
+  /** The underlying engine, for programs that serve its ingress and admin API themselves. */
   readonly engine: Engine;
-  /** Address of the console and the admin API. Undefined without the option `console`. */
+  /** The URL of the console and the admin API. Undefined unless the `console` option is set. */
   readonly consoleUrl: string | undefined;
   readonly #parts: Parts;
   #closed: Promise<void> | undefined;
@@ -84,8 +84,9 @@ export class Holdfast extends LocalClient {
   }
 
   /**
-   * Opens the directory, recovers its invocations and continues them. The process stays alive until `close`, because work may become
-   * due at any time. Fails if another process has the directory open, if it is damaged, or if a newer version wrote it.
+   * Opens the data directory, and recovers and resumes its invocations. The process stays alive until you call `close`,
+   * because work may become due at any time. Rejects if another process has the directory open, if the directory is damaged,
+   * or if a newer version wrote it.
    *
    * @example
    * const engine = await Holdfast.open({ dir: "./data", services: [greeter] });
@@ -113,12 +114,12 @@ export class Holdfast extends LocalClient {
     const versions = new VersionWatch(engine, {
       listedBy: "engine.unserved()",
       onDefect: (error) => onWarning(`Open invocations could not be judged: ${String(error)}`),
-      // The server around a console reports every problem.
+      // If there is a console, its server already reports every problem.
       ...(own === undefined ? { onProblem: ({ message }) => onWarning(message) } : {}),
     });
     opened.defer(() => versions.close());
     opened.use(warnOfStoredSchedules(engine, onWarning));
-    // The console warns of all problems itself.
+    // If there is a console, its server already reports every problem.
     const outbox = await openOutbox(engine, options.outbox, own === undefined ? onWarning : () => {});
     opened.defer(() => outbox?.close());
     await own?.serve(engine, { store: directory.store, processMeter, outbox, versions }, opened);
@@ -150,9 +151,9 @@ export class Holdfast extends LocalClient {
       wasCrash: directory.wasCrash,
       drainMs: drainMsOf(options),
       hasOutbox: options.outbox !== undefined,
-      // A server that used this directory before may have registered endpoints that only accept requests signed with its key.
-      // Only a key in the directory is found. If the server's key was in another file (`identity.keyFile`), those endpoints
-      // refuse this engine.
+      // A server that used this directory earlier may have registered endpoints that only accept requests signed with its
+      // key. The key is only found if it is in the directory. If the server kept it elsewhere (`identity.keyFile`), those
+      // endpoints reject this engine's requests.
       ...(existsSync(keyPath) ? { identity: identityKey(keyPath) } : {}),
       settings: { ...defaultFoldSettings, ...options.settings },
       ...(options.limits === undefined ? {} : { limits: options.limits }),
@@ -162,7 +163,8 @@ export class Holdfast extends LocalClient {
   }
 
   /**
-   * What Prometheus reads, as text: docs/metrics.md has the list. `openmetrics` is the newer of the two formats.
+   * Returns the engine's metrics in the Prometheus text format, or in the newer OpenMetrics format if you pass
+   * `openmetrics`. See docs/metrics.md for the list of metrics.
    *
    * @example
    * response.setHeader("content-type", "text/plain").end(await engine.metrics());
@@ -184,8 +186,9 @@ export class Holdfast extends LocalClient {
   }
 
   /**
-   * The open invocations that this program's code does not fit, in groups, each with the edit that would let it go on. They wait with
-   * their journals as they are, and go on when the directory is opened with fitting code.
+   * Returns the in-flight invocations that are incompatible with this program's code, in groups. Each group includes a
+   * suggested code change. The invocations wait with their journals unchanged, and resume when the directory is opened with
+   * compatible code.
    *
    * @example
    * for (const { count, reason, edit } of (await engine.unserved()).groups) console.log(count, reason, edit);
@@ -194,12 +197,18 @@ export class Holdfast extends LocalClient {
     return this.#parts.versions.unserved();
   }
 
-  /** The names that the handlers pass to `ctx.since`, and which open invocations need them. It replays their journals. */
+  /**
+   * Returns the names that the handlers pass to `ctx.since`, and the in-flight invocations that still need them. This
+   * replays their journals.
+   */
   sinceNames(): Promise<readonly SinceName[]> {
     return sinceNames(this.engine);
   }
 
-  /** Writes a checkpoint now. The engine also writes them automatically; a recent one shortens the next `backup` call and the next start. */
+  /**
+   * Writes a checkpoint now. The engine also writes checkpoints automatically. A recent checkpoint speeds up the next
+   * `backup` call and the next start.
+   */
   checkpoint(): Promise<void> {
     return this.engine.checkpoint();
   }
@@ -220,8 +229,8 @@ export class Holdfast extends LocalClient {
   }
 
   /**
-   * Begins no further step, waits until running steps have ended, at most `drainTimeout`, and releases the directory. Results that
-   * are still awaited then do not come any more. A second call waits for the first.
+   * Stops starting new steps, waits up to `drainTimeout` for running steps to finish, and releases the directory. Promises
+   * that are still waiting for a result never settle. A second call waits for the first one.
    */
   close(): Promise<void> {
     this.#closed ??= this.#close();
@@ -249,8 +258,8 @@ function drainMsOf({ drainTimeout = "10s" }: HoldfastOptions): number {
 }
 
 /**
- * Ends the process after a failure of the engine. The state in memory may be wrong, and the next start recovers from what is
- * durable.
+ * Exits the process after an engine failure. The in-memory state may be wrong, and the next start recovers from durable
+ * data.
  */
 function exitWith(reason: Error): void {
   console.error(`holdfast: stopped: ${shownLine(reason.message)}`);

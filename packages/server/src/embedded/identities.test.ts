@@ -1,4 +1,4 @@
-/** Plays the situations of docs/identities.md, and the rest of what that page promises for runs that follow each other. */
+/** Runs the scenarios in docs/identities.md, and tests that page's other guarantees for consecutive runs. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
@@ -103,10 +103,10 @@ const SITUATIONS = [
   },
 ];
 
-describe("the page on identities", () => {
+describe("the documentation page on identities", () => {
   const rows = [...PAGE.matchAll(/^\| (\d+) \| (.+) \| (\d+) \|$/gm)];
 
-  it("has a row for each situation, and the words of reports", () => {
+  it("has a row for each scenario, and lists the words that identify reports", () => {
     assert.equal(rows.length, SITUATIONS.length);
     assert.ok(PAGE.includes(REPORT_WORDS.join(", ")));
   });
@@ -121,7 +121,7 @@ describe("the page on identities", () => {
   }
 });
 
-describe("a key that is used again after its retention", () => {
+describe("a key that is reused after its retention period", () => {
   const seen = [];
   const approve = async (ctx) => {
     const { id, promise } = ctx.awakeable();
@@ -142,7 +142,7 @@ describe("a key that is used again after its retention", () => {
   };
 
   for (const [name, start] of Object.entries(starts)) {
-    it(`of ${name} has new keys and random numbers, and the old link does not approve it`, async () => {
+    it(`for ${name} gets new step keys and random numbers, and the old link does not approve the new run`, async () => {
       await using engine = await createTestEngine({ services: [flow, desk, clerk] });
       seen.length = 0;
       await start(engine, "May");
@@ -170,8 +170,8 @@ describe("a key that is used again after its retention", () => {
   });
 });
 
-describe("what was cancelled or killed", () => {
-  it("is left out with its callers, unless the order includes it", async () => {
+describe("a cancelled or killed invocation", () => {
+  it("is skipped together with its callers, unless the request includes cancelled invocations", async () => {
     const bank = new Bank();
     const payments = service("payments", { charge: (ctx) => ctx.sleep("1h").then(() => bank.charge(ctx)) });
     const shop = service("shop", {
@@ -197,7 +197,7 @@ describe("what was cancelled or killed", () => {
     assert.equal(bank.charged.length, 4);
   });
 
-  it("keeps the time of a delayed send when it is named", async () => {
+  it("keeps its delayed start time when it is restarted by ID", async () => {
     const { bank, engine, payments } = await open();
     await using _ = engine;
     const { invocationId, cancel } = await engine.send(payments.charge, undefined, { delay: "3d" });

@@ -1,11 +1,11 @@
-/** Limit rules as programs write them. */
+/** Converts limit rules from the form in which applications write them. */
 
 import type { LimitRuleChange } from "@holdfast/engine";
 import { HoldfastError, type LimitRuleOptions } from "@holdfast/protocol";
 
 import { ANY_VERSION, requirePattern, requireRule } from "../engine/limit-rule-changes.ts";
 
-/** Rules by pattern. A number is the concurrency, and `null` removes the rule. */
+/** Limit rules by pattern. A number sets the concurrency, and `null` removes the rule. */
 export type LimitRules = Readonly<
   Record<string, number | (LimitRuleOptions & { readonly description?: string }) | null>
 >;
@@ -16,12 +16,12 @@ const NAMES = new Set(
   ),
 );
 
-/** Throws `limit-rule-invalid`. */
+/** Converts the rules to changes for the engine. Throws `limit-rule-invalid`. */
 export function changesOf(rules: LimitRules): readonly LimitRuleChange[] {
   return Object.entries(rules).map(([text, given]) => {
     const pattern = requirePattern(text);
     const options = typeof given === "object" ? given : { concurrency: given ?? Number.NaN };
-    // A misspelt limit would otherwise make a rule without any.
+    // A misspelled option would otherwise create a rule without any limit.
     const unknown = Object.keys(options ?? {}).find((name) => !NAMES.has(name));
     if (unknown !== undefined) {
       const reason = `"${unknown}" is none of ${[...NAMES].join(", ")}`;

@@ -1,4 +1,4 @@
-/** Calls handlers of an engine in the same process. Does the same as the HTTP client, without HTTP. */
+/** Calls the handlers of an engine in the same process. It is the in-process equivalent of the HTTP client. */
 
 import {
   declaredPromises,
@@ -65,28 +65,31 @@ import { localSchedules } from "./local-schedules.ts";
 
 export type LocalCallOptions = FlowControl &
   QueueOptions & {
-    /** Calls of the same handler and key with the same idempotency key run once. */
+    /** Deduplicates calls: calls to the same handler and key with the same idempotency key run only once. */
     readonly idempotencyKey?: string;
     readonly headers?: Readonly<Record<string, string>>;
   };
 
 export type LocalSendOptions = LocalCallOptions & {
-  /** Delay before the start, e.g. "3d". A number is milliseconds. Default: none. */
+  /** The delay before the invocation starts, as a duration such as "3d" or a number of milliseconds. Default: none. */
   readonly delay?: string | number;
 };
 
-/** Handle of an invocation that was sent, or whose id is known. */
+/** A handle to an invocation that you sent, or whose ID you know. */
 export type LocalHandle<Output> = {
   readonly invocationId: string;
   /** Waits for the result. Throws `InvocationFailedError` if the invocation fails. */
   attach(): Promise<Output>;
-  /** The result, or undefined while there is none, without waiting. Throws `InvocationFailedError` if the invocation has failed. */
+  /**
+   * Returns the result without waiting, or undefined if there is none yet. Throws `InvocationFailedError` if the invocation
+   * has failed.
+   */
   output(): Promise<{ readonly value: Output } | undefined>;
   cancel(): Promise<void>;
-  /** Continues the invocation if it is paused, for example after a mistake in its handler was mended. */
+  /** Resumes the invocation if it is paused, for example after you fix a bug in its handler. */
   resume(): Promise<void>;
   /**
-   * Any action of operators, with the body that the admin API takes for it.
+   * Runs an operator action on the invocation. `request` is the body that the admin API accepts for that action.
    *
    * @example await handle.act("reschedule", { delay: "1h" });
    */
@@ -96,24 +99,24 @@ export type LocalHandle<Output> = {
   ): Promise<InvocationActionResponse>;
 };
 
-/** One run of a workflow, by its key. */
+/** A handle to one run of a workflow, identified by its key. */
 export type LocalWorkflow<Ref extends AnyHandlerRef> = Omit<LocalHandle<OutputOfRef<Ref>>, "invocationId"> & {
   readonly key: string;
-  /** Starts the workflow, if it has no run for this key yet. `status` tells whether it had. */
+  /** Starts the workflow, unless a run already exists for this key. The response's `status` reports which case applied. */
   submit(...args: SubmitArgs<Ref>): Promise<SendResponse>;
 };
 
-/** The invocation failed, was cancelled or was killed. */
+/** Thrown when an invocation failed, was cancelled or was killed. */
 export class InvocationFailedError extends Error {
   override readonly name = "InvocationFailedError";
-  /** Code of the handler's TerminalError. Default: the status. */
+  /** The code of the handler's `TerminalError`. Defaults to `status`. */
   readonly code: string | number;
-  /** Status as in HTTP: 500 unless the handler set another, 409 for cancelled and killed invocations. */
+  /** An HTTP status code. It is 500 unless the handler set another, and 409 for cancelled and killed invocations. */
   readonly status: number;
   readonly invocationId: string;
-  /** Name of the error that the handler threw, e.g. "TerminalError". */
+  /** The name of the error that the handler threw, e.g. "TerminalError". */
   readonly errorName: string;
-  /** Data of the handler's TerminalError. */
+  /** The data of the handler's `TerminalError`. */
   readonly data: unknown;
 
   constructor(invocationId: string, failure: Failure) {
@@ -128,7 +131,7 @@ export class InvocationFailedError extends Error {
   }
 }
 
-/** What the promise's schema takes. Anything, if the types do not say which promise it is. */
+/** The input type of the promise's schema, or `unknown` if the types do not identify the promise. */
 type PromiseInput<Ref, Name> = Ref extends AnyWorkflowRef
   ? Name extends PromiseNames<Ref>
     ? PayloadOf<Ref, Name>["input"]
@@ -139,7 +142,7 @@ type Addressed = { readonly key: string; readonly input: unknown; readonly optio
 
 const KINDS: ReadonlySet<unknown> = new Set(["plain", "exclusive", "shared", "run"] satisfies HandlerKind[]);
 
-/** Checks the reference, because callers in JavaScript have no types. Throws `request-invalid`. */
+/** Validates a handler reference, because JavaScript callers are not type-checked. Throws `request-invalid`. */
 function requireRef(ref: unknown): void {
   const { service, handler, kind } = (ref ?? {}) as Partial<Record<keyof AnyHandlerRef, unknown>>;
   if (typeof service === "string" && typeof handler === "string" && KINDS.has(kind)) return;
@@ -153,7 +156,7 @@ function requireRef(ref: unknown): void {
   );
 }
 
-/** Reads the arguments after the reference: `[key], input, options`. */
+/** Parses the arguments that follow the handler reference: `[key], input, options`. */
 function address(ref: AnyHandlerRef, args: readonly unknown[]): Addressed {
   requireRef(ref);
   if (ref.kind === "plain") return { key: "", input: args[0], options: (args[1] ?? {}) as LocalSendOptions };
@@ -178,7 +181,7 @@ function requireKey({ service }: AnyHandlerRef, key: unknown): string {
 }
 
 export class LocalClient {
-  /** Creates, reads and changes schedules. Those in the definitions need nothing of this. */
+  /** Creates, reads and updates schedules. Schedules declared in service definitions are managed automatically. */
   readonly schedules: Schedules;
   readonly #engine: Engine;
   readonly #onWarning: (message: string) => void;
@@ -190,7 +193,7 @@ export class LocalClient {
     this.schedules = localSchedules(engine, onWarning);
   }
 
-  /** How many results are being waited for. */
+  /** The number of results that are currently being awaited. */
   protected get waiting(): number {
     return this.#waiting;
   }
@@ -204,7 +207,7 @@ export class LocalClient {
     return this.handle<OutputOfRef<Ref>>(id).attach();
   }
 
-  /** Starts an invocation, now or later, without waiting for its result. Resolves when the invocation is durable. */
+  /** Starts an invocation, now or after a delay, without waiting for its result. Resolves once the invocation is durable. */
   async send<Ref extends AnyHandlerRef>(
     ref: Ref,
     ...args: [...ArgsOf<Ref>, options?: LocalSendOptions]
@@ -213,11 +216,12 @@ export class LocalClient {
   }
 
   /**
-   * Returns a handle for one run of a workflow, whether it has begun or not. `flow`: its scope and limit key, if any.
+   * Returns a handle to one run of a workflow, whether or not it has started. Pass the run's scope and limit key, if any, in
+   * `flow`.
    *
    * @example
    * const run = engine.workflow(deploy, "shop@42");
-   * await run.submit(); // does nothing if the workflow was started before, also by an earlier process
+   * await run.submit(); // does nothing if the workflow was already started, even by an earlier process
    * await run.attach();
    */
   workflow<Ref extends AnyHandlerRef>(
@@ -256,7 +260,7 @@ export class LocalClient {
     };
   }
 
-  /** Returns a handle for an invocation whose id is known. */
+  /** Returns a handle to the invocation with this ID. */
   handle<Output = unknown>(invocationId: string): LocalHandle<Output> {
     return {
       invocationId,
@@ -296,14 +300,14 @@ export class LocalClient {
   }
 
   /**
-   * Settles an awakeable with a value. Returns false, and changes nothing, if it was already settled. Throws `input-invalid`, and
-   * leaves it open, if its schema is certain to refuse the value.
+   * Resolves an awakeable with a value. Returns false, and changes nothing, if the awakeable was already settled. If its
+   * schema would definitely reject the value, throws `input-invalid` and leaves the awakeable pending.
    */
   resolveAwakeable(id: string, value?: unknown): Promise<boolean> {
     return this.#settleAwakeable(id, { kind: "value", value: encodeValue(value, "value of the awakeable") });
   }
 
-  /** Settles an awakeable with a failure. Returns false, and changes nothing, if it was already settled. */
+  /** Rejects an awakeable. Returns false, and changes nothing, if the awakeable was already settled. */
   rejectAwakeable(id: string, reason: string): Promise<boolean> {
     return this.#settleAwakeable(id, {
       kind: "failure",
@@ -313,7 +317,7 @@ export class LocalClient {
 
   async #settleAwakeable(awakeableId: string, result: Result): Promise<boolean> {
     const address = parseAwakeableId(awakeableId);
-    // Lower indexes are signals of the engine, such as cancel.
+    // Lower indexes are reserved for the engine's own signals, such as cancel.
     if (address === undefined || address.signalIndex < FIRST_AWAKEABLE_SIGNAL) {
       throw new HoldfastError("awakeable-id-invalid", { awakeableId });
     }
@@ -329,14 +333,14 @@ export class LocalClient {
       cause: "ingress",
     });
     if (outcome.ok) return outcome.detail?.unchanged !== true;
-    // A second delivery is no error, even if the invocation has ended.
+    // A duplicate delivery is not an error, even if the invocation has completed.
     if (this.#engine.tables.invocations.get(id)?.settledSignals.has(index) === true) return false;
     throw outcome.code === "invocation-not-found"
       ? new HoldfastError("awakeable-not-found", { awakeableId })
       : outcomeError(outcome);
   }
 
-  /** Returns a durable promise of a workflow. `scope`: the scope in which the workflow was started, if any. */
+  /** Returns a handle to a workflow's durable promise. `scope` is the scope in which the workflow was started, if any. */
   promise<Ref extends AnyHandlerRef, Name extends string>(
     workflow: Ref,
     key: string,
@@ -349,8 +353,9 @@ export class LocalClient {
   }
 
   /**
-   * The key in the form that calls of handlers and HTTP use. Half of a surrogate pair, as in a text that was cut inside an emoji,
-   * has no UTF-8 and is replaced. If something is already stored under the original key, that one is used.
+   * Normalizes a key to the form that handler calls and HTTP requests use. A lone surrogate, as in a string that was cut
+   * inside an emoji, cannot be encoded as UTF-8 and is replaced. If data is already stored under the original key, the
+   * original key is used.
    */
   #storedKey(name: ObjectName): string {
     const isKnown =
@@ -359,12 +364,14 @@ export class LocalClient {
   }
 
   /**
-   * Limits how many invocations run at once, and how fast they start. The pattern "acme" is for the scope "acme", "*" for each scope,
-   * "acme/eu" for the limit key "eu" in the scope "acme", and "handler:mail/*" for all callers of the service "mail" together. `null`
-   * removes a rule. Rules that are not named stay. The rules are durable, and also apply to invocations that are waiting.
-   * A rule that matches no registered handler is stored, and reported as a warning.
+   * Sets rules that limit how many invocations run concurrently and how fast they start. The pattern "acme" applies to the
+   * scope "acme", "*" to each scope, "acme/eu" to the limit key "eu" in the scope "acme", and "handler:mail/*" to all
+   * callers of the service "mail" combined.
    *
-   * @example await engine.setLimitRules({ "*": 2, acme: 10 }); // ten for the tenant "acme", two for each other
+   * `null` removes a rule. Rules that you omit are left unchanged. Rules are durable, and also apply to invocations that are
+   * already waiting. A rule that matches no registered handler is stored, and reported as a warning.
+   *
+   * @example await engine.setLimitRules({ "*": 2, acme: 10 }); // ten for the tenant "acme", two for every other tenant
    * @example await engine.setLimitRules({ "handler:mail/*": { rate: "100/1s", concurrency: 20 }, acme: { weight: 3 } });
    */
   async setLimitRules(rules: LimitRules): Promise<void> {
@@ -379,7 +386,8 @@ export class LocalClient {
   }
 
   /**
-   * Lets no attempt begin under this pattern until `resumeCalls`. With `refuse`, new calls throw instead of queuing.
+   * Pauses the calls that match a pattern. No attempt starts until you call `resumeCalls`. With `refuse`, new calls throw
+   * instead of being queued.
    *
    * @example await engine.pauseCalls("handler:billing/*", { because: "gateway is down" });
    */
@@ -391,12 +399,12 @@ export class LocalClient {
     this.#warnAbout(rule.pattern);
   }
 
-  /** Ends a pause, and brings back the rule that was there before it. */
+  /** Lifts a pause, and restores the rule that applied before it. */
   async resumeCalls(pattern: string): Promise<void> {
     await resumeRule(this.#engine, requirePattern(pattern));
   }
 
-  /** Throws if the handler is a workflow's and has been started before. */
+  /** Starts an invocation and returns its ID. Throws if the target is a workflow that was already started for this key. */
   async #start(ref: AnyHandlerRef, args: readonly unknown[]): Promise<string> {
     const addressed = address(ref, args);
     const { id, isNew } = await this.#submit(ref, addressed);
@@ -441,7 +449,7 @@ export class LocalClient {
     if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
     let { result } = row;
     if (result === undefined) result = await this.#completion(id);
-    // It may not be durable yet. The answer to an empty proposal comes when it is.
+    // The result may not be durable yet. An empty proposal resolves once it is.
     else await this.#engine.propose({ kind: "timers-fired", keys: [] });
     if (result.kind === "failure") throw new InvocationFailedError(id, result.failure);
     return result.kind === "value" ? decodeValue(result.value) : undefined;
@@ -461,13 +469,13 @@ export class LocalClient {
 function startTime(now: number, delay: string | number | undefined): number {
   if (delay === undefined) return 0;
   const ms = typeof delay === "number" ? delay : parseDuration(delay);
-  // Round up to whole milliseconds, and refuse times beyond the range of `Date`: the log stores nothing else.
+  // Round up to whole milliseconds, and reject times beyond the range of `Date`. The log cannot store other values.
   const at = Math.ceil(now + (ms ?? Number.NaN));
   if (!(at >= now && at <= TIME_MAX)) throw new HoldfastError("delay-invalid", { delay });
   return at;
 }
 
-/** A durable promise of a workflow, for code outside of handlers. */
+/** A handle to a workflow's durable promise, for use outside of handlers. */
 export class LocalPromise<Input = unknown> {
   readonly #engine: Engine;
   readonly #address: ObjectName & { readonly name: string };
@@ -478,8 +486,8 @@ export class LocalPromise<Input = unknown> {
   }
 
   /**
-   * Returns false, and changes nothing, if the promise was already settled. Throws `input-invalid`, and leaves it open, if its
-   * schema is certain to refuse the value.
+   * Resolves the promise. Returns false, and changes nothing, if it was already settled. If its schema would definitely
+   * reject the value, throws `input-invalid` and leaves the promise pending.
    */
   async resolve(...[given]: undefined extends Input ? [value?: Input] : [value: Input]): Promise<boolean> {
     const value = encodeValue(given, "promise");
@@ -493,7 +501,7 @@ export class LocalPromise<Input = unknown> {
     return this.#settle({ kind: "failure", failure: { code: 500, message: reasonText(reason) } });
   }
 
-  /** Returns the promise's outcome, or undefined while it is open. */
+  /** Returns the promise's outcome, or undefined while it is pending. */
   peek(): { readonly value: unknown } | { readonly failure: Failure } | undefined {
     schemaOfPromise(this.#engine.tables, this.#address);
     const row = this.#engine.tables.objects.get(objectKeyOf(this.#address));

@@ -1,4 +1,4 @@
-/** Describes and lists the invocations of an engine in the same process, in the form of the admin API. */
+/** Describes and lists the invocations of an in-process engine, in the same format as the admin API. */
 
 import type { InvocationFilter, InvocationSummary } from "@holdfast/protocol";
 
@@ -6,7 +6,10 @@ import { eachMatch, matchingRow, readFilter, withReasons } from "../admin/invoca
 import { summaryOf } from "../admin/invocations/invocation-view.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 
-/** Does not ask a running handler what it waits for, so the result is a snapshot of one moment. */
+/**
+ * Describes an invocation. It does not query a running handler for what it is awaiting, so the result is a point-in-time
+ * snapshot.
+ */
 export function describeInvocation(engine: EngineAccess, id: string): InvocationSummary | undefined {
   const { tables } = engine;
   const row = tables.invocations.get(id);
@@ -22,7 +25,7 @@ export async function* listInvocations(
   const wanted = await withReasons(engine, readFilter(filter, ""));
   for await (const matches of eachMatch(engine, wanted)) {
     for (const { id } of matches) {
-      // The caller may have changed it since the search.
+      // Check the filter again, because the caller may have changed the invocation since the search.
       const summary = (await matchingRow(engine, wanted, id)) && describeInvocation(engine, id);
       if (summary !== undefined) yield summary;
     }

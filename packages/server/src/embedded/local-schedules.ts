@@ -1,4 +1,4 @@
-/** Schedules of an engine in the same process. Requests take the form that they would have over HTTP. */
+/** The schedule API of an in-process engine. Requests are converted to the form that they would have over HTTP. */
 
 import { scheduleJson, type ScheduleInfo, type Schedules } from "@holdfast/protocol";
 
@@ -27,7 +27,7 @@ export function localSchedules(engine: EngineAccess, warn: (message: string) => 
   };
 }
 
-/** Dates become text, and the program shares no object with the engine's tables. */
+/** Copies a value through JSON, so that dates become strings and the application shares no object with the engine's tables. */
 function copied<Value extends object>(value: Value): Value {
   return JSON.parse(JSON.stringify(value)) as Value;
 }

@@ -1,9 +1,15 @@
-/** Tells who reads the clock or chance in this process. The functions are replaced only while somebody listens. */
+/**
+ * Reports reads of the clock and of randomness in this process. The built-in functions are patched only while there is a
+ * listener.
+ */
 
 import crypto from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";
 
-/** `callers` returns the frames of the stack, the one that reads first. It takes time, and works only during the call. */
+/**
+ * `callers` returns the stack frames, starting with the one that made the read. It is slow, and only works during the
+ * listener call.
+ */
 export type ReadListener = (read: OutsideRead, callers: () => readonly string[]) => void;
 
 export type OutsideRead = { readonly name: string; readonly of: "the clock" | "chance" };
@@ -15,7 +21,7 @@ const FRAMES_MAX = 30;
 const listeners = new Set<ReadListener>();
 let restore: Array<() => void> = [];
 
-/** Returns the function that ends the listening. */
+/** Adds a listener, and returns a function that removes it. */
 export function listenToReads(listener: ReadListener): () => void {
   if (listeners.size === 0) replaceAll();
   listeners.add(listener);
@@ -68,7 +74,7 @@ function replace(owner: object, name: string, value: unknown): void {
     enumerable: before?.enumerable === true,
   });
   restore.push(() => {
-    // The test may have put a fake there since.
+    // The test may have installed its own fake in the meantime.
     if (Reflect.get(owner, name) !== value) return;
     if (before === undefined) Reflect.deleteProperty(owner, name);
     else Object.defineProperty(owner, name, before);

@@ -1,4 +1,4 @@
-/** The console of an engine inside a program. */
+/** Tests the console of an embedded engine. */
 
 import assert from "node:assert/strict";
 import { request } from "node:http";
@@ -25,7 +25,7 @@ function statusOf(url, headers) {
   });
 }
 
-test("operators read, act and ask SQL, on loopback, until the engine closes", async () => {
+test("operators can read, run actions and run SQL queries on loopback until the engine closes", async () => {
   await using engine = await open("served", { port: 0 });
   const url = engine.consoleUrl;
   assert.match(url, /^http:\/\/127\.0\.0\.1:/);
@@ -54,12 +54,12 @@ test("operators read, act and ask SQL, on loopback, until the engine closes", as
   await assert.rejects(fetch(`${url}/health`));
 });
 
-test("no port is opened unless it is asked for", async () => {
+test("no port is opened unless the console is enabled", async () => {
   await using engine = await open("none", undefined);
   assert.equal(engine.consoleUrl, undefined);
 });
 
-test("a token is needed for every request, and for an address that others can reach", async () => {
+test("a non-loopback address requires a token, and the token is required for every request", async () => {
   await assert.rejects(open("open", { host: "0.0.0.0", port: 0, token: undefined }), {
     message: /admin\.token is empty/,
     hint: /^Give console a token/,
@@ -70,7 +70,7 @@ test("a token is needed for every request, and for an address that others can re
   assert.equal(await statusOf(url, { authorization: "Bearer sesame" }), 200);
 });
 
-test("a port that is taken, and an option without effect, fail the start and leave the directory free", async () => {
+test("a port that is in use or an ineffective option fails startup and releases the directory", async () => {
   await using first = await open("first", { port: 0 });
   await assert.rejects(open("second", { port: Number(new URL(first.consoleUrl).port) }), /in use/);
   await assert.rejects(open("second", true), /console takes options/);

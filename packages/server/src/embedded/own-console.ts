@@ -1,4 +1,4 @@
-/** The admin port of an engine inside a program: the same console and API as a server's, and no port for callers. */
+/** The admin port of an embedded engine. It serves the same console and API as a server. There is no ingress port. */
 
 import { HoldfastError } from "@holdfast/protocol";
 
@@ -15,25 +15,25 @@ import { checkOpenAdmin } from "../server/server.ts";
 import type { SettingKey } from "../server/settings.ts";
 import { openTls } from "../server/tls-settings.ts";
 
-/** The groups of settings that concern what is served here. The engine has options of its own. */
+/** The setting groups that apply to the embedded console. The engine has its own options. */
 const GROUPS = ["admin", "audit", "backup", "incidents", "query"] as const;
 
 type ConsoleSetting = Extract<SettingKey, `${(typeof GROUPS)[number]}.${string}`>;
 
 export type ConsoleOptions = {
-  /** Default 9070; 0 takes a free one. */
+  /** The port to listen on. Use 0 to pick a free port. Default: 9070. */
   readonly port?: number;
-  /** Default "127.0.0.1". An address that others can reach needs a token. */
+  /** The address to listen on. An address that other machines can reach requires a token. Default: "127.0.0.1". */
   readonly host?: string;
-  /** Bearer token of the role admin. */
+  /** The bearer token for the admin role. */
   readonly token?: string;
-  /** More of a server's settings (docs/configuration.md), e.g. `"admin.tokens"` or `"backup.to"`. */
+  /** Additional server settings, e.g. `"admin.tokens"` or `"backup.to"`. See docs/configuration.md. */
   readonly settings?: { readonly [Key in ConsoleSetting]?: string | number | readonly string[] };
 };
 
 export type OwnConsole = {
   readonly url: string;
-  /** Answers requests from now on. What it opens for that is closed with `opened`, and the port before all of it. */
+  /** Starts serving requests. The resources that this opens are closed with `opened`, starting with the port. */
   serve(engine: Engine, parts: ServedWith, opened: AsyncDisposableStack): Promise<void>;
 };
 
@@ -43,8 +43,8 @@ type ServedWith = Pick<ServedParts, "store" | "processMeter"> & {
 };
 
 /**
- * Takes the port, until `opened` is disposed of. The caller does that before it opens the engine: so no step begins in a program that
- * then fails because the port is taken. Rejects with `config-invalid`.
+ * Binds the port until `opened` is disposed of. Call this before opening the engine, so that no step starts in a program
+ * that then fails because the port is in use. Rejects with `config-invalid`.
  */
 export async function openConsole(
   options: ConsoleOptions,
@@ -78,7 +78,7 @@ export async function openConsole(
   };
 }
 
-/** The environment is the program's own, and is not read. */
+/** Builds the configuration from the options. Environment variables belong to the application and are ignored. */
 function configOf(options: ConsoleOptions, dir: string): LoadedConfig {
   if (typeof options !== "object" || options === null)
     throw new TypeError("console takes options, e.g. { port: 9070 }.");

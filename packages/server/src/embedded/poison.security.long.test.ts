@@ -1,4 +1,4 @@
-/** An invocation that brings the whole process down each time it runs, among others that do not. */
+/** Tests an invocation that crashes the whole process every time it runs, alongside healthy invocations. */
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -9,14 +9,14 @@ import { Child, TemporaryDirectory } from "@holdfast/testkit";
 
 const PROGRAM = fileURLToPath(new URL("testing/poison-program.ts", import.meta.url));
 const OTHERS = 3;
-/** Eight are usual. A machine that is busy with other things may need some more until the wait is long enough. */
+/** Eight crashes are typical. A busy machine may need a few more before the delay is long enough. */
 const CRASHES_MAX = 20;
 
 const run = (dir: string) =>
   new Child({ command: process.execPath, args: [PROGRAM, dir, String(OTHERS)] }).ended;
 
 test(
-  "is found and paused with a reason, and everybody else's work is done",
+  "a poison invocation is identified and paused with a reason, and all other invocations complete",
   { timeout: 300_000 },
   async () => {
     using folder = new TemporaryDirectory();
@@ -37,7 +37,7 @@ test(
     assert.equal(Object.keys(others).length, OTHERS);
     assert.ok(crashes >= 2, `${crashes} crashes`);
 
-    // It stays paused, and the end of the last process was a good one.
+    // The previous process exited cleanly, and the invocation stays paused.
     const again = await run(dir);
     assert.equal(again.code, 0, again.stderr);
     assert.equal(JSON.parse(again.stdout).statuses.poison, "paused");

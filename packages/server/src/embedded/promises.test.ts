@@ -1,4 +1,4 @@
-/** Awakeables, durable promises and signals: what is settled once, by whom, and who hears of it. */
+/** Tests awakeables, durable promises and signals: how they are settled, and who receives the outcome. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -12,7 +12,7 @@ import { request, rowOf, statusOf } from "./testing/semantics-harness.ts";
 
 const bytes = (value: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(value));
 
-/** As the ingress settles an awakeable. */
+/** Settles an awakeable in the same way as the ingress. */
 function settleAwakeable(engine: TestEngine, id: string, value: unknown): ReturnType<typeof request> {
   const result = { kind: "value", value: bytes(value) } as const;
   return request(engine, { kind: "signal", id, index: 17, name: undefined, result, cause: "ingress" });
@@ -42,7 +42,7 @@ describe("an awakeable", () => {
     assert.equal(await engine.call(waiter.wait, "resolve"), "resolved");
   });
 
-  it("is rejected by another handler, which its waiter gets as a terminal failure", async () => {
+  it("is rejected by another handler, and its waiter gets a terminal failure", async () => {
     await using engine = await createTestEngine({ services: [waiter, settler] });
     await assert.rejects(engine.call(waiter.wait, "reject"), { message: "rejected" });
   });
@@ -80,7 +80,7 @@ describe("an awakeable", () => {
     });
   });
 
-  it("with a schema refuses a payload that does not fit", async () => {
+  it("with a schema rejects an invalid payload", async () => {
     await using engine = await createTestEngine({ services: [waiter, settler] });
     const handle = await engine.send(waiter.typed);
     await engine.settle();
@@ -115,14 +115,14 @@ describe("a durable promise", () => {
     assert.equal(await handle.attach(), "kim");
   });
 
-  it("answers a second resolve with what is there", async () => {
+  it("returns the existing outcome when it is settled a second time", async () => {
     await using engine = await createTestEngine({ services: [deploy] });
     await engine.call(deploy.handlers.approve, "d1", "kim");
     const second = await engine.call(deploy.handlers.refuse, "d1", "too risky");
     assert.deepEqual(second, { first: false, outcome: { ok: true, value: { by: "kim" } } });
   });
 
-  it("that is rejected throws a terminal failure at the wait, and is seen as rejected", async () => {
+  it("that is rejected throws a terminal failure when awaited, and peek reports it as rejected", async () => {
     await using engine = await createTestEngine({ services: [deploy] });
     const handle = await engine.send(deploy, "d1", "none");
     await engine.call(deploy.handlers.refuse, "d1", "too risky");
@@ -131,14 +131,14 @@ describe("a durable promise", () => {
     assert.equal(peeked.ok ? "" : peeked.reason, "rejected");
   });
 
-  it("is seen as pending before it is settled", async () => {
+  it("is reported as pending before it is settled", async () => {
     await using engine = await createTestEngine({ services: [deploy] });
     await engine.send(deploy, "d1", "none");
     const peeked = await engine.call(deploy.handlers.peek, "d1");
     assert.deepEqual(peeked, { ok: false, reason: "pending" });
   });
 
-  it("is given up after its timeout, and what comes later does not hurt", async () => {
+  it("times out, and a late resolve has no effect", async () => {
     await using engine = await createTestEngine({ services: [deploy] });
     const handle = await engine.send(deploy, "d1", "1h");
     await engine.advance("61m");
@@ -148,7 +148,7 @@ describe("a durable promise", () => {
     });
   });
 
-  it("is settled and looked at from outside", async () => {
+  it("can be settled and inspected from outside a handler", async () => {
     await using engine = await createTestEngine({ services: [deploy] });
     const promise = engine.promise(deploy, "d1", "approval");
     const handle = await engine.send(deploy, "d1", "none");
@@ -160,7 +160,7 @@ describe("a durable promise", () => {
     assert.equal(await handle.attach(), "kim");
   });
 
-  it("is settled and looked at from outside before its workflow begins, which then has it", async () => {
+  it("can be settled and inspected before its workflow starts, and the workflow then receives the value", async () => {
     await using engine = await createTestEngine({ services: [deploy] });
     const promise = engine.promise(deploy, "d1", "approval");
     assert.equal(promise.peek(), undefined);
@@ -171,7 +171,7 @@ describe("a durable promise", () => {
     assert.equal(await engine.call(deploy, "d1", "none"), "kim");
   });
 
-  it("is refused where its workflow declares none of that name, or is none", async () => {
+  it("cannot be used if the workflow does not declare its name, or if the workflow does not exist", async () => {
     await using engine = await createTestEngine({ services: [deploy] });
     const misspelt = engine.promise(deploy, "d1", "aproval");
     const refusal = { code: "promise-not-found", message: /declares no promise "aproval"/ };
@@ -191,7 +191,7 @@ describe("a signal", () => {
     },
   });
 
-  it("is received once each, in the order of arrival, whether it comes before the wait or during it", async () => {
+  it("is received once, in arrival order, whether it arrives before or during the wait", async () => {
     await using engine = await createTestEngine({ services: [listener] });
     const handle = await engine.send(listener.two);
     await engine.call(listener.other, { id: handle.invocationId, values: [1, 2, 3] });
@@ -210,7 +210,7 @@ describe("a signal", () => {
     assert.equal(rowOf(engine, handle.invocationId).attempt, 3);
   });
 
-  it("of another name does not end a wait, and a wait that has timed out takes none away", async () => {
+  it("with another name does not end a wait, and a wait that timed out does not consume one", async () => {
     await using engine = await createTestEngine({ services: [listener] });
     const handle = await engine.send(listener.timed);
     const signal = { kind: "signal", index: undefined, result: { kind: "void" }, cause: "test" } as const;
@@ -235,7 +235,7 @@ describe("attach and output", () => {
     byKey: async (ctx, idempotencyKey: string) => ctx.attach({ handler: work.slow, idempotencyKey }),
   });
 
-  it("wait for the outcome, or look without waiting", async () => {
+  it("wait for the outcome, or check for it without waiting", async () => {
     await using engine = await createTestEngine({ services: [work, looker] });
     const { invocationId } = await engine.send(work.slow, false);
     const attached = [engine.call(looker.attach, invocationId), engine.call(looker.attach, invocationId)];
@@ -246,7 +246,7 @@ describe("attach and output", () => {
     assert.equal(await engine.call(looker.attach, invocationId), "done");
   });
 
-  it("pass a failure on", async () => {
+  it("propagate a failure", async () => {
     await using engine = await createTestEngine({ services: [work, looker] });
     const { invocationId } = await engine.send(work.slow, true);
     const attached = assert.rejects(engine.call(looker.attach, invocationId), {
@@ -267,7 +267,7 @@ describe("attach and output", () => {
     await assert.rejects(engine.call(looker.byKey, "order 8"), { status: 404 });
   });
 
-  it("of an id that does not exist fail with 404", async () => {
+  it("fail with 404 for an unknown ID", async () => {
     await using engine = await createTestEngine({ services: [work, looker] });
     const unknown = engine.engine.invocationIdFor({
       service: "work",
@@ -279,7 +279,7 @@ describe("attach and output", () => {
     await assert.rejects(engine.call(looker.output, unknown), { status: 404 });
   });
 
-  it("from outside of an id that does not exist names the id", async () => {
+  it("from outside a handler report an unknown ID in the error message", async () => {
     await using engine = await createTestEngine({ services: [work] });
     await assert.rejects(engine.handle("inv_1gone").attach(), {
       code: "invocation-not-found",

@@ -1,4 +1,4 @@
-/** Random transactions with parallel, unawaited, failing and deadlocking statements, in processes that are killed. */
+/** Tests random transactions with parallel, unawaited, failing and deadlocking statements, in processes that get killed. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -13,7 +13,7 @@ const OWN_DRIVER = { module: import.meta.resolve("./testing/user-pool.ts"), conn
 const SEED = Number(process.env["HOLDFAST_SEED"] ?? 1);
 const SCALE = Number(process.env["HOLDFAST_SCALE"] ?? 1);
 
-/** `library` names the module and the export that opens a query builder as `openPool` opens a pool. */
+/** `library` names the module and the export that opens a query builder. The export has the same interface as `openPool`. */
 export function randomTransactions(kind, size, library = OWN_DRIVER) {
   const [orders, kills] = [size.orders * SCALE, size.kills * SCALE];
   const name = `${kind.name}, ${library.connect}: every change of random transactions is applied exactly once or not at all`;

@@ -1,4 +1,4 @@
-/** Rates, shares, pauses and the options of calls, as programs use them. */
+/** Tests rate limits, weights, pauses and call options, as applications use them. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -10,7 +10,7 @@ import { reasonFor } from "../engine/waiting-for.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { Gate, rowOf, statusOf } from "./testing/semantics-harness.ts";
 
-/** An engine with the service `mail`, whose handlers note when they begin and then do what the test says. */
+/** Opens an engine with a `mail` service whose handlers record when they start and then run `work`. */
 async function harness(rules, work = async () => {}) {
   const begun = [];
   const times = [];
@@ -41,8 +41,8 @@ async function harness(rules, work = async () => {}) {
   return { engine, mail, other, cart, begun, times, send, why, [Symbol.asyncDispose]: () => engine.close() };
 }
 
-describe("a rate", () => {
-  it("lets its burst through, spreads the rest, and says when each will start", async () => {
+describe("a rate limit", () => {
+  it("allows its burst, spaces out the remaining calls, and reports when each will start", async () => {
     await using r = await harness({ "handler:mail/*": { rate: "1/2s", burst: 2 } });
     const ids = [];
     for (const name of "abcde") ids.push(await r.send(name, {}, name === "b" ? r.mail.list : r.mail.send));
@@ -51,7 +51,7 @@ describe("a rate", () => {
     assert.deepEqual(r.times, [0, 0, 2_000, 4_000, 6_000]);
   });
 
-  it("of a scope holds for each scope by itself, and survives a crash", async () => {
+  it("applies to each scope separately, and survives a crash", async () => {
     await using r = await harness({ "*": { rate: "1/s" } });
     for (const scope of "aabb") await r.send(scope, { scope });
     await r.engine.settle();
@@ -60,7 +60,7 @@ describe("a rate", () => {
     assert.deepEqual(r.times, [0, 0, 1_000, 1_000]);
   });
 
-  it("counts retries, those of a step's own policy too, and resumptions", async () => {
+  it("counts resumptions and retries, including those of a step's own retry policy", async () => {
     const tries = [];
     await using r = await harness({ "handler:mail/*": { rate: "1/m" } }, async (ctx) => {
       const flaky = () => {
@@ -77,7 +77,7 @@ describe("a rate", () => {
     );
   });
 
-  it("cuts no back-off short while other steps go on", async () => {
+  it("does not shorten a step's backoff while other steps are running", async () => {
     const tries = [];
     await using r = await harness({ "handler:mail/*": { rate: "100/1s" } }, async (ctx) => {
       const flaky = () => {
@@ -92,7 +92,7 @@ describe("a rate", () => {
     assert.ok(tries[1] - tries[0] >= 2_000, tries.join());
   });
 
-  it("holds for a step that was retrying before it was set", async () => {
+  it("applies to a step that was already retrying when the limit was set", async () => {
     const tries = [];
     await using r = await harness({}, (ctx) => {
       const failing = () => {
@@ -105,13 +105,13 @@ describe("a rate", () => {
     await r.engine.settle();
     await r.engine.setLimitRules({ "handler:mail/*": { rate: "1/m" } });
     await r.engine.advance("50s");
-    // The first, the one that the server hears of, and the rate's one start.
+    // The first execution, the retry that is reported to the server, and the one start that the rate allows.
     assert.equal(tries.length, 3);
   });
 });
 
-describe("the rule of a handler", () => {
-  it("gives scopes their turns by weight, whoever came first", async () => {
+describe("a handler rule", () => {
+  it("schedules scopes by weighted round-robin, regardless of arrival order", async () => {
     await using r = await harness({ "handler:mail/*": { rate: "1/s" }, b: { weight: 2 } });
     const ids = [];
     for (const scope of "aaaabbbbc") ids.push(await r.send(scope, { scope }));
@@ -120,7 +120,7 @@ describe("the rule of a handler", () => {
     assert.equal(r.begun.join(""), "aabbcabba");
   });
 
-  it("applies within that of its service", async () => {
+  it("applies in addition to the rule of its service", async () => {
     await using r = await harness({
       "handler:mail/*": { rate: "1/s" },
       "handler:mail/list": { rate: "1/3s" },
@@ -147,7 +147,7 @@ describe("the rule of a handler", () => {
     assert.match(warnings[1], /no deployment serves "mial"/);
   });
 
-  it("counts what was running before it was set", async () => {
+  it("counts invocations that were already running when it was set", async () => {
     const gate = new Gate();
     await using r = await harness({}, (ctx) => ctx.run("wait", () => gate.pass()));
     for (const name of "ab") await r.send(name);
@@ -168,8 +168,8 @@ describe("the rule of a handler", () => {
   });
 });
 
-describe("the options of a call", () => {
-  it("priority lets it overtake, but not what has waited longer than it is worth", async () => {
+describe("call options", () => {
+  it("a priority call overtakes others, but not calls older than its priority offset", async () => {
     await using r = await harness({ "handler:mail/*": 0 });
     await r.send("old");
     await r.engine.advance("3m");
@@ -184,7 +184,7 @@ describe("the options of a call", () => {
     assert.deepEqual(r.begun, ["old", "high", "plain", "low"]);
   });
 
-  it("expireAfter ends what has not begun, and with 0 drops what exceeds a rate", async () => {
+  it("expireAfter fails calls that have not started, and a value of 0 drops calls that exceed a rate", async () => {
     await using r = await harness({ "handler:mail/*": { rate: "1/m", expireAfter: "90s" } });
     const sent = [];
     for (const name of "abc") sent.push(await r.engine.send(r.mail.send, name));
@@ -197,7 +197,7 @@ describe("the options of a call", () => {
     assert.deepEqual(r.begun, ["a", "b"]);
   });
 
-  it("debounce runs the newest of each group, at the latest after debounceMax", async () => {
+  it("debounce runs the newest call of each group, no later than debounceMax", async () => {
     await using r = await harness({});
     const options = { debounce: "5s", debounceMax: "10s" };
     const first = await r.engine.send(r.mail.send, "0", options);
@@ -217,7 +217,7 @@ describe("the options of a call", () => {
     );
   });
 
-  it("singleton drops a further call, or starts the newest when the first has cleaned up", async () => {
+  it("singleton drops a second call, or starts the newest once the first has cleaned up", async () => {
     await using r = await harness({}, async (ctx, name) => {
       try {
         await ctx.sleep("1h");
@@ -243,7 +243,7 @@ describe("the options of a call", () => {
     );
   });
 
-  it("come from handlers too, who may change them in a release", async () => {
+  it("also apply to calls from handlers, and can change between releases", async () => {
     const saved = [];
     const docs = service("docs", { save: async (_, text) => void saved.push(text) });
     const editorWith = (debounce) =>
@@ -265,7 +265,7 @@ describe("the options of a call", () => {
 });
 
 describe("a pause", () => {
-  it("holds what was queued or retrying before it, and gives no second burst afterwards", async () => {
+  it("holds calls that were already queued or retrying, and allows no second burst afterward", async () => {
     let tries = 0;
     await using r = await harness({ "handler:mail/*": { rate: "1/s", burst: 3 }, s: 1 }, async (_, name) => {
       if (name === "a" && ++tries === 1) throw new Error("once");
@@ -283,7 +283,7 @@ describe("a pause", () => {
     assert.deepEqual([r.begun, tries], [["a", "b"], 2]);
   });
 
-  it("lets a running handler end its step, and no further one begin", async () => {
+  it("lets a running handler finish its step, but not start another", async () => {
     const [gate, steps] = [new Gate(), []];
     await using r = await harness({}, async (ctx) => {
       for (const name of ["one", "two"])
@@ -300,7 +300,7 @@ describe("a pause", () => {
     assert.deepEqual(steps, ["one", "two"]);
   });
 
-  it("of all scopes holds those with a rule of their own too, and a limit of 0 does not", async () => {
+  it("of all scopes also holds scopes with their own rule, unlike a limit of 0", async () => {
     await using r = await harness({ "*": 0, big: 5, free: { unlimited: true } });
     for (const scope of ["big", "small"]) await r.send(scope, { scope });
     await r.engine.settle();
@@ -313,7 +313,7 @@ describe("a pause", () => {
     assert.deepEqual(r.begun, ["big", "big", "free"]);
   });
 
-  it("refuses a request that is repeated after a takeover, unless it may have run without a trace", async () => {
+  it("rejects a request that is retried after a takeover, unless it may have run without leaving a record", async () => {
     const send = async () => {};
     const services = [service("kept", { send }), service("gone", { journalRetention: "0s" }, { send })];
     await using engine = await createTestEngine({ services });
@@ -326,7 +326,7 @@ describe("a pause", () => {
     assert.doesNotThrow(repeat("gone"));
   });
 
-  it("of a key or a scope holds nothing else, and may refuse callers", async () => {
+  it("of a key or a scope affects nothing else, and can reject new calls", async () => {
     await using r = await harness({});
     await r.engine.pauseCalls("handler:cart/a/d a/*", { because: "fraud" });
     const accepted = { scope: "acme", idempotencyKey: "once", delay: "1h" };

@@ -1,4 +1,4 @@
-/** A backfill asks for confirmation where a related schedule may have done the work, and nowhere else. */
+/** Tests that a backfill requires confirmation only where a related schedule may already have done the work. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -56,7 +56,7 @@ test("a predecessor from an earlier release still counts after it is deleted", a
   await isBlockedBy(engine, "jobs/other", "jobs/work");
 });
 
-test("a deleted run-time schedule counts whatever the spelling of its input and the timing of its successor", async () => {
+test("a deleted run-time schedule counts regardless of its input's key order and its successor's timing", async () => {
   await using engine = await running(declaring("jobs", "work", undefined));
   const target = { service: "jobs", handler: "work" };
   await engine.schedules.create("old", target, { every: "1h", input: { x: 1, y: { a: 1, b: 2 } } });
@@ -110,7 +110,7 @@ for (const [what, definition, target, optionsOf] of [
   ],
   ["workflow key", flow("close"), { service: "close", handler: "run" }, () => ({})],
 ] as const) {
-  test(`deleting a tenant's schedule does not block one with another ${what}`, async () => {
+  test(`deleting a tenant's schedule does not block one with a different ${what}`, async () => {
     await using engine = await running(definition);
     for (const name of ["a", "b"]) {
       await engine.schedules.create(name, target, { ...HOURLY, ...optionsOf(name) });

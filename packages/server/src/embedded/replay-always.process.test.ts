@@ -1,4 +1,4 @@
-/** In a process of its own, because the engine replaces the functions of the clock and of chance while it is open. */
+/** Runs in its own process, because the engine patches the clock and random functions while it is open. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -49,7 +49,7 @@ it("replays after every step, sleep and call, and executes each step once", asyn
   assert.ok(begun >= 8, `${begun} attempts`);
 });
 
-it("names a read of the clock or of chance, and its line", async () => {
+it("reports a read of the clock or of randomness, with its line number", async () => {
   const reads = {
     "the clock outside of a step: Date.now()": () => Date.now(),
     "the clock outside of a step: new Date()": () => new Date(),
@@ -77,7 +77,7 @@ it("names a read of the clock or of chance, and its line", async () => {
   assert.deepEqual(originals(), before);
 });
 
-it("lets schemas, the log and ctx read them", async () => {
+it("allows schemas, the log and ctx to read the clock and randomness", async () => {
   const at = z.number().default(() => Date.now());
   const input = z.object({ at }).refine(async () => (await Promise.resolve(1)) + Math.random() > 0);
   const go = handler({ input, output: z.object({ at }) }, async (ctx: Context) => {
@@ -90,7 +90,7 @@ it("lets schemas, the log and ctx read them", async () => {
   assert.ok((await outcome(go, {})).at > 0);
 });
 
-it("names the first call that differs, and a package that has read the clock", async () => {
+it("reports the first call that differs, and any package that read the clock", async () => {
   const counts = async (ctx: Context) => {
     await ctx.run("first", () => {});
     await ctx.run(`attempt ${ctx.attempt}`, () => {});
@@ -112,7 +112,7 @@ it("names the first call that differs, and a package that has read the clock", a
   );
 });
 
-it("tells a test that awaits no result when it lets the engine work, and takes no other value", async () => {
+it("throws from settle if the test awaits no result, and rejects other values of the option", async () => {
   const shop = service("shop", { go: async () => Date.now() });
   const engine = await createTestEngine({ services: [shop], replay: "always" });
   await engine.send(shop.go);

@@ -1,6 +1,7 @@
 /**
- * `replay: "always"` of the test engine. It ends the attempt whenever a result arrives, so that the handler goes on only by a replay.
- * It finds a handler that reads the clock or chance outside of its steps, and one whose replay differs from the attempt before.
+ * Implements the test engine's `replay: "always"` option. It ends the attempt whenever a result arrives, so the handler can
+ * only continue through a replay. It detects handlers that read the clock or randomness outside of a step, and handlers
+ * whose replay differs from the previous attempt.
  */
 
 import { AsyncLocalStorage } from "node:async_hooks";
@@ -20,12 +21,15 @@ import {
 
 import { listenToReads, type OutsideRead } from "./outside-reads.ts";
 
-// The runtime's own, also in a test that replaces the global by a fake one.
+// Capture the built-in, because a test may replace the global with a fake.
 const { queueMicrotask } = globalThis;
 
-/** Lines of a mismatch that say what differs. */
+/** Matches the lines of a mismatch message that describe the difference. */
 const DIFFERENCE = /^ {2}(?:recorded:|now:|they differ)/;
-/** A frame of a package or of Node. Loggers read the clock all the time, so such a read counts only when a replay differs. */
+/**
+ * Matches a stack frame in a dependency or in Node. Loggers read the clock constantly, so such a read is only reported if a
+ * replay differs.
+ */
 const FOREIGN_FRAME = /[/\\]node_modules[/\\]|\(?node:|<anonymous>\)?$/;
 
 const INSTEAD: Readonly<Record<OutsideRead["of"], string>> = {
@@ -33,7 +37,7 @@ const INSTEAD: Readonly<Record<OutsideRead["of"], string>> = {
   chance: "Write ctx.random() or ctx.uuid()",
 };
 
-/** A handler does not do the same in a replay. */
+/** Thrown when a handler is not deterministic on replay. */
 class ReplayError extends Error {
   override readonly name = "ReplayError";
 }
@@ -44,15 +48,15 @@ export class ReplayAlways {
   #finding: ReplayError | undefined;
   #isTold = false;
   readonly #endpoints: HandlerEndpoint[] = [];
-  /** The engine and the log run in the asynchronous context of the handler that calls them. */
+  /** Marks engine and log code, which runs in the async context of the calling handler. */
   readonly #inEngine = new AsyncLocalStorage<true>();
-  /** By invocation: the number of commands that it had before this engine, and the last read in a package. */
+  /** For each invocation: the number of commands recorded before this engine started, and the last read made by a dependency. */
   readonly #invocations = new Map<string, { commandsBefore: number; foreignRead?: string }>();
   #stopListening: () => void = () => {};
 
-  /** Call before the engine opens. `stop` has to follow. */
+  /** Starts detecting reads. Call this before the engine opens, and always call `stop` afterward. */
   listen(): void {
-    this.#found.promise.catch(() => {}); // Nothing may be waiting.
+    this.#found.promise.catch(() => {}); // Avoid an unhandled rejection if nothing awaits it.
     this.#stopListening = listenToReads((read, callers) => this.#onRead(read, callers));
   }
 
@@ -60,7 +64,7 @@ export class ReplayAlways {
     this.#stopListening();
   }
 
-  /** What `act` reads does not count. */
+  /** Wraps `act` so that its reads are ignored. */
   apart<Args extends unknown[]>(act: (...args: Args) => void): (...args: Args) => void {
     return (...args) => this.#inEngine.run(true, act, ...args);
   }
@@ -74,7 +78,7 @@ export class ReplayAlways {
     };
   }
 
-  /** Like `work`, but rejects with the finding as soon as there is one. */
+  /** Awaits `work`, but rejects as soon as there is a finding. */
   async guard<Value>(work: Promise<Value>): Promise<Value> {
     try {
       return await Promise.race([this.#found.promise, work]);
@@ -84,7 +88,7 @@ export class ReplayAlways {
     }
   }
 
-  /** Throws a finding that the test has not got yet. */
+  /** Throws the finding if it has not been reported to the test yet. */
   requireTold(): void {
     if (this.#finding === undefined || this.#isTold) return;
     this.#isTold = true;
@@ -109,7 +113,8 @@ export class ReplayAlways {
         engine.closed(reason);
       }),
     });
-    // Functions of other steps go on, and the next attempt takes their results. It begins at once, because the result has arrived.
+    // Other step functions keep running, and the next attempt picks up their results. That attempt starts immediately,
+    // because this result has already arrived.
     const end = (completionId: number): void => {
       if (isOver) return;
       sdk.abort(HANDED_OVER);
@@ -158,7 +163,7 @@ export class ReplayAlways {
 
   #onError(start: StartMessage, { code, message, relatedCommandIndex = 0 }: ErrorMessage): void {
     const known = this.#invocations.get(start.invocationId);
-    // What an earlier engine has recorded may come from other code, which a test does on purpose.
+    // Commands recorded by an earlier engine may come from different code, which a test can do on purpose.
     if (code !== JOURNAL_MISMATCH || known === undefined || relatedCommandIndex < known.commandsBefore)
       return;
     const cause =
