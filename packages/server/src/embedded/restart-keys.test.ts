@@ -1,4 +1,4 @@
-/** What a restart from the failed step asks of a bank, for handlers of many shapes. */
+/** Tests which requests a restart from the failed step sends to a bank, for many kinds of handlers. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { describe, it } from "node:test";
@@ -45,7 +45,7 @@ function giveUpOn(results) {
   if (count > 0) throw new TerminalError(`${count} are not paid`);
 }
 
-/** `asked` is what the bank is asked after the restart, `charged` what it has charged in all. */
+/** `asked` lists the bank's requests after the restart, and `charged` lists all of its charges. */
 const CASES = {
   "steps side by side, of which two are refused": {
     body: async ({ pay }) => giveUpOn(await Promise.allSettled(ALL.map((each) => pay(each, {}, "charge")))),
@@ -264,9 +264,9 @@ describe("a restart from the failed step", () => {
   for (const [name, { body, from = "failed", refused = "", silent = "", asked, charged }] of Object.entries(
     CASES,
   )) {
-    // A restart that fails in the same way must hand on what it has inherited.
+    // A restart that fails in the same way must pass its inherited keys on to the next restart.
     for (const inVain of [0, 2]) {
-      it(`of ${name}, after ${inVain} restarts in vain`, async () => {
+      it(`handles ${name}, after ${inVain} failed restarts`, async () => {
         const { bank, engine, start } = await open(body);
         await using _ = engine;
         for (const account of refused) bank.refused.add(account);
@@ -276,7 +276,7 @@ describe("a restart from the failed step", () => {
         const first = [...bank.charged];
         for (let round = 0; round < inVain; round++) id = await restart(engine, id, action);
         await assert.rejects(engine.handle(id).attach());
-        // Only what is refunded after each failure has been charged again meanwhile.
+        // Only charges that are refunded after each failure have been repeated so far.
         const refunded = bank.charged.splice(first.length);
         assert.deepEqual(
           refunded.filter((each) => !charged.includes(each + each) || each === "fee"),
@@ -291,7 +291,7 @@ describe("a restart from the failed step", () => {
   }
 
   for (const [reason, body] of Object.entries(UNSAFE)) {
-    it(`is refused because ${reason}`, async () => {
+    it(`is rejected because ${reason}`, async () => {
       const { bank, engine, start } = await open(body);
       await using _ = engine;
       bank.refused.add("b");
@@ -327,7 +327,7 @@ describe("a restart from the failed step", () => {
     });
   }
 
-  it("takes the answer to an awakeable of the old run, also after the retention of that", async () => {
+  it("accepts a value for an awakeable of the old run, even after that run's retention period", async () => {
     let link;
     const { bank, engine, start } = await open(async ({ ctx, pay }) => {
       const { id, promise } = ctx.awakeable();
@@ -347,7 +347,7 @@ describe("a restart from the failed step", () => {
     assert.equal(statusOf(engine, first), "gone");
   });
 
-  it("lets no callee go on while its caller waits for the lock of its key", async () => {
+  it("does not resume a callee while its caller is waiting for the lock of its key", async () => {
     const { bank, engine, shop, start } = await open(({ ctx, payments }) => ctx.call(payments.twice, "a"));
     await using _ = engine;
     bank.refused.add("a");
@@ -360,7 +360,7 @@ describe("a restart from the failed step", () => {
     assert.deepEqual(bank.charged, ["fee", "a"]);
   });
 
-  it("keeps what a schema made of the input, also if it keeps no command", async () => {
+  it("keeps the schema's output for the input, even if it keeps no command", async () => {
     const seen = new Set();
     const Order = z.object({ id: z.string().default(() => randomUUID()) });
     const cart = object("cart", {
@@ -379,7 +379,7 @@ describe("a restart from the failed step", () => {
     await assert.rejects(engine.handle(await restart(engine, invocationId)).attach(), /Error: 1$/);
   });
 
-  it("reads state anew that the handler gave up on", async () => {
+  it("reads the state again if the handler failed because of it", async () => {
     const wallet = object("wallet", {
       fill: async (ctx) => ctx.state.set("cents", 5),
       spend: async (ctx) => (await ctx.state.get("cents")) ?? Promise.reject(new TerminalError("empty")),
@@ -391,7 +391,7 @@ describe("a restart from the failed step", () => {
     assert.equal(await engine.handle(await restart(engine, invocationId)).attach(), 5);
   });
 
-  it("does not overwrite what others have written since", async () => {
+  it("does not overwrite state that other invocations have written since", async () => {
     const bank = new Bank();
     const wallet = object("wallet", {
       add: async (ctx, account: string) => {
@@ -411,7 +411,7 @@ describe("a restart from the failed step", () => {
     assert.deepEqual(bank.charged, ["a", "b"]);
   });
 
-  it("of many mends callers, their callees and what they have sent, each once", async () => {
+  it("in bulk repairs callers, their callees and their sends, each exactly once", async () => {
     const { bank, engine, start } = await open(async ({ ctx, payments }) => {
       await ctx.send(payments.twice, "a");
       await Promise.all(["b", "c"].map((each) => ctx.call(payments.twice, each)));

@@ -1,4 +1,4 @@
-/** Failed invocations that run again from the step that failed, or with another result for a step. */
+/** Tests restarting failed invocations from the failed step, or with a different result for a step. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -14,7 +14,7 @@ import { Gate, rowOf } from "./testing/semantics-harness.ts";
 const FAILED: ActionRequest = { action: "restart", fromCommand: "failed" };
 const NO = new TerminalError("no");
 
-/** A workflow whose steps are written down, and some of which fail until they are mended. */
+/** A workflow that records its steps. Some of the steps fail until they are fixed. */
 class Site {
   readonly done: string[] = [];
   readonly broken = new Set<string>();
@@ -32,7 +32,7 @@ class Site {
     return name;
   }
 
-  /** Runs the workflow, which fails; mends everything; and runs it again. */
+  /** Runs the workflow until it fails, fixes every step, and restarts it. */
   async failAndRunAgain(engine: TestEngine): Promise<{ readonly reason: string; readonly again: string[] }> {
     const first = await engine.send(this.flow, "k");
     await assert.rejects(first.attach());
@@ -50,7 +50,7 @@ function again(engine: TestEngine, id: string, request: ActionRequest = FAILED) 
   return performAction(engine.engine, rowOf(engine, id), request);
 }
 
-describe("running again from the failed step", () => {
+describe("restarting from the failed step", () => {
   const cases: ReadonlyArray<{
     readonly name: string;
     readonly broken: readonly string[];
@@ -160,7 +160,7 @@ describe("running again from the failed step", () => {
     });
   }
 
-  it("executes the last step again when the handler itself ended it, and refuses what did not fail", async () => {
+  it("repeats the last step if the handler itself threw, and rejects an invocation that did not fail", async () => {
     let isOpen = false;
     const steps: string[] = [];
     const shop = service("shop", {
@@ -186,7 +186,7 @@ describe("running again from the failed step", () => {
     });
   });
 
-  it("waits again for what a cancel had interrupted, also if the handler then only slept", async () => {
+  it("repeats the step that a cancel interrupted, even if the handler only slept afterward", async () => {
     const steps: string[] = [];
     const gate = new Gate();
     const shop = service("shop", {
@@ -216,7 +216,7 @@ describe("running again from the failed step", () => {
     assert.deepEqual(steps, ["pack", "pack"]);
   });
 
-  it("restarts a workflow whose failure was the caller's, and everyone who asks by the key gets the new outcome", async () => {
+  it("restarts a workflow that caused its caller's failure, and lookups by key return the new outcome", async () => {
     const site = new Site(async (_ctx, step) => [await step("build"), await step("switch")]);
     site.broken.add("switch");
     const calls: string[] = [];
@@ -244,8 +244,8 @@ describe("running again from the failed step", () => {
   });
 });
 
-describe("running again with another result", () => {
-  it("goes on as if the step had returned it", async () => {
+describe("restarting with a different result", () => {
+  it("continues as if the step had returned that result", async () => {
     const seen: unknown[] = [];
     const shop = service("shop", {
       order: async (ctx) => {

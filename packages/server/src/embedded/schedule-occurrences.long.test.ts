@@ -1,4 +1,4 @@
-/** Every occurrence has one outcome and at most one run, across outages, changed settings, renames and backfills. */
+/** Tests that every occurrence has one outcome and at most one run, across outages, setting changes, renames and backfills. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -46,7 +46,7 @@ test("an occurrence that is waiting for its jitter runs once when the settings c
   assert.deepEqual(engine.runs, ["02T00:00", "02T01:00"]);
 });
 
-test("an occurrence of a pause stays skipped when the schedule is resumed before it fires", async () => {
+test("an occurrence during a pause stays skipped when the schedule is resumed before it fires", async () => {
   await using engine = await started({ every: "1d", jitter: "1d" });
   await engine.schedules.pause("job");
   await engine.advance(24 * HOUR + 1);
@@ -112,7 +112,7 @@ test("a run that an outage interrupted does not displace the next occurrence", a
 });
 
 for (const overlap of ["skip", "queue"]) {
-  test(`a catch-up beyond the limit of the queue keeps the newest occurrences with the overlap policy ${overlap}`, async () => {
+  test(`a catch-up that exceeds the queue limit keeps the newest occurrences with the overlap policy ${overlap}`, async () => {
     const before = await started({ every: "1m", catchUp: "7d", input: "1s", overlap });
     await using engine = await outage(before, 20 * HOUR);
     const { waiting, counts, times } = await engine.schedules.get("job");
@@ -202,7 +202,7 @@ test("repeated and overlapping backfills that are longer than the history run ea
   assert.deepEqual([engine.runs.length, new Set(engine.runs).size], [216, 216]);
 });
 
-test("a backfill needs a flag once a schedule has had too many gaps to remember", async () => {
+test("a backfill needs a flag once a schedule has had too many gaps to track", async () => {
   await using engine = await started({ every: "1h", input: "90m" });
   await engine.advance("220h");
   await assert.rejects(engine.schedules.backfill("job", { ...EVERYTHING, dryRun: true }), UNKNOWN);
@@ -248,7 +248,7 @@ test("a backfill needs a flag for the runs of a deleted schedule with the same n
   );
 });
 
-test("a backfill needs a flag for the runs under another name, also after a rollback", async () => {
+test("a backfill needs a flag for runs under another name, even after a rollback", async () => {
   const [first, renamed] = [jobs({ every: "1h" }), jobs({ every: "1h", name: "new" })];
   let engine = await started(undefined, first);
   await engine.advance("2h");
@@ -339,7 +339,7 @@ test("a backfill needs a flag for a period whose occurrences are waiting with ot
   });
 });
 
-test("a date in a backfill means that whole day in the schedule's zone", async () => {
+test("a date in a backfill covers that whole day in the schedule's time zone", async () => {
   await using engine = await started({ cron: "@hourly", zone: "Europe/Berlin" });
   const { times } = await engine.schedules.backfill("job", {
     from: "2029-10-28",
@@ -352,7 +352,7 @@ test("a date in a backfill means that whole day in the schedule's zone", async (
   );
 });
 
-test("a date as start or end gets a warning if the whole day in the zone has other occurrences", async () => {
+test("a date as start or end gets a warning if the whole day in the time zone would give different occurrences", async () => {
   await using engine = await started({ cron: "0 2 * * *", zone: "Asia/Tokyo" });
   const warningsOf = async (changes) =>
     ((await engine.schedules.update("job", changes)).warnings ?? []).join();

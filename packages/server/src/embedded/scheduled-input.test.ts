@@ -5,7 +5,7 @@ import { aesGcmCodec, handler, inProcessEndpoint, service } from "@holdfast/sdk"
 
 import { TestEngine } from "./test-engine.ts";
 
-test("with a codec, a schedule runs without an input or with its declared input, and with no other plain input", async () => {
+test("with a codec, a schedule runs with no input or its declared input, but not with any other plaintext input", async () => {
   const seen: unknown[] = [];
   const input = { z: 1, since: new Date(5) };
   const schedule = [{ every: "1h" }, { name: "full", every: "2h", input }];

@@ -6,7 +6,7 @@ import { object, service, workflow } from "@holdfast/sdk";
 import { createTestEngine } from "./test-engine.ts";
 import { HOUR, jobs, outage, outcomes, started } from "./testing/schedule-fixture.ts";
 
-test("a declared schedule runs at its times, each once, whenever the engine is started again", async () => {
+test("a declared schedule runs each occurrence once, no matter when the engine restarts", async () => {
   const code = jobs({ cron: "0 2 * * *", zone: "Europe/Berlin" });
   let engine = await started(undefined, code);
   for (let hour = 0; hour < 50; hour++) {
@@ -27,7 +27,7 @@ test("a declared schedule runs at its times, each once, whenever the engine is s
   await engine.close();
 });
 
-test("code that drops a schedule ends it, a roll back brings it back, and what an operator has set stays", async () => {
+test("code that drops a schedule ends it, a rollback restores it, and operator overrides are kept", async () => {
   const [first, second] = [jobs({ every: "1h" }), jobs({ every: "2h", description: "new" })];
   let engine = await started(undefined, first);
   await engine.schedules.update("jobs/work", { cron: "30 * * * *" });
@@ -65,14 +65,14 @@ for (const [overlap, expected] of Object.entries({
   kill: ["ran, cancelled", "ran, cancelled", "ran, cancelled", "running"],
   allow: ["ran, succeeded", "running", "running", "running"],
 })) {
-  test(`overlap ${overlap}: runs of two and a half hours, every hour`, async () => {
+  test(`overlap ${overlap}: an hourly schedule whose runs take two and a half hours`, async () => {
     await using engine = await started({ every: "1h", overlap, input: "150m" });
     await engine.advance("4h");
     assert.deepEqual(await outcomes(engine), expected);
   });
 }
 
-test("after an outage the newest time runs, and the others are missed and counted", async () => {
+test("after an outage, the newest occurrence runs and the others are counted as missed", async () => {
   const before = await started({ cron: "@hourly" });
   await using engine = await outage(before, 5.5 * HOUR);
   assert.deepEqual(before.runs, ["01T05:00"]);
@@ -94,7 +94,7 @@ test("after an outage the newest time runs, and the others are missed and counte
   assert.deepEqual(before.runs, ["01T05:00", "01T01:00", "01T02:00", "01T03:00", "01T04:00"]);
 });
 
-test("catchUp says how late a time may run, and a month of seconds is passed over at once", async () => {
+test("catchUp limits how late an occurrence may run, and a month of per-second occurrences is skipped in one step", async () => {
   const before = await started({ every: "1h", catchUp: "3h", overlap: "queue" });
   await before.schedules.create("strict", before.work, { every: "1d", catchUp: "10m" });
   await before.schedules.create("busy", before.work, {
@@ -113,7 +113,7 @@ test("catchUp says how late a time may run, and a month of seconds is passed ove
   assert.equal((await engine.schedules.get("each")).counts.missed, 29 * 86_400);
 });
 
-test("jitter spreads the runs of schedules with the same times, and keeps each before its next time", async () => {
+test("jitter spreads out the runs of identical schedules, and keeps each run before the next occurrence", async () => {
   await using engine = await started(undefined);
   const names = Array.from({ length: 20 }, (_, index) => `job-${index}`);
   for (const name of names)
@@ -130,7 +130,7 @@ test("jitter spreads the runs of schedules with the same times, and keeps each b
   assert.equal((await engine.schedules.get("job-0")).reason, "it has no further time");
 });
 
-test("a failure pauses it if it asks for that; the times of a pause are skipped, and it can still be run", async () => {
+test("pauseOnFailure pauses a schedule, whose occurrences are then skipped, but it can still be run manually", async () => {
   await using engine = await started({ every: "1h", input: "fail", pauseOnFailure: true });
   await engine.advance("4h");
   assert.match((await engine.schedules.get("job")).reason, /^inv_\w+ failed: no disk$/);
@@ -141,7 +141,7 @@ test("a failure pauses it if it asks for that; the times of a pause are skipped,
   assert.deepEqual(await outcomes(engine), ["ran, failed", paused, "running", SKIPPED]);
 });
 
-test("objects get the key and the scope, and each run of a workflow a key of its own", async () => {
+test("objects get the key and the scope, and each workflow run gets its own key", async () => {
   const seen: unknown[] = [];
   const note = (ctx, input) =>
     ctx.run("note", () => void seen.push([ctx.key, ctx.scope, ctx.limitKey, input]));
@@ -168,7 +168,7 @@ test("objects get the key and the scope, and each run of a workflow a key of its
   );
 });
 
-test("a time whose handler is gone is missed, and says so", async () => {
+test("an occurrence whose handler is gone is reported as missed, with the reason", async () => {
   const before = await started({ every: "1h" });
   await using engine = await before.restart([service("other", { work: async () => {} })]);
   await engine.advance("1h");
@@ -178,7 +178,7 @@ test("a time whose handler is gone is missed, and says so", async () => {
   assert.equal((await engine.schedules.list({ missed: true })).items.length, 1);
 });
 
-test("the history keeps a hundred entries, and goes with its schedule", async () => {
+test("the history keeps a hundred entries, and is deleted with its schedule", async () => {
   await using engine = await started({ every: "1m" });
   await engine.advance("130m");
   await engine.engine.checkpoint();
@@ -191,7 +191,7 @@ test("the history keeps a hundred entries, and goes with its schedule", async ()
   assert.deepEqual(engine.engine.store.scan("meta", "schedule-times/", "schedule-times0", 5), []);
 });
 
-test("lists come in pages, the declared schedules first", async () => {
+test("lists are paginated, with declared schedules first", async () => {
   await using engine = await started(undefined, jobs([{ every: "1h" }, { name: "b", every: "1h" }]));
   for (const name of ["b", "a.1", "a.2"]) await engine.schedules.create(name, engine.work, { every: "1h" });
   const names: string[] = [];
@@ -205,7 +205,7 @@ test("lists come in pages, the declared schedules first", async () => {
   assert.equal((await engine.schedules.list({ prefix: "a." })).items.length, 2);
 });
 
-test("what cannot work is refused with the reason, at run time and in code", async () => {
+test("an invalid schedule is rejected with the reason, both at run time and in code", async () => {
   await using engine = await started({ every: "1h" });
   for (const [options, message] of [
     [{}, /either "cron" or "every"/],

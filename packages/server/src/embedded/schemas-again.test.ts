@@ -10,7 +10,10 @@ import { CANCELLED, rowOf, statusOf } from "./testing/semantics-harness.ts";
 const log = () => {};
 const byHand = (validate): StandardSchema => ({ "~standard": { validate } });
 
-/** Accepts `input` with `schemaOf(false)`, and wakes in a process with `schemaOf(true)`. Returns what the handler has then. */
+/**
+ * Accepts `input` with `schemaOf(false)`, and resumes in a process with `schemaOf(true)`. Returns the value that the handler
+ * then sees.
+ */
 async function afterRestart(schemaOf: (isLater: boolean) => StandardSchema, input: unknown) {
   const nap = (isLater) =>
     workflow("nap", { input: schemaOf(isLater) }, async (ctx, value) => {
@@ -26,12 +29,12 @@ async function afterRestart(schemaOf: (isLater: boolean) => StandardSchema, inpu
 }
 
 describe("an accepted value", () => {
-  it("gets nothing from a schema that is not known to have changed", async () => {
+  it("is not modified by a schema that is not known to have changed", async () => {
     const keyed = (isLater) => byHand((seat) => ({ value: { [isLater ? "b" : "a"]: seat } }));
     assert.deepEqual(await afterRestart(keyed, 7), { a: 7 });
   });
 
-  it("gets the fields that a changed schema declares, at any depth, and no key that is data", async () => {
+  it("gains the fields that a changed schema declares, at any depth, but no keys that are data", async () => {
     const trip = (isLater) => {
       const stop = z.object({ town: z.string(), ...(isLater && { nights: z.number().default(1) }) });
       return z.object({
@@ -50,7 +53,7 @@ describe("an accepted value", () => {
     });
   });
 
-  it("gets no field of another branch of a union", async () => {
+  it("gains no fields from another branch of a union", async () => {
     const fare = (isLater) =>
       z.union([
         z.object({}).refine(() => !isLater),
@@ -61,7 +64,7 @@ describe("an accepted value", () => {
   });
 });
 
-describe("a check of the user's that fails later", () => {
+describe("a custom check that fails later", () => {
   const fail = (error) => {
     throw error;
   };
@@ -82,12 +85,12 @@ describe("a check of the user's that fails later", () => {
     ],
     ["bounds a date", changed((isLater) => z.date().min(new Date(isLater ? 9 : 0))), new Date(5)],
   ] as const) {
-    it(`stops no run if it ${name}`, async () => {
+    it(`does not stop a run if it ${name}`, async () => {
       assert.deepEqual(await afterRestart(schemaOf, { field }), { field });
     });
   }
 
-  it("hides no change of form", async () => {
+  it("does not hide a change of shape", async () => {
     const union = changed((isLater) => (isLater ? z.union([z.string(), z.boolean()]) : z.number()));
     assert.equal(await afterRestart(union, { field: 1 }), "paused");
     const reads = changed((isLater) => z.any().refine((value) => !isLater || value.town.length > 0));
@@ -120,7 +123,7 @@ describe("a run whose result cannot be recorded", () => {
     });
   }
 
-  it("stays cancelled if the schema is mended during the undo", async () => {
+  it("stays cancelled if the schema is fixed during the undo", async () => {
     const flow = sale(z.number(), () => assert.fail("the shop is closed"));
     const first = await createTestEngine({ services: [flow], log });
     const run = await first.send(flow, "k");
@@ -133,14 +136,14 @@ describe("a run whose result cannot be recorded", () => {
   });
 });
 
-describe("a schema that does not answer", () => {
+describe("a schema that never completes", () => {
   const silent = z.string().refine(() => new Promise(() => {}));
 
   for (const [option, name] of [
     ["input", "the input of ask/run"],
     ["output", "the result"],
   ] as const) {
-    it(`fails the attempt with the name of the ${option}, and lets a cancel through`, async () => {
+    it(`fails the attempt with an error that names the ${option}, and does not block a cancel`, async () => {
       const ask = workflow("ask", { [option]: silent }, (_ctx, text: string) => text);
       await using engine = await createTestEngine({ services: [ask], log });
       const run = await engine.send(ask, "k", "hello");
@@ -155,7 +158,7 @@ describe("a schema that does not answer", () => {
     });
   }
 
-  it("gives way to a cancel, which the handler gets once, also in a replay in which the schema would answer", async () => {
+  it("is interrupted by a cancel, which the handler receives once, even in a replay in which the schema completes", async () => {
     const events: string[] = [];
     const ask = (reply: StandardSchema) =>
       workflow("ask", { promises: { reply } }, async (ctx) => {
@@ -182,7 +185,7 @@ describe("a schema that does not answer", () => {
   });
 });
 
-it("a waiting call that a schema by hand refuses after a restart pauses, and says that it may never have fitted", async () => {
+it("a waiting call that a handwritten schema rejects after a restart pauses, noting it may never have been valid", async () => {
   const order = () =>
     workflow(
       "order",
@@ -206,7 +209,7 @@ it("a waiting call that a schema by hand refuses after a restart pauses, and say
   );
 });
 
-it("the clock of a test engine waits for a schema that does real work", async () => {
+it("the clock of a test engine waits for a schema that does real asynchronous work", async () => {
   let turns = 0;
   const slow = z.string().refine(async () => {
     for (; turns < 20; turns++) await new Promise((resolve) => setImmediate(resolve));

@@ -20,7 +20,7 @@ import { CANCELLED, journalOf, rowOf, statusOf } from "./testing/semantics-harne
 const log = () => {};
 const Ticket = z.object({ seat: z.string(), code: z.string().default(() => randomUUID()) });
 
-/** Has nothing but `validate`, whose text is the same for every field. */
+/** Returns a schema that has only `validate`, whose source text is the same for every field. */
 function needs(field: string): StandardSchema<Record<string, string>> {
   const validate = (value) =>
     field in value ? { value } : { issues: [{ message: "is required", path: [field] }] };
@@ -32,7 +32,7 @@ function reasonOf(engine: TestEngine, id: string): string {
   return rowOf(engine, id).lastFailure?.message ?? "";
 }
 
-/** Uses its input before and after a night. `events` gets what the steps saw. */
+/** Returns a workflow that uses its input before and after an overnight sleep. `events` collects what the steps saw. */
 function stay(input: StandardSchema, events: unknown[] = []) {
   return workflow("stay", { input }, async (ctx, guest) => {
     await ctx.run("check in", () => void events.push(guest), {
@@ -44,7 +44,7 @@ function stay(input: StandardSchema, events: unknown[] = []) {
   });
 }
 
-/** An engine whose handlers act as earlier SDKs did, until `serve` replaces them: they record no notes. */
+/** Opens an engine whose handlers record no notes, like earlier SDKs, until `serve` replaces them. */
 async function withoutNotes(services: readonly Servable[]) {
   const endpoints = new Map<string, HandlerEndpoint>();
   let engine = await TestEngine.open({ services: [], log }, { endpoints });
@@ -69,7 +69,7 @@ async function withoutNotes(services: readonly Servable[]) {
 
 describe("a schema runs once", () => {
   for (const kind of ["at once", "later"]) {
-    it(`for the input, signals, awakeables and promises, if it answers ${kind}`, async () => {
+    it(`for the input, signals, awakeables and promises, if it completes ${kind}`, async () => {
       let runs = 0;
       const counted = Ticket.refine(
         () => (runs += 1) > 0 && (kind === "later" ? Promise.resolve(true) : true),
@@ -103,7 +103,7 @@ describe("a schema runs once", () => {
     });
   }
 
-  it("so a check that the run itself makes false does not stop it, in whatever library", async () => {
+  it("so a check that the run itself invalidates does not stop the run, in any library", async () => {
     const booked = new Set<string>();
     const isFree = (room) => !booked.has(room);
     const byHand = () => ({
@@ -124,7 +124,7 @@ describe("a schema runs once", () => {
     }
   });
 
-  it("also for an output whose attempt is lost before its end", async () => {
+  it("even for an output whose attempt is lost before it ends", async () => {
     const desk = service("desk", { sell: handler({ output: Ticket }, () => ({ seat: "a" })) });
     const served = inProcessEndpoint([desk], { log });
     const open: HandlerEndpoint["open"] = (start, end) =>
@@ -141,7 +141,7 @@ describe("a schema runs once", () => {
     assert.equal(rowOf(engine, run.invocationId).attempt, 2);
   });
 
-  it("and a refusal stays one", async () => {
+  it("and a rejected value stays rejected", async () => {
     let isOpen = false;
     const door = service("door", {
       knock: async (ctx) => {
@@ -159,7 +159,7 @@ describe("a schema runs once", () => {
     assert.deepEqual(await run.output(), { value: false });
   });
 
-  it("and the time that it takes decides no race", async () => {
+  it("and its duration does not decide a race", async () => {
     const slow = z.string().refine(async () => {
       for (let turn = 0; turn < 10; turn++) await new Promise(setImmediate);
       return true;
@@ -183,7 +183,7 @@ describe("a schema runs once", () => {
     assert.deepEqual(await run.output(), { value: "slow" });
   });
 
-  it("unless its output cannot be stored, which the log says", async () => {
+  it("unless its output cannot be stored, which is logged", async () => {
     class Room {
       number = 7;
     }
@@ -204,8 +204,8 @@ describe("a schema runs once", () => {
   });
 });
 
-describe("the note of a schema", () => {
-  it("changes no command, and does not copy a value that stayed as it was", async () => {
+describe("a schema's note", () => {
+  it("changes no command, and does not copy an unchanged value", async () => {
     const text = "x".repeat(100_000);
     const journals = [];
     for (const options of [{}, { input: z.object({ text: z.string() }) }]) {
@@ -244,7 +244,7 @@ describe("a changed schema", () => {
   ] as const;
 
   for (const [library, before, after, field] of RENAMED) {
-    it(`of ${library} pauses a sleeping run, which goes on when it is mended and cleans up when it is cancelled`, async () => {
+    it(`(${library}) pauses a sleeping run, which resumes after a fix and cleans up when it is cancelled`, async () => {
       const events: unknown[] = [];
       const guest = { name: "Ada" };
       const first = await createTestEngine({ services: [stay(before, events)], log });
@@ -268,7 +268,7 @@ describe("a changed schema", () => {
     });
   }
 
-  it("adds its new defaults, and keeps those that were drawn", async () => {
+  it("adds its new defaults, and keeps those that were already generated", async () => {
     const events: object[] = [];
     const first = await createTestEngine({ services: [stay(Ticket, events)], log });
     const { invocationId } = await first.send(stay(Ticket), "k", { seat: "a" });
@@ -279,7 +279,7 @@ describe("a changed schema", () => {
   });
 
   for (const [library, before, after] of RENAMED.slice(0, 2)) {
-    it(`of ${library} pauses calls that were accepted before it, and refuses later ones`, async () => {
+    it(`(${library}) pauses calls that were accepted before the change, and rejects later ones`, async () => {
       const desk = (input: StandardSchema) =>
         object("desk", { greet: handler({ input }, () => "hello"), rest: (ctx) => ctx.sleep("1h") });
       const old = desk(before);
@@ -310,7 +310,7 @@ describe("a changed schema", () => {
     });
   }
 
-  it("pauses a delayed call also if the engine does not learn of the new process", async () => {
+  it("pauses a delayed call even if the engine is not aware of the new process", async () => {
     let now = 0;
     const serve = (field: string) => inProcessEndpoint([stay(needs(field))], { log }, { elapsed: () => now });
     let process = serve("name");
@@ -330,7 +330,7 @@ describe("a changed schema", () => {
     assert.match(reasonOf(engine, invocationId), /surname/);
   });
 
-  it("is not suspected if only the process is new", async () => {
+  it("is not assumed just because the process is new", async () => {
     const even = () => stay(z.number().refine((number) => number % 2 === 0));
     const first = await createTestEngine({ services: [even()], log });
     const { invocationId } = await first.send(even(), "k", 1, { delay: "1h" });
@@ -340,7 +340,7 @@ describe("a changed schema", () => {
   });
 
   for (const source of ["promise", "awakeable"]) {
-    it(`pauses a run whose ${source} was settled for the earlier one, and a cancel cleans up`, async () => {
+    it(`pauses a run whose ${source} was settled under the earlier schema, and a cancel cleans up`, async () => {
       let id = "";
       const events: string[] = [];
       const loan = (answer: StandardSchema) =>
@@ -384,7 +384,7 @@ describe("a journal without notes", () => {
       return extra;
     });
 
-  it("replays, with what was refused and what no schema saw", async () => {
+  it("replays, including rejected values and values that no schema checked", async () => {
     const flow = inbox(z.object({ name: z.string() }));
     const { engine: first, serve } = await withoutNotes([flow]);
     const { invocationId } = await first.send(flow, "k", { seat: "a" });
@@ -397,7 +397,7 @@ describe("a journal without notes", () => {
     });
   });
 
-  it("names the field of a signal that no longer fits, and goes on with the earlier code", async () => {
+  it("names the field of a signal that is no longer valid, and resumes with the earlier code", async () => {
     const flow = inbox(z.object({ name: z.string() }));
     const { engine: first, serve } = await withoutNotes([flow]);
     const { invocationId } = await first.send(flow, "k", { seat: "a" });
@@ -411,7 +411,7 @@ describe("a journal without notes", () => {
     assert.equal(statusOf(engine, invocationId), "completed");
   });
 
-  it("names the field of an input that no longer fits, and a cancel cleans up", async () => {
+  it("names the field of an input that is no longer valid, and a cancel cleans up", async () => {
     const events: unknown[] = [];
     const { engine: first, serve } = await withoutNotes([stay(needs("name"))]);
     const { invocationId } = await first.send(stay(needs("name")), "k", { name: "Ada" });
@@ -425,8 +425,8 @@ describe("a journal without notes", () => {
   });
 });
 
-describe("input that is refused", () => {
-  it("leaves a workflow's key, its promises and an idempotency key free", async () => {
+describe("rejected input", () => {
+  it("does not consume a workflow's key, its promises or an idempotency key", async () => {
     const join = workflow("join", { input: needs("name"), promises: { code: z.number() } }, (ctx) =>
       ctx.promise("code").then((code) => code),
     );
@@ -442,7 +442,7 @@ describe("input that is refused", () => {
   });
 
   for (const journalRetentionMs of [0, 1_000]) {
-    it(`frees no key of a caller that passes the refusal on, with journals kept ${journalRetentionMs} ms`, async () => {
+    it(`does not free the key of a caller that propagates the rejection, with journals kept ${journalRetentionMs} ms`, async () => {
       const desk = service("desk", { greet: handler({ input: needs("name") }, () => {}) });
       const join = workflow("join", (ctx) => ctx.call(desk.greet, {}));
       await using engine = await createTestEngine({
@@ -455,10 +455,10 @@ describe("input that is refused", () => {
   }
 });
 
-describe("a value that certainly does not fit", () => {
+describe("a value that is definitely invalid", () => {
   const Vote = z.object({ yes: z.boolean() });
 
-  it("uses up no promise and no awakeable", async () => {
+  it("does not settle a promise or an awakeable", async () => {
     let id = "";
     const poll = workflow("poll", { promises: { vote: Vote } }, (ctx) => {
       const awakeable = ctx.awakeable(Vote);
@@ -479,7 +479,7 @@ describe("a value that certainly does not fit", () => {
     assert.deepEqual(await run.attach(), [{ yes: true }, { yes: false }]);
   });
 
-  it("uses up no promise when a handler passes it on, in whatever library", async () => {
+  it("does not settle a promise when a handler passes it on, in any library", async () => {
     const poll = workflow(
       "poll",
       { promises: { vote: needs("yes") } },

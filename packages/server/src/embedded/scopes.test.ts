@@ -1,4 +1,4 @@
-/** Scopes and limit keys as handlers and programs use them, and what rules make of them. */
+/** Tests scopes and limit keys as handlers and applications use them, and how limit rules apply to them. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -12,7 +12,7 @@ import { Gate, rowOf, start, statusOf } from "./testing/semantics-harness.ts";
 const who = service("who", { asks: async ({ scope, limitKey }) => [scope ?? "none", limitKey ?? "none"] });
 
 describe("limit rules", () => {
-  it("let so many builds of each tenant run at once, and the others after them", async () => {
+  it("limit the concurrent builds of each tenant, and queue the rest", async () => {
     const gate = new Gate();
     const begun: string[] = [];
     const builds = service("builds", {
@@ -35,7 +35,7 @@ describe("limit rules", () => {
     assert.deepEqual(begun.slice(5), ["acme3"]);
   });
 
-  it("can be taken away, stay when others are set, and must say what can be", async () => {
+  it("can be removed, are kept when other rules are set, and are validated", async () => {
     const gate = new Gate();
     const work = service("work", { go: async (ctx) => ctx.run("wait", () => gate.pass()) });
     await using engine = await createTestEngine({ services: [work] });
@@ -61,7 +61,7 @@ describe("limit rules", () => {
 });
 
 describe("a scope", () => {
-  it("and its limit key are known to the handler, and not to those whom it calls", async () => {
+  it("and its limit key are visible to the handler, but not to its callees", async () => {
     const flow = service("flow", {
       go: async (ctx) => [
         ctx.scope,
@@ -75,7 +75,7 @@ describe("a scope", () => {
     assert.deepEqual(outcome, ["s", ["none", "none"], ["t", "a/b"], ["u", "none"]]);
   });
 
-  it("has objects, idempotency keys, workflows and their promises of its own", async () => {
+  it("has its own objects, idempotency keys, workflows and promises", async () => {
     const counter = object("counter", {
       add: async (ctx) => {
         const count = ((await ctx.state.get<number>("count")) ?? 0) + 1;
@@ -111,7 +111,7 @@ describe("a scope", () => {
     assert.equal(statusOf(engine, other.invocationId), "running");
   });
 
-  it("that cannot be one pauses the handler that names it, before anything is recorded", async () => {
+  it("that is invalid pauses the handler that uses it, before anything is recorded", async () => {
     for (const [options, message] of [
       [{ scope: "" }, /^UsageError: scope, limitKey: A scope takes 1 to 36 characters/],
       [{ limitKey: "a" }, /^UsageError: limitKey: A limit key divides a scope, and there is none/],

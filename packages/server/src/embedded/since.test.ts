@@ -11,7 +11,7 @@ const log = () => {};
 const shop = (run) => service("shop", { run });
 const other = service("other", { work: async () => "done" });
 
-/** Starts `before`, lets `meanwhile` happen, and goes on with `after`. */
+/** Starts an invocation on `before`, runs `meanwhile`, and resumes the invocation on `after`. */
 async function changed(before, after, meanwhile = async (_engine, _id) => {}) {
   const first = await createTestEngine({ services: [shop(before), other], log });
   const { invocationId: id } = await first.send(shop(before).run);
@@ -39,7 +39,7 @@ const signal = (engine, id) =>
     cause: "ingress",
   });
 
-/** Not in a handler's own text. */
+/** Calls `ctx.since` outside of the handler's own source text. */
 const asks = (ctx) => ctx.since("tax");
 
 describe("ctx.since", () => {
@@ -55,7 +55,7 @@ describe("ctx.since", () => {
     return isTaxed;
   };
 
-  it("is true for a run that sleeps before it, and false for one that sleeps behind it", async () => {
+  it("is true for a run that is sleeping before the call, and false for one that is sleeping after it", async () => {
     const early = await changed(twoSleeps, taxed);
     assert.equal(await resultOf(early.engine, early.id), true);
     const late = await changed(twoSleeps, taxed, (engine) => engine.advance("90m"));
@@ -79,7 +79,7 @@ describe("ctx.since", () => {
       return answer;
     },
   })) {
-    it(`is false for a run that is suspended just behind it, in ${where}`, async () => {
+    it(`is false for a run that is suspended just after the call, in ${where}`, async () => {
       const before = async (ctx) => {
         await ctx.run("order", () => 1);
         await ctx.signal("go");
@@ -90,7 +90,7 @@ describe("ctx.since", () => {
     });
   }
 
-  it("is false for a run that had only just begun to wait behind it when the process died", async () => {
+  it("is false for a run that had just started waiting after the call when the process died", async () => {
     const { engine, id } = await changed(
       async (ctx) => {
         await ctx.call(other.work);
@@ -107,7 +107,7 @@ describe("ctx.since", () => {
     assert.deepEqual(await resultOf(engine, id), [false, true]);
   });
 
-  it("is true behind a wait that ended while no code could take it", async () => {
+  it("is true after a wait that ended while the invocation was paused", async () => {
     const { engine, id } = await changed(
       (ctx) => ctx.signal("go", { timeout: "5h" }),
       async (ctx) => {
@@ -123,7 +123,7 @@ describe("ctx.since", () => {
     assert.equal(await resultOf(engine, id), true);
   });
 
-  it("answers each parallel branch by how far that had come", async () => {
+  it("returns a value for each parallel branch according to that branch's progress", async () => {
     const { engine, id } = await changed(
       (ctx) => Promise.all([ctx.sleep("1h").then(() => ctx.signal("go")), ctx.sleep("3h")]),
       (ctx) =>
@@ -137,7 +137,7 @@ describe("ctx.since", () => {
     assert.deepEqual(await resultOf(engine, id), [false, true]);
   });
 
-  it("keeps its first answer in a loop, through every replay", async () => {
+  it("keeps its first result in a loop, through every replay", async () => {
     const loop = async (ctx) => {
       const answers = [];
       for (let round = 0; round < 4; round++) {
@@ -156,7 +156,7 @@ describe("ctx.since", () => {
     assert.deepEqual(await resultOf(fresh.engine, fresh.id), [true, true, true, true]);
   });
 
-  it("can be deleted under a run for which it was true", async () => {
+  it("can be removed from the code of a run for which it was true", async () => {
     const { engine, id } = await changed(
       taxed,
       async (ctx) => {
@@ -171,7 +171,7 @@ describe("ctx.since", () => {
   });
 
   for (const isInText of [true, false]) {
-    it(`stays true for a new run if a crash takes its note, ${isInText ? "in" : "not in"} the handler's text`, async () => {
+    it(`stays true for a new run if a crash loses its note, ${isInText ? "in" : "not in"} the handler's source`, async () => {
       const crashed = Promise.withResolvers();
       let first = await createTestEngine({ services: [], log });
       const crashOnce = () => {
@@ -190,7 +190,7 @@ describe("ctx.since", () => {
     });
   }
 
-  it("refuses an empty name", async () => {
+  it("rejects an empty name", async () => {
     const { engine, id } = await changed(
       (ctx) => ctx.sleep("1h"),
       async (ctx) => (await ctx.sleep("1h"), ctx.since("")),

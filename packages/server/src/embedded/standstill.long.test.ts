@@ -1,4 +1,4 @@
-/** A test that awaits what cannot come before it moves the clock is told so, once. */
+/** Tests that a test gets exactly one warning if it awaits a result that requires advancing the clock. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -34,7 +34,7 @@ const caller = object("caller", {
   call: async (ctx) => ctx.call(fragile.sleep),
 });
 
-/** An engine, and the warnings that it logs. */
+/** Opens an engine, and collects the warnings that it logs. */
 async function start() {
   const warnings: LogEntry[] = [];
   const log = (entry: LogEntry) => void (entry.level === "warn" && warnings.push(entry));
@@ -42,14 +42,14 @@ async function start() {
   return { engine, warnings };
 }
 
-// The warning comes after real time, so these tests wait for it together.
-describe("a call that is awaited while the clock stands still", { concurrency: true }, () => {
+// The warning takes real time, so these tests run concurrently.
+describe("a call that is awaited while the clock is stopped", { concurrency: true }, () => {
   for (const [how, expected] of [
     ["fail", /^waits for its next attempt, due in [23]s, but the test's clock stands still\. Move it: await/],
     ["step", /^waits for the step "ask", which failed 1 time: .*not yet, due in [23]s, but the test's clock/],
     ["sleep", /^waits for a sleep, due in 3d, but .* Move it: await engine\.advance\("3d"\)$/],
   ] as const) {
-    it(`says how far to move it (${how}), and that is enough`, async () => {
+    it(`warns how far to advance the clock (${how}), and that amount is enough`, async () => {
       const { engine, warnings } = await start();
       await using _ = engine;
       const outcome = engine.call(fragile[how]);
@@ -63,7 +63,7 @@ describe("a call that is awaited while the clock stands still", { concurrency: t
     });
   }
 
-  it("names the invocation that waits, behind a call and a lock", async () => {
+  it("names the blocked invocation, following a call and a lock", async () => {
     const { engine, warnings } = await start();
     await using _ = engine;
     await engine.send(caller.call, "k");
@@ -75,7 +75,7 @@ describe("a call that is awaited while the clock stands still", { concurrency: t
     assert.equal(await outcome, "done");
   });
 
-  it("says so if its handler is paused", async () => {
+  it("warns if its handler is paused", async () => {
     const warnings: string[] = [];
     const worker = service("worker", {
       go: async () => {
@@ -92,7 +92,7 @@ describe("a call that is awaited while the clock stands still", { concurrency: t
     );
   });
 
-  it("is not warned about if the test moves the clock or closes the engine", async () => {
+  it("causes no warning if the test advances the clock or closes the engine", async () => {
     const { engine, warnings } = await start();
     const outcome = engine.call(fragile.sleep);
     await engine.advance("3d");
@@ -100,7 +100,7 @@ describe("a call that is awaited while the clock stands still", { concurrency: t
     void engine.call(fragile.sleep);
     await engine.settle();
     await engine.close();
-    // A warning about the first engine would come before that about the second.
+    // Any warning about the first engine would arrive before the warning about the second.
     const next = await start();
     await using _ = next.engine;
     void next.engine.call(fragile.sleep);

@@ -1,6 +1,6 @@
 /**
- * Warns a test that awaits a result which cannot come, because the clock stands still until the test moves it. Without this, the
- * test would wait without a message.
+ * Warns when a test awaits a result that cannot arrive until the test advances the clock. Without the warning, the test
+ * would hang silently.
  */
 
 import { setTimeout } from "node:timers";
@@ -13,7 +13,7 @@ import type { Engine } from "../engine/engine.ts";
 import { waitingFor } from "../engine/waiting-for.ts";
 import { logAbout } from "../invoker/failure-log.ts";
 
-/** How long nothing may happen before the warning, in real ms. */
+/** The idle time before the warning, in real milliseconds. */
 const REST_MS = 1_000;
 
 type Obstacle = { readonly row: Readonly<Invocation>; readonly wait: WaitInfo };
@@ -22,7 +22,7 @@ export class StandstillWarning {
   readonly #engine: Engine;
   readonly #clock: VirtualClock;
   readonly #log: LogSink;
-  /** Results that the test awaits, and of which it was not warned. */
+  /** The results that the test is awaiting and has not been warned about. */
   readonly #awaited = new Set<{ readonly id: string }>();
   #timer: NodeJS.Timeout | undefined;
   #progress = -1;
@@ -34,7 +34,7 @@ export class StandstillWarning {
     this.#log = log;
   }
 
-  /** Watches over the result of an invocation until it is disposed of. */
+  /** Watches the result of an invocation until the returned object is disposed of. */
   watch(id: string): Disposable {
     const awaited = { id };
     this.#awaited.add(awaited);
@@ -52,7 +52,7 @@ export class StandstillWarning {
     this.#awaited.clear();
   }
 
-  /** The timer keeps the process alive, or it could end before the warning. */
+  /** Restarts the timer. The timer keeps the process alive, which could otherwise exit before the warning. */
   #arm(): void {
     clearTimeout(this.#timer);
     this.#progress = this.#engine.progress;
@@ -65,7 +65,7 @@ export class StandstillWarning {
     if (!hasMoved && this.#engine.isQuiet) this.#warn();
     if (this.#awaited.size === 0) return;
     this.#arm();
-    // What is left waits for the test or for a step. If those wait for nothing either, the process may end.
+    // The remaining results depend on the test or on a step. If those have no pending work either, let the process exit.
     if (!hasMoved) this.#timer?.unref();
   }
 
@@ -79,7 +79,7 @@ export class StandstillWarning {
     }
   }
 
-  /** Finds the timer, retry or pause that an invocation waits for, itself or through the invocations that it waits for. */
+  /** Finds the timer, retry or pause that blocks an invocation, directly or through the invocations that it waits for. */
   #obstacleOf(id: string, seen: Set<string>): Obstacle | undefined {
     const { tables } = this.#engine;
     const row = tables.invocations.get(id);

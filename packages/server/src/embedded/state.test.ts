@@ -1,4 +1,4 @@
-/** State of objects and workflows: reading, writing, and what of it survives what. */
+/** Tests the state of objects and workflows: reads, writes, and durability across suspensions, retries and crashes. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -56,7 +56,7 @@ for (const lazyState of [false, true]) {
       },
     );
 
-    it("is read as it was written, by later invocations of the same key only", async () => {
+    it("is read back unchanged, and only by later invocations of the same key", async () => {
       await using engine = await createTestEngine({ services: [store] });
       const value = { at: new Date(5), list: [1n, undefined], text: "ü" };
       await engine.call(store.set, "a", { value });
@@ -76,20 +76,20 @@ for (const lazyState of [false, true]) {
       assert.deepEqual(await engine.call(store.keys, "a"), []);
     });
 
-    it("is read by the handler that writes it as it wrote it", async () => {
+    it("reflects a handler's own writes", async () => {
       await using engine = await createTestEngine({ services: [store] });
       const seen = await engine.call(store.readOwnWrites, "a");
       assert.deepEqual(seen, [undefined, 1, undefined, [], undefined, [], ["last"]]);
     });
 
-    it("is read as it was written before a suspension, although an earlier read is replayed", async () => {
+    it("keeps a write made before a suspension, even though an earlier read is replayed", async () => {
       await using engine = await createTestEngine({ services: [store] });
       const outcome = engine.call(store.readAfterSleep, "a");
       await engine.advance("2h");
       assert.deepEqual(await outcome, [undefined, 1]);
     });
 
-    it("is gone once it was cleared, although a read from before comes in later", async () => {
+    it("stays cleared even if the result of an earlier read arrives later", async () => {
       await using engine = await createTestEngine({ services: [store] });
       await engine.call(store.set, "a", { n: 7 });
       assert.deepEqual(await engine.call(store.clearWhileReading, "a"), [7, undefined]);
@@ -103,7 +103,7 @@ for (const lazyState of [false, true]) {
       assert.equal(await engine.call(store.total, "a"), 1);
     });
 
-    it("survives crashes, with checkpoints and without", async () => {
+    it("survives crashes, with and without checkpoints", async () => {
       let engine = await createTestEngine({ services: [store] });
       for (let n = 1; n <= 6; n++) {
         await engine.send(store.incrementAndFail, "a", 0);

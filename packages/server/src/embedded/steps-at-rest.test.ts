@@ -1,4 +1,4 @@
-/** What waits for functions of steps that go on although nobody wants them any more, and what does not. */
+/** Tests which operations wait for abandoned step functions that are still running. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -8,7 +8,7 @@ import { handler, object, service, TerminalError, type Context } from "@holdfast
 import { createTestEngine } from "./test-engine.ts";
 import { Gate, request, start, statusOf } from "./testing/semantics-harness.ts";
 
-/** An object whose steps ignore their signals, and write down when they begin and end. */
+/** Returns an object whose steps ignore their abort signals, and record when they start and end. */
 function stubborn() {
   const events: string[] = [];
   const gates = new Map<string, Gate>();
@@ -32,7 +32,7 @@ function stubborn() {
 
 describe("the next call for a key", () => {
   for (const how of ["lead", "leadAgain", "leadOrFail"] as const) {
-    it(`executes nothing beside a step of one that ended early, whose caller is told at once (${how})`, async () => {
+    it(`waits for the running step of a call that ended early, whose caller is notified immediately (${how})`, async () => {
       const { events, gates, host } = stubborn();
       const gate = new Gate();
       gates.set("a", gate);
@@ -51,7 +51,7 @@ describe("the next call for a key", () => {
     });
   }
 
-  it("does not wait for one that never ends beyond its time, nor for what was killed or has lost a race", async () => {
+  it("waits a limited time for a step that never ends, and not at all for one that was killed or lost a race", async () => {
     for (const [how, waitMs] of [
       ["cancel", 10_000],
       ["kill", 0],
@@ -78,10 +78,10 @@ describe("the next call for a key", () => {
   });
 });
 
-describe("an engine of a test", () => {
+describe("a test engine", () => {
   const never = new Promise<void>(() => {});
 
-  it("finds nothing executing after a restart", async () => {
+  it("has no steps still executing after a restart", async () => {
     let executions = 0;
     const flow = service("flow", {
       go: (ctx) => ctx.run("step", () => ((executions += 1) === 1 ? never : undefined)),
@@ -95,7 +95,7 @@ describe("an engine of a test", () => {
     await engine.close();
   });
 
-  it("has nothing to do with another, in which a call with the same idempotency key has the same id", async () => {
+  it("is isolated from another engine in which a call with the same idempotency key has the same ID", async () => {
     const engines = await Promise.all(
       ["one", "two"].map(async (name) => {
         const go = async (ctx: Context): Promise<string> => {
@@ -117,7 +117,7 @@ describe("an engine of a test", () => {
 });
 
 describe("a step that timed out in an earlier attempt", () => {
-  it("is undone although its last execution failed in the ordinary way", async () => {
+  it("is undone even if its last execution failed with an ordinary error", async () => {
     const undone = [];
     const { engine, outcome } = await start((ctx) =>
       ctx.run("charge", ({ attempt, signal }) => (attempt === 1 ? new Gate().pass(signal) : fail()), {
@@ -137,8 +137,8 @@ function fail(): never {
   throw new Error("503");
 }
 
-describe("a handler that has ended", () => {
-  it("is not suspended for what it had waited for", async () => {
+describe("a handler that has returned", () => {
+  it("is not suspended because of an earlier wait", async () => {
     const checked = { "~standard": { version: 1, vendor: "test", validate: check } } as const;
     const gate = new Gate();
     async function check(value: unknown): Promise<{ value: unknown }> {
@@ -150,7 +150,7 @@ describe("a handler that has ended", () => {
     const flow = service("flow", { go: handler({ output: checked }, limited) });
     const engine = await createTestEngine({ services: [flow] });
     const handle = await engine.send(flow.go);
-    await engine.advance("2m"); // The engine has asked for its session.
+    await engine.advance("2m"); // By now, the engine has asked the session to suspend.
     assert.equal(statusOf(engine, handle.invocationId), "running");
     gate.open();
     assert.equal(await handle.attach(), "done");
@@ -159,7 +159,7 @@ describe("a handler that has ended", () => {
 });
 
 describe("a step that fails", () => {
-  it("is tried again as often as its handler's policy says, whatever wait has lost a race before", async () => {
+  it("is retried as often as its handler's policy specifies, even after other waits have lost a race", async () => {
     const options = { retry: { attempts: 3, initial: "1s", factor: 1 } } as const;
     let executions = 0;
     await using started = await start(async (ctx) => {
@@ -173,7 +173,7 @@ describe("a step that fails", () => {
     assert.deepEqual([statusOf(started.engine, started.id), executions], ["paused", 3]);
   });
 
-  it("does not keep a handler from its time limit, also when it has used up its attempts", async () => {
+  it("does not block its handler's timeout, even after it has exhausted its attempts", async () => {
     const options = { retry: { attempts: 3, initial: "1s", factor: 1 } } as const;
     const limited = (ctx: Context): Promise<string> =>
       Promise.race([ctx.run("buy", fail), ctx.sleep("20s").then(() => "too late")]);

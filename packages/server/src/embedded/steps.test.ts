@@ -1,4 +1,7 @@
-/** Steps: what is tried again, when it stops, and what pauses at once because trying again cannot help. */
+/**
+ * Tests steps: which failures are retried, when retries stop, and which failures pause immediately because a retry cannot
+ * help.
+ */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -9,7 +12,7 @@ import { createTestEngine } from "./test-engine.ts";
 import { request, rowOf, start, statusOf } from "./testing/semantics-harness.ts";
 
 describe("a step", () => {
-  it("runs once; a later attempt gets the recorded result, of any type that can be stored", async () => {
+  it("runs once, and a later attempt gets the recorded result, for every storable type", async () => {
     const values = [
       1,
       "two",
@@ -40,9 +43,9 @@ describe("a step", () => {
     assert.deepEqual([runs, attempts], [values.length, 3]);
   });
 
-  it("counts the executions that it tries again by itself, over attempts, and none that ended its attempt", async () => {
+  it("counts its own retries across attempts, but not executions that ended the attempt", async () => {
     const seen: Array<readonly [attempt: number, execution: number]> = [];
-    /** A step that fails with each of these, one after the other. */
+    /** Runs a step that fails with each of these errors in turn. */
     const failing = async (errors: readonly Error[], retry?: { readonly initial: "1s" }) => {
       seen.length = 0;
       const rest = [...errors];
@@ -88,7 +91,7 @@ describe("a step", () => {
     );
   });
 
-  it("keeps counting its failed executions when the engine crashes in between", async () => {
+  it("keeps counting its failed executions across engine crashes", async () => {
     let executions = 0;
     const flow = service("flow", {
       go: async (ctx) =>
@@ -113,7 +116,7 @@ describe("a step", () => {
     await engine.close();
   });
 
-  it("that used up its retries throws StepExhausted with the last error, which the handler may catch", async () => {
+  it("that exhausts its retries throws StepExhausted with the last error, which the handler can catch", async () => {
     await using started = await start(async (ctx) => {
       try {
         await ctx.run(
@@ -137,7 +140,7 @@ describe("a step", () => {
     );
   });
 
-  it("that throws a TerminalError is not tried again", async () => {
+  it("that throws a TerminalError is not retried", async () => {
     let runs = 0;
     await using started = await start((ctx) =>
       ctx.run(
@@ -153,7 +156,7 @@ describe("a step", () => {
     assert.equal(runs, 1);
   });
 
-  it("that asks for a time to be tried again is tried then", async () => {
+  it("that specifies retryAfter is retried after that delay", async () => {
     let runs = 0;
     await using started = await start((ctx) =>
       ctx.run("limited", () => {
@@ -170,7 +173,7 @@ describe("a step", () => {
   });
 });
 
-describe("what trying again cannot mend pauses at once, with the reason", () => {
+describe("a failure that a retry cannot fix pauses immediately, with the reason", () => {
   const cases = [
     {
       name: "a step's result that cannot be stored",

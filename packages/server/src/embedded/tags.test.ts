@@ -1,4 +1,7 @@
-/** Invocations get their tags: from paths when they are accepted, and from the handler's function at its attempts. */
+/**
+ * Tests how invocations get their tags: from paths when they are accepted, and from the handler's `tags` function during
+ * attempts.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -22,7 +25,7 @@ async function shopWith(t, spec, options = {}) {
     ...options,
   });
   t.after(() => engine.close());
-  /** The tags while the call waits, and when it has succeeded. */
+  /** Returns the tags while the call is waiting, and after it has succeeded. */
   const seen = async (input) => {
     const sent = await engine.send(shop.order, input, { delay: "1h" });
     const waiting = tagsOf(engine, sent);
@@ -33,7 +36,7 @@ async function shopWith(t, spec, options = {}) {
   return { engine, shop, lines, seen };
 }
 
-test("calls that wait behind a lock, sends of handlers and workflows have their tags before any attempt", async () => {
+test("calls waiting for a lock, sends from handlers, and workflows have their tags before any attempt", async () => {
   const cart = object("cart", { add: handler(byCustomer, (ctx) => ctx.sleep("1d")) });
   const flow = workflow(
     "flow",
@@ -52,20 +55,20 @@ test("calls that wait behind a lock, sends of handlers and workflows have their 
   );
 });
 
-test("a computed tag comes with the first attempt, and a picked one beside it at once", async (t) => {
+test("a computed tag is set by the first attempt, and a tag taken directly from the input is set immediately", async (t) => {
   const { seen } = await shopWith(t, {
     tags: ({ customer }) => ({ customer: customer.id, domain: customer.mail.toLowerCase().split("@")[1] }),
   });
   assert.deepEqual(await seen(ada), [{ customer: "ada" }, { customer: "ada", domain: "example.com" }]);
 });
 
-test("the function has the last word, with what the schema made of the input", async (t) => {
+test("the tags function takes precedence, and receives the schema's output", async (t) => {
   const input = z.object({ id: z.string().trim(), plan: z.string().default("free") });
   const { seen } = await shopWith(t, { input, tags: ({ id, plan }) => ({ id, plan }) });
   assert.deepEqual(await seen({ id: " ada " }), [{ id: " ada " }, { id: "ada", plan: "free" }]);
 });
 
-test("a function that throws, or returns what is no tag, fails no call and says so", async (t) => {
+test("a tags function that throws or returns an invalid tag is logged, and does not fail the call", async (t) => {
   const { seen, lines } = await shopWith(t, {
     tags: (order) => ({ customer: order.customer.id, note: order.note }),
   });
@@ -78,7 +81,7 @@ test("a function that throws, or returns what is no tag, fails no call and says 
   assert.deepEqual(await late.seen(ada), [undefined, undefined]);
 });
 
-test("an operator's path takes the place of the handler's own, and leaves its other tags", async (t) => {
+test("an operator's path replaces the handler's own path, and keeps its other tags", async (t) => {
   const { engine, seen } = await shopWith(t, {
     tags: (order) => ({ customer: order.customer.id, tier: "gold" }),
   });
@@ -88,7 +91,7 @@ test("an operator's path takes the place of the handler's own, and leaves its ot
   assert.deepEqual(await seen(ada), [picked, { ...picked, tier: "gold" }]);
 });
 
-test("a restart has the tags of its input", async () => {
+test("a restart gets its tags from its own input", async () => {
   const shop = service("shop", { order: handler(byCustomer, () => Promise.reject(new TerminalError("no"))) });
   await using engine = await createTestEngine({ services: [shop], log: () => {} });
   const { invocationId: id } = await engine.send(shop.order, ada);
@@ -100,7 +103,7 @@ test("a restart has the tags of its input", async () => {
   assert.equal(await again({ patch: { customer: null } }), undefined);
 });
 
-test("a handler without tags stores nothing for them", async (t) => {
+test("a handler without tags stores no tag data", async (t) => {
   const { engine, shop } = await shopWith(t, {});
   const sent = await engine.send(shop.order, ada);
   await engine.settle();

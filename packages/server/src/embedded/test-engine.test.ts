@@ -10,7 +10,7 @@ describe("the test engine", () => {
   const trial = workflow("trial", (ctx) => ctx.sleep("1d").then(() => "over"));
   const card = service("card", { charge: () => Promise.reject(new TerminalError("declined")) });
 
-  it("closes after a simulated crash with a record under way", async () => {
+  it("closes after a simulated crash with a record in flight", async () => {
     const engine = await createTestEngine({ services: [trial] });
     await engine.send(trial, "ada");
     await using next = await engine.restart();
@@ -19,7 +19,7 @@ describe("the test engine", () => {
     assert.equal(await next.workflow(trial, "ada").attach(), "over");
   });
 
-  it("leaves a handle its outcome when the clock has passed the retention", async () => {
+  it("keeps a handle's outcome after the clock has passed the retention period", async () => {
     await using engine = await createTestEngine({ services: [trial, card] });
     const sent = await engine.send(trial, "ada");
     const failed = await engine.send(card.charge);
@@ -33,7 +33,7 @@ describe("the test engine", () => {
   });
 });
 
-it("fake timers and microtasks of a user's test do not stop the engine", async (t) => {
+it("fake timers and microtasks in a user's test do not block the engine", async (t) => {
   const mail = service("mail", {
     remind: async (ctx, to: string) => {
       await ctx.sleep("3d");

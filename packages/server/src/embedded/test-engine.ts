@@ -1,9 +1,9 @@
 /**
- * The real engine for users' tests, with a log in memory and a clock that the test moves. A wait of three days takes no real
- * time.
+ * The real engine for application tests, with an in-memory log and a clock that the test controls. A three-day wait takes no
+ * real time.
  */
 
-// Not the globals, which tests replace by fake ones.
+// Imported explicitly, because tests replace the globals with fakes.
 import { performance } from "node:perf_hooks";
 import { clearImmediate, setImmediate } from "node:timers";
 
@@ -31,28 +31,32 @@ import { LocalClient, type LocalHandle, type LocalSendOptions, type LocalWorkflo
 import { ReplayAlways } from "./replay-always.ts";
 import { StandstillWarning } from "./standstill.ts";
 
-/** 2030-01-01T00:00:00Z, which differs clearly from the present time. */
+/** 2030-01-01T00:00:00Z, which is easy to tell apart from the real time. */
 const DEFAULT_START = 1_893_456_000_000;
-/** The engine counts as idle after this many turns of the event loop without work. */
+/** The engine counts as idle after this many event-loop ticks without work. */
 const IDLE_TURNS = 3;
-/** How long to wait for a step that does real work, in real ms. Limited, because a step may wait for the test itself. */
+/**
+ * How long to wait for a step that does real work, in real milliseconds. The wait is bounded, because the step may be
+ * waiting for the test.
+ */
 const STEP_WAIT_MS_MAX = 100;
 const RETENTION_INTERVAL_MS = 3_600_000;
 
 export type TestEngineOptions = {
   readonly services: readonly Servable[];
-  /** Start of the virtual clock, milliseconds since the epoch. Default: 2030-01-01. */
+  /** The initial time of the virtual clock, in epoch milliseconds. Default: 2030-01-01. */
   readonly startTime?: number;
-  /** Overrides of the defaults for timeouts, retries, retention, and the size of journals and state. */
+  /** Overrides the default timeouts, retries, retention, and size limits of journals and state. */
   readonly settings?: Partial<FoldSettings>;
   readonly limits?: Partial<EngineLimits>;
-  /** When checkpoints are taken. */
+  /** The thresholds at which checkpoints are taken. */
   readonly checkpoints?: Partial<CheckpointThresholds>;
-  /** Receives the log of handlers, and messages about failed attempts. Default: the console. */
+  /** Receives the handlers' log entries, and messages about failed attempts. Default: the global `console`. */
   readonly log?: LogSink;
   /**
-   * "always": after every step, sleep and call the handler is replayed from its beginning, as after a crash. If it reads the clock or
-   * chance outside of a step, or if two replays differ, what the test awaits throws a ReplayError that names the place.
+   * With "always", the handler is replayed from the start after every step, sleep and call, as it would be after a crash. If
+   * it reads the clock or randomness outside of a step, or if two replays differ, the call that the test awaits throws a
+   * `ReplayError` that identifies the location.
    */
   readonly replay?: "always";
 };
@@ -60,10 +64,11 @@ export type TestEngineOptions = {
 /**
  * Starts a test engine. Close it at the end of the test, or write `await using engine = await createTestEngine(…)`.
  *
- * `services` must hold every service that the handlers call. A call of one that is missing is logged and retried.
+ * `services` must include every service that the handlers call. A call to a missing service is logged and retried.
  *
- * Its clock stands still until `advance` moves it, and handlers see that clock in `ctx.date`. After a failed attempt, advance by a
- * third more than the `retry` option says. If a test awaits a result that needs the clock to move, a warning says so.
+ * The engine's clock only moves when you call `advance`. Handlers see that clock in `ctx.date`. After a failed attempt,
+ * advance by a third more than the `retry` option specifies. If a test awaits a result that requires the clock to advance,
+ * the engine logs a warning.
  *
  * @example
  * const engine = await createTestEngine({ services: [deploy, cleanup] });
@@ -75,7 +80,7 @@ export function createTestEngine(options: TestEngineOptions): Promise<TestEngine
   return TestEngine.open(options);
 }
 
-/** For warnings about schedules and limit rules. The engine's own warnings fail the test. */
+/** Prints a warning about a schedule or a limit rule. The engine's own warnings fail the test instead. */
 function printWarning(message: string): void {
   console.warn(`holdfast: ${shownLine(message)}`);
 }
@@ -83,7 +88,7 @@ function printWarning(message: string): void {
 export type TestEngineInternals = {
   /** Opens the log at each start. */
   readonly openLog?: (memory: LogMemory) => Promise<PartitionLog>;
-  /** Endpoints to use in place of one for `services`. More may be added while the engine runs. */
+  /** Endpoints to use instead of the one built from `services`. More can be added while the engine runs. */
   readonly endpoints?: ReadonlyMap<string, HandlerEndpoint>;
 };
 
@@ -94,7 +99,7 @@ export class TestEngine extends LocalClient {
   readonly #standstill: StandstillWarning;
   readonly #replays: ReplayAlways | undefined;
   readonly #awaitedSchemas: ReadonlySet<unknown>;
-  /** Value of `progress` when waiting for steps was given up, because they wait for the test. */
+  /** The value of `progress` when the engine stopped waiting for steps, on the assumption that they are waiting for the test. */
   #gaveUpAt = -1;
   #hasCrashed = false;
 
@@ -113,7 +118,7 @@ export class TestEngine extends LocalClient {
     this.#standstill = new StandstillWarning(engine, parts.clock, embeddedFailures(parts.options.log).log);
   }
 
-  /** `internals` is for tests of the engine itself. */
+  /** Starts a test engine. `internals` is only for tests of the engine itself. */
   static async open(options: TestEngineOptions, internals: TestEngineInternals = {}): Promise<TestEngine> {
     const clock = new TestClock(options.startTime ?? DEFAULT_START);
     return TestEngine.#start({
@@ -156,7 +161,10 @@ export class TestEngine extends LocalClient {
     return new TestEngine(engine, parts, awaitedSchemas, replays);
   }
 
-  /** The handle keeps its result, however far the clock is moved beyond the retention. */
+  /**
+   * Starts an invocation without waiting for its result. The handle keeps the result even if you advance the clock past the
+   * retention period.
+   */
   override async send<Ref extends AnyHandlerRef>(
     ref: Ref,
     ...args: [...ArgsOf<Ref>, options?: LocalSendOptions]
@@ -166,7 +174,10 @@ export class TestEngine extends LocalClient {
     return { ...handle, ...orKept(handle, kept) };
   }
 
-  /** After its `submit`, the handle keeps the result as that of `send` does. */
+  /**
+   * Returns a handle to one run of a workflow. After `submit`, the handle keeps the result even if you advance the clock
+   * past the retention period.
+   */
   override workflow<Ref extends AnyHandlerRef>(
     workflow: Ref,
     key: string,
@@ -187,11 +198,11 @@ export class TestEngine extends LocalClient {
 
   #keepResult<Output>(id: string): KeptResult<Output> {
     const result = super.handle<Output>(id).attach();
-    result.catch(() => {}); // The test gets the failure if it asks.
+    result.catch(() => {}); // The test sees the failure when it asks for the result.
     return () => (this.engine.tables.invocations.get(id) === undefined ? result : undefined);
   }
 
-  /** Returns a handle for an invocation whose id is known. */
+  /** Returns a handle to the invocation with this ID. */
   override handle<Output = unknown>(invocationId: string): LocalHandle<Output> {
     const handle = super.handle<Output>(invocationId);
     return {
@@ -204,8 +215,8 @@ export class TestEngine extends LocalClient {
   }
 
   /**
-   * Runs everything that is due, without moving the clock. If a step or a schema waits for something outside of the engine, this
-   * waits at most a tenth of a second of real time.
+   * Runs everything that is due, without advancing the clock. If a step or a schema is waiting for something outside the
+   * engine, this waits at most 100 ms of real time.
    */
   async settle(): Promise<void> {
     await this.#whenIdle();
@@ -232,10 +243,10 @@ export class TestEngine extends LocalClient {
   }
 
   /**
-   * Moves the clock, and runs everything that becomes due, in order. Takes milliseconds or a duration like "3d".
+   * Advances the clock, and runs everything that becomes due, in order. Accepts milliseconds or a duration such as "3d".
    *
-   * The pause between attempts is up to a third longer than the `retry` option says: with `initial: "1s"`, advance by 1334 ms to
-   * start the next attempt.
+   * The delay between attempts is up to a third longer than the `retry` option specifies. For example, with `initial: "1s"`,
+   * advance by 1334 ms to start the next attempt.
    */
   async advance(by: number | string): Promise<void> {
     const ms = typeof by === "number" ? by : parseDuration(by);
@@ -247,7 +258,10 @@ export class TestEngine extends LocalClient {
     this.#replays?.requireTold();
   }
 
-  /** Simulates a crash, and starts the engine again from what was durable, with the same or with new code. */
+  /**
+   * Simulates a crash, and returns a new engine that has recovered from the durable state. Pass `services` to restart with
+   * new code.
+   */
   async restart(services: readonly Servable[] = this.#parts.options.services): Promise<TestEngine> {
     this.#standstill.stop();
     this.#hasCrashed = true;
@@ -257,7 +271,7 @@ export class TestEngine extends LocalClient {
     return TestEngine.#start({ ...this.#parts, options: { ...this.#parts.options, services } });
   }
 
-  /** An engine that `restart` has replaced has nothing to close. */
+  /** Closes the engine. Does nothing if `restart` has replaced it. */
   async close(): Promise<void> {
     if (this.#hasCrashed) return;
     this.#standstill.stop();
@@ -296,7 +310,7 @@ function endpointsFor(
   );
 }
 
-/** Returns the result of an invocation that the engine has forgotten, and undefined while the engine has it. */
+/** Returns the result of an invocation that the engine has purged, or undefined while the engine still has the invocation. */
 type KeptResult<Output> = () => Promise<Output> | undefined;
 
 type Results<Output> = Pick<LocalHandle<Output>, "attach" | "output">;
@@ -308,7 +322,7 @@ function orKept<Output>(handle: Results<Output>, kept: KeptResult<Output>): Resu
   };
 }
 
-/** A wait of 0 or less is over at once, although the clock stands still. */
+/** A virtual clock whose timers fire immediately for a delay of 0 or less, without the clock advancing. */
 class TestClock extends VirtualClock {
   override after(ms: number, wake: () => void): () => void {
     if (ms > 0) return super.after(ms, wake);
