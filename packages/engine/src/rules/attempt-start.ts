@@ -12,7 +12,7 @@ import { schemasForOtherCode } from "./schema-stamp.ts";
 import { tellTags } from "./tags.ts";
 import { clearExpiry } from "./timers.ts";
 
-/** Starts an attempt of an invocation that has its lock and its slots. */
+/** Starts an attempt of an invocation that already holds its lock and its slots. */
 export function runAttempt(fold: Fold, row: Invocation): void {
   clearExpiry(fold, row);
   enterStatus(fold, row, "running");
@@ -41,8 +41,8 @@ export function pin(fold: Fold, row: Invocation, deployment: string | undefined)
 }
 
 /**
- * The Start of a trial: that of the next attempt, on other code. The caller sets `deployment`, and adds the state if the trial
- * looks ahead.
+ * Builds the Start message for a replay check: the message that the next attempt would get on different code. The caller
+ * sets `deployment`, and adds the state if the check uses look-ahead.
  */
 export function trialStart(
   tables: Tables,

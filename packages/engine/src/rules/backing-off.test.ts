@@ -12,7 +12,7 @@ function world(onMaxAttempts: "pause" | "kill" = "pause"): World {
   });
 }
 
-test("a backing-off invocation continues when a result arrives that its handler awaits beside the failed step", () => {
+test("a backing-off invocation resumes when a result arrives that its handler awaits alongside the failed step", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -26,7 +26,7 @@ test("a backing-off invocation continues when a result arrives that its handler 
   assert.deepEqual([w.tables.invocations.get(id)?.status, w.attempt(id).number], ["running", 2]);
 });
 
-test("a result that its handler does not await leaves it backing off", () => {
+test("a result that the handler does not await leaves the invocation backing off", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -36,7 +36,7 @@ test("a result that its handler does not await leaves it backing off", () => {
   assert.equal(w.tables.invocations.get(id)?.status, "backing-off");
 });
 
-test("a result that arrived while the failure was on its way starts the next attempt at once", () => {
+test("a result that arrived while the failure was in flight starts the next attempt immediately", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -46,7 +46,7 @@ test("a result that arrived while the failure was on its way starts the next att
   assert.deepEqual([w.tables.invocations.get(id)?.status, w.attempt(id).number], ["running", 2]);
 });
 
-test("an invocation paused after its last retry continues when another awaited result arrives", () => {
+test("an invocation paused after its last retry resumes when another awaited result arrives", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const sleep = w.attempt(id).sleep(3_600_000);
@@ -61,7 +61,7 @@ test("an invocation paused after its last retry continues when another awaited r
   assert.deepEqual([w.tables.invocations.get(id)?.status, w.attempt(id).number], ["running", 3]);
 });
 
-test("what came with the last failure is not lost, and an end that was asked for comes in any case", () => {
+test("a result that races with the final failure prevents a pause, but not a kill", () => {
   for (const [policy, status] of [
     ["pause", "running"],
     ["kill", "completed"],

@@ -10,13 +10,13 @@ function world(): World {
   return new World({ services: [service("mail", ["send"])] });
 }
 
-/** As "suspended 5" for one that took 5 ms. */
+/** Formats each break, such as "suspended 5" for a suspension of 5 ms. */
 function breaks(w: World, id: string): string[] {
   const known = w.tables.invocations.get(id)?.breaks ?? assert.fail();
   return known.map(({ why, from, to }: Break) => `${why} ${to === 0 ? "…" : to - from}`);
 }
 
-test("an invocation knows when it had no attempt, also after a restart of the engine", () => {
+test("an invocation records its breaks, and they survive an engine restart", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -37,7 +37,7 @@ test("an invocation knows when it had no attempt, also after a restart of the en
   w.restart();
 });
 
-test("an invocation that ends without a break has none, and one that has very many keeps their whole time", () => {
+test("an uninterrupted invocation has no breaks, and merging many breaks preserves their total time", () => {
   const w = world();
   const quick = w.invoke("mail/send");
   w.attempt(quick).return("sent");

@@ -1,4 +1,4 @@
-/** Remembers when an invocation had no attempt, so that operators can see where its time went. */
+/** Records the periods in which an invocation had no attempt, so that operators can see where its time went. */
 import { BREAKS_MAX } from "../limits.ts";
 import type { Break, Invocation, InvocationStatus } from "../rows.ts";
 
@@ -9,7 +9,7 @@ const BREAKS: ReadonlySet<InvocationStatus> = new Set<Break["why"]>([
   "paused",
 ]);
 
-/** `status` is the one that the invocation enters. */
+/** Updates the breaks on a status change. `status` is the new status. */
 export function noteBreak({ breaks }: Invocation, status: InvocationStatus, at: number): void {
   const last = breaks.at(-1);
   if (last?.to === 0) {
@@ -21,7 +21,7 @@ export function noteBreak({ breaks }: Invocation, status: InvocationStatus, at: 
   breaks.push({ why: status as Break["why"], from: at, to: 0 });
 }
 
-/** Joins the two breaks with the shortest attempt between them. The longer one says why. */
+/** Merges the two breaks with the shortest gap between them. The result takes the reason of the longer break. */
 function joinNearest(breaks: Break[]): void {
   const gapBehind = (index: number): number =>
     (breaks[index + 1]?.from ?? Infinity) - (breaks[index]?.to ?? 0);

@@ -1,13 +1,13 @@
 /**
- * The groups of calls with `debounce` or `singleton`. A group has a row only while one of its calls has not ended. `admission.ts` lets
- * calls in.
+ * Groups of calls with `debounce` or `singleton`. A group has a row only while one of its calls is in flight. `admission.ts`
+ * adds calls to groups.
  */
 import type { GroupRow, Invocation } from "../rows.ts";
 import { GROUPS, type Tables } from "../tables/tables.ts";
 import type { Fold } from "./fold.ts";
 import { startOrQueue } from "./locks.ts";
 
-/** Key of the row of its group. Undefined if it has none. */
+/** Returns the row key of the invocation's group, or undefined if it has no group. */
 export function groupKeyOf({ target, extras }: Readonly<Invocation>): string | undefined {
   const { debounceMs = 0, singleton, group = "" } = extras?.queueing ?? {};
   if (debounceMs === 0 && singleton === undefined) return undefined;
@@ -26,7 +26,7 @@ export function dropEmptyGroup(tables: Tables, key: string, group: GroupRow): vo
   if (group.debounced === "" && group.active === "" && group.next === "") tables.groups.delete(key);
 }
 
-/** Call when an invocation has ended. Starts the one that replaces it. */
+/** Removes a completed invocation from its group, and starts its replacement if there is one. */
 export function leaveGroup(fold: Fold, row: Invocation): void {
   const key = groupKeyOf(row);
   if (key === undefined || fold.tables.groups.get(key) === undefined) return;

@@ -1,10 +1,11 @@
-/** Walks from an invocation to those that it called. */
+/** Traverses the tree of invocations that an invocation has called. */
 import type { Invocation } from "../rows.ts";
 import type { Fold } from "./fold.ts";
 
 /**
- * Visits an invocation and everything that the visits return, callers first. Not recursive, because a handler that calls itself
- * can create chains of any length. Each invocation is visited once, because calls with the same idempotency key share one.
+ * Visits an invocation and then the invocations that `visit` returns, callers first. The traversal is iterative, because a
+ * handler that calls itself can create chains of any length. Each invocation is visited once, although calls with the same
+ * idempotency key can share a callee.
  */
 export function visitCallTree(fold: Fold, root: string, visit: (row: Invocation) => string[]): void {
   const visited = new Set<string>();

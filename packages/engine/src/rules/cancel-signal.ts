@@ -1,8 +1,9 @@
 /**
- * The signal that tells a handler of a cancel. A handler of our SDK gets it once, unless it goes on regardless.
+ * The signal that notifies a handler of a cancel. A Holdfast SDK handler receives it only once, unless the handler ignores
+ * it and continues its work.
  *
- * Restate's SDKs throw at each one, but a handler of theirs may also wait for a second one, and the server cannot see which kind
- * it has. So the fold holds a further cancel until it cannot interrupt a clean-up.
+ * Restate's SDKs throw on every cancel signal, but a Restate handler may also wait for a second one, and the server cannot
+ * tell which applies. The state machine therefore holds a repeated cancel until it can no longer interrupt a cleanup.
  */
 import { CANCEL_SIGNAL, completionIdOf, decodeMessage, isCommandType, MessageType } from "@holdfast/protocol";
 
@@ -22,13 +23,16 @@ export function isCancel({ type, cause }: JournalEntry): boolean {
   return type === MessageType.Signal && cause === CAUSE;
 }
 
-/** True if a handler has caught its cancel long ago, and is now at rest: no step or call is under way that could be its clean-up. */
+/**
+ * Returns true if the handler caught its cancel long ago and is now idle, with no step or call in flight that could be its
+ * cleanup.
+ */
 export function hasGoneOn(fold: Fold, row: Invocation): boolean {
   const { tables, at } = fold;
   if (row.status !== "suspended" && row.status !== "running") return false;
   const cancel = tables.journal(row).findLast(isCancel);
   if (cancel === undefined || at - cancel.at < CLEAN_UP_MS) return false;
-  // What the cancel has interrupted may stay open.
+  // Operations that the cancel interrupted may remain open.
   const begun = begunSinceCancel(fold, row);
   return [...row.open].every(([id, { kind }]) => !begun.has(id) || (kind !== "run" && kind !== "call"));
 }
@@ -42,11 +46,14 @@ export function holdsCancel(row: Readonly<Invocation>): boolean {
   return row.settledSignals.has(CANCEL_SIGNAL);
 }
 
-/** Delivers a held cancel if the invocation is suspended, and waits for nothing that it may have begun since the last one. */
+/**
+ * Delivers a held cancel if the invocation is suspended and waits for nothing that it may have started since the previous
+ * cancel.
+ */
 export function releaseCancel(fold: Fold, row: Invocation): void {
   const { awaiting } = row;
   if (!holdsCancel(row) || row.status !== "suspended" || awaiting === undefined) return;
-  // The journal does not show when the wait for a signal began.
+  // The journal does not record when a wait for a signal started.
   if (awaiting.namedSignals.length > 0 || awaiting.signals.some((index) => index !== CANCEL_SIGNAL)) return;
   const begun = begunSinceCancel(fold, row);
   if (awaiting.completions.some((completionId) => begun.has(completionId))) return;
@@ -54,7 +61,7 @@ export function releaseCancel(fold: Fold, row: Invocation): void {
   deliverCancel(fold, row);
 }
 
-/** Completion ids of the commands after the newest cancel. */
+/** Returns the completion ids of the commands issued after the last cancel. */
 function begunSinceCancel({ tables }: Fold, row: Invocation): ReadonlySet<number | undefined> {
   const begun = new Set<number | undefined>();
   for (const { type, body } of tables.journal(row).toReversed()) {

@@ -1,4 +1,4 @@
-/** Passes a cancel to an invocation and to those that it waits for. */
+/** Propagates a cancel to an invocation and to the callees that it waits for. */
 import type { Failure } from "@holdfast/protocol";
 
 import { isFifthEdition } from "../limits.ts";
@@ -15,12 +15,14 @@ const REQUESTED = "Cancel was requested";
 const REPEATED = "Cancel was requested again, which does not interrupt the clean-up. A kill does";
 
 /**
- * Cancels an invocation. If it has not started, it ends now. Otherwise its handler gets the signal: a running attempt directly; a
- * suspended, paused or backing-off invocation gets an attempt at once, so that the handler can clean up. The cancel is passed on
- * to the invocations that it called and waits for, unless its handler does that itself; one-way sends are not affected.
+ * Cancels an invocation. If it has not started, it completes immediately. Otherwise its handler receives the cancel signal.
+ * A running attempt receives it directly. A suspended, paused or backing-off invocation gets a new attempt immediately, so
+ * that the handler can clean up. The cancel propagates to the callees that the invocation waits for, unless its handler does
+ * that itself. One-way sends are not affected.
  *
- * An invocation that was cancelled before is cleaning up. A further cancel interrupts neither it nor what it has called,
- * unless it has evidently gone on with its work. `by`: the id of the handler that cancels, if one does.
+ * An invocation that was already cancelled is assumed to be cleaning up. A repeated cancel interrupts neither the invocation
+ * nor its callees, unless the handler has evidently continued its work. `by` is the id of the cancelling invocation, if
+ * there is one.
  */
 export function cancelCallTree(fold: Fold, id: string, by: string): void {
   visitCallTree(fold, id, (row) => {
@@ -33,7 +35,7 @@ export function cancelCallTree(fold: Fold, id: string, by: string): void {
       isFifthEdition(fold.tables.settings) &&
       (row.id === by || !hasGoneOn(fold, row));
     addEvent(row, newEvent(fold, row, "cancel-requested", "cancelled", isRepeated ? REPEATED : REQUESTED));
-    // Delivered first, because it can start an attempt, and that attempt's SDK decides who cancels the called invocations.
+    // Deliver first, because delivery can start an attempt, and that attempt's SDK determines who cancels the callees.
     if (!isRepeated) deliverCancel(fold, row);
     else if (row.id === id && usesRestateSdk(row)) holdCancel(fold, row);
     if (row.status === "backing-off" || row.status === "paused") startAttempt(fold, row);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { service, workflow } from "../testing/handlers.ts";
 import { World } from "../testing/world.ts";
 
-test("a callee that outlives its caller notifies no later invocation with the caller's id", () => {
+test("a callee that outlives its caller does not notify a later invocation that reuses the caller's id", () => {
   const w = new World({ services: [workflow("flow", []), service("mail", ["send"])] });
   const id = w.invoke("flow/k/run");
   const { id: callee } = w.attempt(id).call("mail/send");
@@ -21,7 +21,7 @@ test("a callee that outlives its caller notifies no later invocation with the ca
   assert.deepEqual([row.status, row.open.get(sleep)?.kind], ["suspended", "sleep"]);
 });
 
-test("nor if the later invocation waits for another callee under the same completion id", () => {
+test("an old callee does not complete a later invocation's call that has the same completion id", () => {
   const w = new World({ services: [workflow("flow", []), service("mail", ["send"])] });
   const id = w.invoke("flow/k/run");
   const { id: old } = w.attempt(id).call("mail/send");

@@ -1,4 +1,4 @@
-/** Completes an invocation: records its only outcome, and informs everything that waits for it. */
+/** Completes an invocation: records its one outcome, and notifies everything that waits for it. */
 import { MessageType, type Result } from "@holdfast/protocol";
 
 import { assert } from "../assert.ts";
@@ -51,8 +51,8 @@ export function completeInvocation(fold: Fold, row: Invocation, outcome: Result)
 }
 
 /**
- * Removes the invocation's timers, and its entries in the waiter lists of others. Otherwise long-lived invocations would collect
- * waiters that have ended.
+ * Removes the invocation's timers and its entries in other waiter lists. Otherwise long-lived invocations would accumulate
+ * completed waiters.
  */
 function stopWaiting(fold: Fold, row: Invocation): void {
   if (row.timer !== "") clearTimer(fold, row.timer);
@@ -88,12 +88,12 @@ function leaveWaiters(fold: Fold, row: Invocation, target: string): void {
   removeWaiter(fold.tables.invocations.edit(target).waiters, row.id);
 }
 
-/** Removes all entries of the invocation, which waits for nothing any more. */
+/** Removes all entries of an invocation that is no longer waiting. */
 function removeWaiter(waiters: Array<{ readonly id: string }>, id: string): void {
   for (let i = waiters.length - 1; i >= 0; i--) if (waiters[i]?.id === id) waiters.splice(i, 1);
 }
 
-/** Sets how long journal and outcome are kept. */
+/** Sets how long the journal and the outcome are retained. */
 function retain(fold: Fold, row: Invocation): void {
   const settings = fold.tables.handlerSettings(row.deployment, row.target.service, row.target.handler);
   const journalMs = settings.journalRetentionMs;
@@ -116,8 +116,8 @@ function retain(fold: Fold, row: Invocation): void {
 }
 
 /**
- * Removes a completed invocation. With the newest run of a workflow go its state and promises. With any run go those that it was
- * restarted from: an outcome that was replaced must not outlast the one that replaced it.
+ * Removes a completed invocation. Removing a workflow's newest run also removes its state and promises. Removing any run
+ * also removes the runs that it was restarted from, because a replaced outcome must not outlive its replacement.
  */
 export function forgetInvocation(fold: Fold, row: Readonly<Invocation>): void {
   const isRun = row.target.kind === "run";

@@ -21,14 +21,14 @@ function status(w: World, id: string): string | undefined {
   return w.tables.invocations.get(id)?.status;
 }
 
-/** The holder of an object's lock calls on, and waits. */
+/** Makes a call from the attempt, and suspends until the call completes. */
 function callAndWait(attempt: Attempt, address: string): CallHandle {
   const call = attempt.call(address);
   attempt.suspend([call.completionId]);
   return call;
 }
 
-test("a call of an object's own exclusive handler fails at once and says what to write instead", () => {
+test("a call to an object's own exclusive handler fails immediately and suggests an alternative", () => {
   const w = world();
   const id = w.invoke("a/k/x", { as: "one" });
   const { id: callee } = w.attempt(id).call("a/k/x");
@@ -75,13 +75,13 @@ test("a cycle through a plain service and a queue is a deadlock", () => {
   const mail = callAndWait(w.attempt(w.invoke("a/k/x", { as: "one" })), "mail/send").id;
   const { id: queued } = w.attempt(mail).call("b/k/x");
   assert.equal(status(w, queued), "queued");
-  // Who holds b calls a, whose holder waits for mail, which waits for b.
+  // The holder of b calls a, whose holder waits for mail, which waits for b.
   w.attempt("busy").call("a/k/x");
   assert.match(w.journal("busy").at(-1), /deadlock/);
   assert.equal(status(w, queued), "queued");
 });
 
-test("a long queue is no deadlock", () => {
+test("a long queue is not a deadlock", () => {
   const w = world();
   const first = w.invoke("a/k/x");
   for (let place = 0; place < 50; place++) w.invoke("a/k/x");
@@ -95,7 +95,7 @@ test("a long queue is no deadlock", () => {
   assert.equal(status(w, callee), "queued");
 });
 
-test("sending to one's own object is no deadlock: it starts when the lock is free", () => {
+test("a send to the handler's own object is not a deadlock, and starts when the lock is free", () => {
   const w = world();
   const id = w.invoke("a/k/x");
   const sent = w.attempt(id).sendTo("a/k/x");
@@ -129,7 +129,7 @@ test("a cycle that contains an attach is a deadlock", () => {
   assert.match(w.journal(sent).at(-1), /deadlock/);
 });
 
-test("a deadlock with an invocation that was there before does not end it", () => {
+test("a deadlock with an existing invocation fails the call but not that invocation", () => {
   const w = world();
   const id = w.invoke("a/k/x", { as: "one" });
   const callee = w.invoke("a/k/x", { idempotencyKey: "once" });
@@ -146,7 +146,7 @@ test("calling an invocation that waits for the caller is a deadlock without any 
   const { id: second } = callAndWait(w.attempt(first), "mail/send");
   w.attempt(second).call("mail/send", { idempotencyKey: "first" });
   assert.match(w.journal(second).at(-1), /deadlock/);
-  // With a lock in between: the one that is called runs, and waits for the caller's lock.
+  // The same through a lock: the callee is already running, and waits for the caller's lock.
   const holder = w.invoke("a/k/x");
   const shared = w.invoke("mail/send", { idempotencyKey: "shared" });
   callAndWait(w.attempt(shared), "a/k/x");
@@ -166,7 +166,7 @@ test("a long cycle is described by its two ends only", () => {
   assert.ok(text.length < 3_000, `${text.length} characters`);
 });
 
-test("handlers of Restate's SDK wait in a cycle, as with Restate, until one is ended", () => {
+test("Restate SDK handlers in a cycle keep waiting, as they do in Restate, until one is terminated", () => {
   const w = new World({ settings: { restateVersionMax: 6 } });
   w.register([object("a", ["x"])], { restate: RESTATE });
   const id = w.invoke("a/k/x", { as: "one" });
@@ -177,7 +177,7 @@ test("handlers of Restate's SDK wait in a cycle, as with Restate, until one is e
   assert.equal(status(w, w.invoke("a/k/x", { as: "next" })), "running");
 });
 
-test("a cycle that contains a handler of Holdfast's SDK is broken, whichever call closes it", () => {
+test("a cycle that contains a Holdfast SDK handler is broken, whichever call closes it", () => {
   const w = new World({ settings: { restateVersionMax: 6 } });
   w.register([object("a", ["x"])], { id: "ours", url: "http://ours" });
   w.register([object("b", ["x"])], { id: "theirs", url: "http://theirs", restate: RESTATE });
@@ -194,7 +194,7 @@ test("a cycle that contains a handler of Holdfast's SDK is broken, whichever cal
   }
 });
 
-test("an invocation that occupies the slot it waits for is found through its callees, within a search budget", () => {
+test("an invocation that holds a slot needed by its callees is detected, within the search budget", () => {
   const w = world();
   const rule = { concurrency: 1, description: "", disabled: false };
   w.must({ kind: "change-limit-rules", changes: [{ pattern: "s", rule, expectedVersion: -1 }] });

@@ -1,7 +1,7 @@
 /**
- * Detects deadlocks. A call or attach that would complete a cycle fails with a message that names the chain, instead of blocking
- * every invocation in it. An invocation counts as waiting for everything that it has called or attached to and that has not
- * ended, because the engine cannot know whether its handler awaits the result.
+ * Detects deadlocks. A call or attach that would close a cycle fails with a message that names the chain, instead of
+ * blocking every invocation in it. An invocation counts as waiting for every in-flight invocation that it has called or
+ * attached to, because the engine cannot know whether its handler awaits the result.
  */
 import type { Failure } from "@holdfast/protocol";
 
@@ -13,9 +13,9 @@ import { waitsForSlotOf } from "./limit-buckets.ts";
 import { usesRestateSdk } from "./restate.ts";
 
 /**
- * The failure if `caller` cannot wait for `target`, because it would wait for itself through any number of calls, attaches and
- * locks. A cycle of only Restate SDK handlers is allowed: with Restate they wait, and their programs take a failure with code 409
- * for a cancel.
+ * Returns a failure if waiting for `target` would make `caller` wait for itself, through any number of calls, attaches and
+ * locks. A cycle that consists only of Restate SDK handlers is allowed, because Restate lets them wait and their code treats
+ * a failure with code 409 as a cancel.
  */
 export function findDeadlock(
   tables: Tables,
@@ -30,25 +30,25 @@ export function findDeadlock(
 }
 
 /**
- * True if the handler uses the Holdfast SDK. Unknown before the first attempt; it cannot be waiting for anything then, so false
- * is safe.
+ * Returns true if the handler uses the Holdfast SDK. The SDK is unknown before the first attempt, but the handler cannot be
+ * waiting for anything then, so false is safe.
  */
 function usesHoldfastSdk(row: Readonly<Invocation>): boolean {
   return row.attempt > 0 && !usesRestateSdk(row);
 }
 
-/** True if `id` cannot continue before `caller` does: it is the caller, or waits for it through any number of others. */
+/** Returns true if `id` cannot continue before `caller` does, because it is the caller or transitively waits for it. */
 export function isBlockedBy(tables: Tables, id: string, caller: string): boolean {
   const row = tables.invocations.get(id);
   return row !== undefined && findChain(tables, caller, row) !== undefined;
 }
 
-/** A node of the search. `isPastOurs`: the path to it includes an invocation of the Holdfast SDK. */
+/** A search node. `isPastOurs` is true if the path to the node includes a Holdfast SDK invocation. */
 type Step = { readonly id: string; readonly isPastOurs: boolean; readonly from: Step | undefined };
 
 /**
- * The chain of waits from the target to the caller, if there is one. With `mustPassOurs` it must include an invocation of the
- * Holdfast SDK.
+ * Returns the chain of waits from the target to the caller, if there is one. With `mustPassOurs`, the chain must include a
+ * Holdfast SDK invocation.
  */
 function findChain(
   tables: Tables,
@@ -56,7 +56,8 @@ function findChain(
   target: Readonly<Invocation>,
   mustPassOurs = false,
 ): string[] | undefined {
-  // Each invocation is visited at most twice: on a path with an invocation of the Holdfast SDK, and on one without.
+  // Each invocation is visited at most twice: once on a path that includes a Holdfast SDK invocation, and once on a path
+  // that does not.
   const seen = { any: new Set<string>(), pastOurs: new Set<string>() };
   const frontier: Step[] = [];
   const reach = (id: string, from: Step | undefined): void => {
@@ -79,13 +80,13 @@ function findChain(
   return undefined;
 }
 
-/** Number of invocations that searches may still visit. Each search counts it down. */
+/** The number of invocations that searches may still visit. Each search decrements it. */
 export type SearchBudget = { invocations: number };
 
 /**
- * True if `row` occupies a concurrency slot that an invocation it (transitively) waits for is queued for. This is not a deadlock,
- * because a suspension releases the slot. Visits no more invocations than `budget` allows: this is checked again and again, and
- * some invocations wait for ten thousand.
+ * Returns true if `row` holds a concurrency slot that is needed by an invocation it transitively waits for. This is not a
+ * deadlock, because suspending releases the slot. `budget` bounds the number of invocations visited, because this check runs
+ * repeatedly and an invocation can wait for ten thousand others.
  */
 export function occupiesAwaitedSlot(
   tables: Tables,
@@ -106,7 +107,10 @@ export function occupiesAwaitedSlot(
   return false;
 }
 
-/** The invocations that this one waits for: the holder of the lock that it needs, or those that it called or attached to. */
+/**
+ * Returns the invocations that this one waits for: the holder of the lock that it needs, or those that it called or attached
+ * to.
+ */
 function waitsFor(tables: Tables, row: Readonly<Invocation>): string[] {
   if (needsLock(row)) {
     const holder = tables.objects.get(objectKeyOf(row.target))?.holder;
@@ -119,7 +123,10 @@ function waitsFor(tables: Tables, row: Readonly<Invocation>): string[] {
   return targets;
 }
 
-/** A scheduled invocation will need the lock too, and a holder that waits for it does not release the lock before. */
+/**
+ * A scheduled invocation also counts, because it will need the lock, and a holder that waits for it will not release the
+ * lock first.
+ */
 function needsLock({ status, target }: Readonly<Invocation>): boolean {
   return target.kind === "exclusive" && (status === "queued" || status === "scheduled");
 }
@@ -153,7 +160,7 @@ function describe(row: Readonly<Invocation>): string {
   return `${service}${key === "" ? "" : `/${key}`}/${handler} (${row.id})`;
 }
 
-/** Keeps both ends of a long chain. */
+/** Shortens a long chain to its two ends. */
 function shorten(names: readonly string[]): readonly string[] {
   if (names.length <= DEADLOCK_NAMES_MAX) return names;
   const half = Math.floor(DEADLOCK_NAMES_MAX / 2);

@@ -1,4 +1,4 @@
-/** Keeps the declared schedules in step with the code that serves new calls, in the record that changes that code. */
+/** Keeps declared schedules in sync with the code that serves new calls, in the same record that changes that code. */
 import { declaredScheduleName, type ScheduleSettings } from "@holdfast/protocol";
 
 import { isFifthEdition, isSixthEdition } from "../limits.ts";
@@ -18,10 +18,10 @@ import {
   settingsOfSchedule,
 } from "./schedules.ts";
 
-/** A schedule that is dropped keeps its row, so that a roll back finds history, pause and overrides as they were. */
+/** A schedule that is no longer declared keeps its row, so that a rollback restores its history, pause state and overrides. */
 export function followDeclaredSchedules(fold: Fold): void {
   const { schedules, settings } = fold.tables;
-  // An older server stored the manifests of newer SDKs as they came, and set no timers for them.
+  // Older servers stored the manifests of newer SDKs unchanged, and set no timers for their schedules.
   if (!isFifthEdition(settings)) return;
   const wanted = declaredIn(fold.tables);
   // The order of the services depends on whether the tables were loaded from a checkpoint.
@@ -50,7 +50,7 @@ function undeclare(fold: Fold, row: ScheduleRow): void {
   row.ended = { why: "undeclared" };
   row.modifiedAt = fold.at;
   dropWaiting(fold, row, "undeclared");
-  // With an earlier timing, the next tick gives the remaining occurrences their outcome.
+  // If there is an earlier timing, the next tick gives its remaining occurrences their outcome.
   if (row.earlier === undefined) {
     if (row.next !== undefined && row.next.due <= fold.at)
       noteNotRun(fold, row, { due: row.next.due, why: "undeclared" });

@@ -6,7 +6,7 @@ import type { Invocation, DeploymentRow } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import { refuseVersion } from "./restate.ts";
 
-/** Why the invocation cannot continue on this deployment, or `undefined` if it can. */
+/** Returns the reason why the invocation cannot continue on this deployment, or `undefined` if it can. */
 export function refuseDeployment(
   tables: Tables,
   deployment: string,
@@ -27,8 +27,8 @@ export function refuseDeployment(
 }
 
 /**
- * The manifest in the form that the log holds. In-process manifests can contain values that JSON cannot represent, and a replay
- * would not see them.
+ * Returns the manifest as the log stores it. In-process manifests can contain values that JSON cannot represent, and a
+ * replay would not see them.
  */
 export function asStored(manifest: EndpointManifest): EndpointManifest {
   return JSON.parse(JSON.stringify(manifest)) as EndpointManifest;
@@ -39,7 +39,7 @@ export function deploymentAt(tables: Tables, url: string): Readonly<DeploymentRo
   return undefined;
 }
 
-/** The next revision of each service. The newest revision serves new invocations. */
+/** Returns the next revision of each service. The newest revision serves new invocations. */
 export function nextRevisions(tables: Tables, manifest: EndpointManifest): Record<string, number> {
   const revisions: Record<string, number> = {};
   for (const { name } of manifest.services) revisions[name] = (tables.service(name)?.revision ?? 0) + 1;

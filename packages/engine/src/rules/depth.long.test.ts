@@ -4,14 +4,14 @@ import { test } from "node:test";
 import { object, service } from "../testing/handlers.ts";
 import { World } from "../testing/world.ts";
 
-/** Deep enough for any recursion to end in an overflow of the stack. */
+/** Deep enough that any recursion would overflow the stack. */
 const DEPTH = 20_000;
 
 function world(): World {
   return new World({ monitored: false, services: [service("chain", ["next"]), object("lock", ["take"])] });
 }
 
-/** Invocations that each wait for the next one. */
+/** Creates a chain of invocations, each of which waits for the next. */
 function chain(w: World): string[] {
   const ids = [w.invoke("chain/next", { as: "c0" })];
   for (let depth = 1; depth < DEPTH; depth++) {
@@ -20,14 +20,14 @@ function chain(w: World): string[] {
   return ids;
 }
 
-test("a cancel reaches the end of the longest chain of calls", () => {
+test("a cancel reaches the end of a very long call chain", () => {
   const w = world();
   const ids = chain(w);
   w.apply({ kind: "cancel", id: "c0" });
   assert.equal(w.tables.invocations.get(ids.at(-1) ?? "")?.cancelledInAttempt, 1);
 });
 
-test("a kill ends every invocation of the longest chain of calls", () => {
+test("a kill terminates every invocation in a very long call chain", () => {
   const w = world();
   const ids = chain(w);
   const { effects } = w.apply({ kind: "kill", id: "c0" });
@@ -35,7 +35,7 @@ test("a kill ends every invocation of the longest chain of calls", () => {
   assert.equal(w.tables.invocations.get(ids.at(-1) ?? "")?.status, "completed");
 });
 
-test("a lock passes through the longest queue, and its inbox is empty afterwards", () => {
+test("a lock is handed through a very long queue, and the inbox is empty afterward", () => {
   const w = world();
   for (let place = 0; place < DEPTH; place++) w.invoke("lock/k/take", { as: `q${place}` });
   for (let place = DEPTH - 1; place > 1; place -= 2) w.apply({ kind: "cancel", id: `q${place}` });
@@ -46,7 +46,7 @@ test("a lock passes through the longest queue, and its inbox is empty afterwards
   assert.equal([...w.tables.objects.all()].length, 0);
 });
 
-test("the largest allowed number of waiters gets one outcome", () => {
+test("thousands of waiters all receive the same outcome", () => {
   const w = world();
   const id = w.invoke("chain/next", { as: "target" });
   for (let waiter = 0; waiter < DEPTH / 10; waiter++) {

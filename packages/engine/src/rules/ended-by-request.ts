@@ -1,14 +1,14 @@
-/** Tells a cancel or a kill from a failure. */
+/** Distinguishes cancels and kills from other failures. */
 import type { Invocation } from "../rows.ts";
 
-/** Code of the failures of cancels and kills. */
+/** The failure code of cancels and kills. */
 const CONFLICT = 409;
 
-/** True if it has ended with the failure of a cancel, a kill, a debounce or a singleton: its own, or that of a callee. */
+/** Returns true if the invocation failed because it or a callee was cancelled, killed, superseded or dropped. */
 export function endedByRequest({ result, cancelledInAttempt }: Readonly<Invocation>): boolean {
   if (result?.kind !== "failure") return false;
   const { code, message } = result.failure;
-  // Handlers often add to the message.
+  // Handlers often wrap the message in their own text.
   if (cancelledInAttempt > 0 && (code === CONFLICT || /cancel/i.test(message))) return true;
   return code === CONFLICT && /^(?:cancell?ed|killed)$|^Superseded by |^Dropped: /i.test(message);
 }

@@ -3,7 +3,7 @@ import { EVENTS_MAX } from "../limits.ts";
 import type { Invocation, InvocationEvent } from "../rows.ts";
 import type { Fold } from "./fold.ts";
 
-/** Adds an event. A repeated event raises the count of the last one, so that older events are not pushed out. */
+/** Adds an event. A repeat of the last event increments its count, so that older events are not evicted. */
 export function addEvent(row: Invocation, event: InvocationEvent): void {
   const last = row.events.at(-1);
   if (last !== undefined && isSame(last, event)) {

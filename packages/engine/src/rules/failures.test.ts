@@ -21,7 +21,7 @@ function group(w: World, id: string): string | undefined {
     : failureGroupOf(w.tables.invocations.get(id) ?? assert.fail(), found);
 }
 
-test("a failure that ended an invocation names the command that failed, also in a journal that is stored", () => {
+test("a terminal failure names the command that failed, even if the journal is in the store", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -41,7 +41,7 @@ test("a failure that ended an invocation names the command that failed, also in 
   assert.deepEqual(seen(w, id), { ...expected, where: "" });
 });
 
-test("a failure of the handler itself, or of a call, is told apart", () => {
+test("distinguishes a failure of the handler itself from a failed call", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const { id: callee } = w.attempt(id).call("mail/check");
@@ -51,7 +51,7 @@ test("a failure of the handler itself, or of a call, is told apart", () => {
   assert.equal(seen(w, id)?.where, "call mail/check");
 });
 
-test("what is tried again fails as well, and has no failure once it has made progress", () => {
+test("an invocation that is retrying has a failure until it makes progress", () => {
   const w = world();
   const id = w.invoke("mail/send");
   assert.equal(seen(w, id), undefined);
@@ -69,7 +69,7 @@ test("what is tried again fails as well, and has no failure once it has made pro
   assert.equal(seen(w, id), undefined);
 });
 
-test("one cause has one group, whether it ended the invocation or not", () => {
+test("failures with the same cause share a group, whether or not they are terminal", () => {
   const w = world();
   const fail = (handler: string, step: string, message: string): string => {
     const id = w.invoke(`mail/${handler}`);

@@ -1,6 +1,6 @@
 /**
- * Why an invocation fails, and which failures have one cause: the same message, whatever ids and values it names, at the same place of
- * the same handler.
+ * Determines why an invocation is failing, and groups failures by cause. Failures have the same cause if they occur at the
+ * same place in the same handler and have the same message, ignoring ids and values.
  */
 import {
   bareMessage,
@@ -19,23 +19,23 @@ import { endedByRequest } from "./ended-by-request.ts";
 
 export type FailureSeen = {
   readonly message: string;
-  /** The command at which it happened, as "step charge" or "call bank/charge"; "" if it was none. */
+  /** The command that failed, such as "step charge" or "call bank/charge". "" if the failure was not in a command. */
   readonly where: string;
   readonly at: number;
-  /** It ended because it, or what it called, was cancelled or killed. */
+  /** Set if the invocation failed because it or a callee was cancelled or killed. */
   readonly byRequest?: true;
 };
 
-/** Entries from the end of a journal in which the failed command is looked for. */
+/** The number of entries at the end of a journal that are searched for the failed command. */
 const ENTRIES_MAX = 1_000;
 
-/** Characters of a message, and of the name of a command. `withoutValues` reads no more than these. */
+/** The maximum length of a message and of a command name, in characters. `withoutValues` reads no more than this. */
 const TEXT_LENGTH_MAX = 1_000;
 
-/** Statuses in which a failure may be repeated. Waiting for an event is progress. */
+/** The statuses in which a failure can still recur. Waiting for an event counts as progress. */
 const TRIED: ReadonlySet<string> = new Set<InvocationStatus>(["running", "ready", "backing-off", "paused"]);
 
-/** False if an invocation with this status and result has no failure. */
+/** Returns false if an invocation with this status and result cannot have a failure. */
 export function mayHaveFailed({
   status,
   result,
@@ -47,8 +47,8 @@ export function mayHaveFailed({
 }
 
 /**
- * Error of the newest attempt, if no attempt has made progress since. `lastFailure` can be an older crash of the engine, so the events
- * come first.
+ * Returns the error of the last failed attempt, unless an attempt has made progress since. `lastFailure` can be an older
+ * engine crash, so the events take precedence.
  */
 export function newestFailure({
   lastFailure,
@@ -58,24 +58,27 @@ export function newestFailure({
   return events.findLast(({ kind }) => kind === "attempt-failed") ?? lastFailure;
 }
 
-/** The newest failure, unless it was only an interruption: servers and processes of handlers are restarted, and the work goes on. */
+/**
+ * Returns the last failure, ignoring interruptions such as a restart of the server or the handler's process, after which the
+ * work continues.
+ */
 function lastingFailure(row: Readonly<Invocation>): InvocationEvent | undefined {
   const isRunning = row.status === "running";
   const isOver = ({ code }: InvocationEvent): boolean =>
     code === ENGINE_RESTARTED || code === ENGINE_CRASHED || (isRunning && code === "deployment-unavailable");
   const counted = Math.max(row.retryCount, row.failuresSinceCommand);
   let failure = newestFailure(row);
-  // These are not counted, so a count says that another failure came before them.
+  // Interruptions are not counted, so a nonzero count means that another failure preceded them.
   if (failure !== undefined && isOver(failure))
     failure =
       counted === 0
         ? undefined
         : row.events.findLast((event) => event.kind === "attempt-failed" && !isOver(event));
-  // A step that ends its process does so again.
+  // Ignore a single lost connection. A step that crashes its process will do so again.
   return isRunning && failure?.code === "connection-lost" && counted <= 1 ? undefined : failure;
 }
 
-/** Undefined if the invocation does not fail. `newestFirst` reads its journal from the end. */
+/** Returns the invocation's failure, or undefined if it is not failing. `newestFirst` reads its journal in reverse. */
 export function failureSeen(
   row: Readonly<Invocation>,
   newestFirst: () => Iterable<JournalEntry>,
@@ -110,7 +113,7 @@ function wholeFailure(
   return undefined;
 }
 
-/** The same text for failures with one cause. */
+/** Returns a group id that is the same for all failures with the same cause. */
 export function failureGroupOf(
   { target: { service, handler } }: Readonly<Invocation>,
   { message, where }: FailureSeen,
@@ -124,7 +127,7 @@ function whereItEnded(
   message: string,
   newestFirst: () => Iterable<JournalEntry>,
 ): string {
-  // The handler gave up on it, or its retry policy did.
+  // The handler or its retry policy stopped retrying this error.
   const last = row.events.findLast(({ kind }) => kind === "attempt-failed");
   if (last?.message === message) return stepOf(last);
   let left = ENTRIES_MAX;
@@ -136,7 +139,7 @@ function whereItEnded(
     if (isCommandType(found.type)) {
       if (completionId === found.completionId) return nameOf(found);
     } else if (completionId === undefined && "result" in found && found.result.kind === "failure") {
-      // Handlers often add to the message of what has failed.
+      // Handlers often wrap the message of the failed command in their own text.
       if (message.includes(found.result.failure.message)) ({ completionId } = found);
     }
   }

@@ -1,21 +1,21 @@
-/** The context of every function of the fold. */
+/** The context that is passed to every function of the state machine. */
 import type { Effect } from "../effect.ts";
 import type { Invocation, InvocationExtras, InvocationStatus } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import { noteBreak } from "./breaks.ts";
 
 /**
- * Counts what happens to invocations. The tables do not depend on it, so a replay without one gives the same. It must not change or
- * keep the rows.
+ * Observes invocations in order to count events. The tables do not depend on the watcher, so a replay without one gives the
+ * same result. A watcher must not modify or retain the rows.
  */
 export interface FoldWatcher {
-  /** A new invocation, whose status is "queued" until it enters another one in the same record. */
+  /** Called for a new invocation. Its status is "queued" until it enters another one in the same record. */
   created(row: Readonly<Invocation>): void;
-  /** Called before the status changes. A completed invocation has its result already. */
+  /** Called before the status changes. An invocation that is completing already has its result. */
   entering(row: Readonly<Invocation>, status: InvocationStatus): void;
-  /** A step has succeeded in its first execution, after `ms`. */
+  /** Called when a step succeeds on its first execution, which took `ms`. */
   stepSucceeded(row: Readonly<Invocation>, name: string, ms: number): void;
-  /** A completed invocation is forgotten. */
+  /** Called when a completed invocation is removed. */
   removed(row: Readonly<Invocation>): void;
 }
 
@@ -35,7 +35,7 @@ export function enterStatus(fold: Fold, row: Invocation, status: InvocationStatu
   row.status = status;
 }
 
-/** Changes some of an invocation's extras; `undefined` removes one. The object is replaced, because a record may share it. */
+/** Updates some of an invocation's extras. `undefined` removes a field. The object is copied, because a record may share it. */
 export function setExtras(
   row: Invocation,
   changes: { readonly [Name in keyof InvocationExtras]: InvocationExtras[Name] | undefined },
@@ -44,5 +44,8 @@ export function setExtras(
   row.extras = kept.length === 0 ? undefined : Object.fromEntries(kept);
 }
 
-/** Why a command cannot be applied. The attempt fails with this, and neither the command nor any later message is recorded. */
+/**
+ * The reason why a command cannot be applied. The attempt fails with this error, and neither the command nor any later
+ * message is recorded.
+ */
 export type Refusal = { readonly code: string; readonly message: string };

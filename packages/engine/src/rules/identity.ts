@@ -1,9 +1,11 @@
 /**
- * What the outside world knows an invocation by: the keys of its steps, its random numbers, the ids of its awakeables. As a rule all
- * follow from its id. This file has the exceptions; docs/identities.md describes them for users.
+ * The externally visible identity of an invocation: the keys of its steps, its random numbers, and the ids of its
+ * awakeables. Normally all of these derive from its id. This file handles the exceptions, which docs/identities.md describes
+ * for users.
  *
- * An id that is derived from an idempotency key comes back when the key is used again after its retention. So such an invocation has
- * the seed "ID.SUFFIX", where the suffix stands for what was asked: the input of a call, or the command that made a send.
+ * An id that is derived from an idempotency key recurs when the key is reused after its retention. Such an invocation
+ * therefore has the seed "ID.SUFFIX". The suffix identifies the request: the input of a call, or the command that made a
+ * send.
  */
 import {
   ALL_STEPS,
@@ -20,7 +22,10 @@ import type { InheritedCall, Invocation, Target } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 
 const SUFFIX_MARK = ".";
-/** Number of places at which the awakeables of an invocation with a suffix may begin. SDKs take indexes as 31 bits. */
+/**
+ * The number of possible starting indexes for the awakeables of an invocation with a suffix. SDKs treat indexes as 31-bit
+ * integers.
+ */
 const AWAKEABLE_PLACES = 2 ** 30;
 
 type Asked = {
@@ -28,13 +33,14 @@ type Asked = {
   readonly target: Target;
   readonly idempotencyKey: string | undefined;
   readonly inputHash: number;
-  /** For a send: names the command that made it. */
+  /** For a send, identifies the command that made it. */
   readonly sentBy?: string | undefined;
 };
 
 /**
- * An older SDK of ours gets no suffix: it would ignore it, and the keys would change in the middle of a step when the SDK is
- * upgraded. With Restate's SDKs an idempotency key names a call whatever its input.
+ * Returns the seed id of a new invocation. Older Holdfast SDKs get no suffix: they would ignore it, and an SDK upgrade would
+ * then change the keys in the middle of a step. With Restate's SDKs, an idempotency key identifies a call regardless of its
+ * input.
  */
 export function seedIdOf(tables: Tables, { id, target, idempotencyKey, inputHash, sentBy }: Asked): string {
   if (idempotencyKey === undefined || target.kind === "run" || !isFifthEdition(tables.settings)) return id;
@@ -44,7 +50,7 @@ export function seedIdOf(tables: Tables, { id, target, idempotencyKey, inputHash
   return id + SUFFIX_MARK + (sentBy === undefined ? inputHash : hashText(sentBy)).toString(36);
 }
 
-/** Undefined if the keys of all steps begin with the invocation's id. */
+/** Returns undefined if all step keys start with the invocation's id. */
 export function keptKeysOf({ id, seedId, inherited }: Readonly<Invocation>): KeptKeys | undefined {
   if (inherited !== undefined) return inherited.keys;
   return seedId.length > id.length && seedId.startsWith(id)
@@ -70,7 +76,7 @@ export function fingerprintOf(
   };
 }
 
-/** The call of an earlier invocation that this command makes again, and the callee to join if it has the same input. */
+/** Returns the earlier invocation's call that this command repeats, and the callee to join if the input is the same. */
 export function inheritedCallOf(
   { inherited }: Readonly<Invocation>,
   command: CallCommand | OneWayCallCommand,
@@ -83,7 +89,10 @@ export function inheritedCallOf(
   return call === undefined ? undefined : { call, callee: same?.callee };
 }
 
-/** The open invocation that gets awakeables and signals for this one: itself, or once it has completed the restart that goes on with it. */
+/**
+ * Returns the in-flight invocation that receives this one's awakeables and signals. That is the invocation itself or, once
+ * it has completed, the restart that continues its work.
+ */
 export function heirOf(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> | undefined {
   let heir: Readonly<Invocation> | undefined = row;
   while (heir?.status === "completed") {
@@ -94,7 +103,7 @@ export function heirOf(tables: Tables, row: Readonly<Invocation>): Readonly<Invo
   return heir;
 }
 
-/** Id of the newest invocation that this one was restarted as. */
+/** Returns the id of this invocation's latest restart. */
 export function restartOf({ events }: Readonly<Invocation>): string | undefined {
   return events.findLast(({ kind }) => kind === "restarted")?.code;
 }

@@ -1,9 +1,9 @@
 /**
- * The limits of a journal.
+ * Journal size limits.
  *
- * An SDK begins the function of a step before the fold has seen its command. If the fold refused the command, or one before it,
- * the function would be executed again after every resume. So a full journal still takes the steps under way and their results,
- * and the invocation pauses after them. A clean-up has higher limits, so that it can run to its end.
+ * An SDK starts a step's function before the state machine has seen its command. If the state machine rejected that command
+ * or an earlier one, the function would run again after every resume. A full journal therefore still accepts in-flight steps
+ * and their results, and the invocation pauses after them. A cleanup has higher limits so that it can finish.
  */
 import { isUndoName } from "@holdfast/protocol";
 
@@ -13,17 +13,20 @@ import type { Refusal } from "./fold.ts";
 
 export type JournalLimits = { readonly entries: number; readonly bytes: number };
 
-/** What steps under way may add to a full journal. */
+/** How much in-flight steps may add to a full journal. */
 const MARGIN: JournalLimits = { entries: 1_000, bytes: 64 * 1024 * 1024 };
 
-/** False for most journals, whichever limits apply to them. `bytes`: of the entry to add. */
+/** A fast check that returns false for most journals, whichever limits apply. `bytes` is the size of the entry to add. */
 export function mayBeFull(settings: FoldSettings, row: Readonly<Invocation>, bytes = 0): boolean {
   return (
     row.journalLength >= settings.journalEntriesMax || row.journalBytes + bytes >= settings.journalBytesMax
   );
 }
 
-/** `step`: the name of a step that is about to begin. Undoing takes as many entries as doing, hence twice the limits. */
+/**
+ * Returns the limits that apply. `step` is the name of a step that is about to start. A cleanup gets twice the limits,
+ * because undoing work takes as many entries as doing it.
+ */
 export function limitsOf(settings: FoldSettings, row: Readonly<Invocation>, step = ""): JournalLimits {
   const limits = { entries: settings.journalEntriesMax, bytes: settings.journalBytesMax };
   const cleansUp = row.cancelledInAttempt > 0 || isUndoName(step) || openSteps(row).some(isUndoName);
@@ -36,19 +39,19 @@ export function withMargin({ entries, bytes }: JournalLimits): JournalLimits {
   return { entries: entries + MARGIN.entries, bytes: bytes + MARGIN.bytes };
 }
 
-/** Names of the steps without a result. */
+/** Returns the names of the steps that have no result yet. */
 export function openSteps(row: Readonly<Invocation>): string[] {
   return [...row.open.values()].flatMap(({ kind, detail }) => (kind === "run" ? [detail] : []));
 }
 
-/** True if the journal has more than its limits allow. */
+/** Returns true if the journal exceeds its limits. */
 export function isOverfull(settings: FoldSettings, row: Readonly<Invocation>): boolean {
   if (!mayBeFull(settings, row) || !isFifthEdition(settings)) return false;
   const { entries, bytes } = limitsOf(settings, row);
   return row.journalLength > entries || row.journalBytes > bytes;
 }
 
-/** `bytes`: of the entry that is refused. */
+/** `bytes` is the size of the rejected entry. */
 export function journalTooLong(settings: FoldSettings, row: Readonly<Invocation>, bytes = 0): Refusal {
   const { journalEntriesMax, journalBytesMax } = settings;
   const message =

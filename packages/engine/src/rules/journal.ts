@@ -62,7 +62,7 @@ function isAwaited(row: Invocation, notification: Notification): boolean {
   return awaiting.namedSignals.some(([name]) => name === notification.signalName);
 }
 
-/** Completes a command at once. */
+/** Completes a command immediately. */
 export function answer(
   fold: Fold,
   row: Invocation,
@@ -83,8 +83,8 @@ export type AwaitedOperation = {
 };
 
 /**
- * Completes an operation of an invocation. Does nothing if the invocation no longer waits for it: it has completed or was killed,
- * the operation has its completion, or the id belongs to a later invocation with other operations.
+ * Completes an operation of an invocation. Does nothing if the invocation no longer waits for it. That is the case if the
+ * invocation has completed or was killed, if the operation is already complete, or if a later invocation has reused the id.
  */
 export function completeOperation(
   fold: Fold,
@@ -121,25 +121,28 @@ export function recordRunResult(
   fold.effects.push(drains ? { ...ack, drains } : ack);
 }
 
-/** True if the journal already has something that the handler waits for. Then the invocation must not be suspended. */
+/**
+ * Returns true if the journal already contains something that the handler waits for. The invocation must not be suspended
+ * then.
+ */
 export function hasArrived(row: Invocation, awaiting: AwaitingSet): boolean {
   if (awaiting.completions.some((completionId) => !row.open.has(completionId))) return true;
   for (const index of awaiting.signals) {
-    // A cancel that arrived during this attempt may have crossed the suspension on its way. An earlier one was in the journal
-    // with which the attempt started.
+    // A cancel that arrived during this attempt may have raced with the suspension. An earlier cancel was already in the
+    // journal when the attempt started.
     if (index === CANCEL_SIGNAL ? row.cancelledInAttempt === row.attempt : row.settledSignals.has(index))
       return true;
   }
   return awaiting.namedSignals.some(([name, consumed]) => (row.namedSignals.get(name) ?? 0) > consumed);
 }
 
-/** True if an entry was appended since the present attempt began. */
+/** Returns true if an entry was appended since the current attempt started. */
 export function hasNewEntries(tables: Tables, row: Invocation): boolean {
   const last = row.tail.at(-1) ?? tables.journal(row).at(-1);
   return last?.attempt === row.attempt;
 }
 
-/** Counts a signal of the journal. Suspensions are checked against these counts. */
+/** Counts a signal in the journal. Suspensions are checked against these counts. */
 export function noteSignal(row: Invocation, signal: SignalNotification): void {
   const { index, signalName } = signal;
   if (index !== undefined) row.settledSignals.add(index);

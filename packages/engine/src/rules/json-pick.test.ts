@@ -8,14 +8,14 @@ import { pickJson } from "./json-pick.ts";
 
 const pick = (text, path) => pickJson(new TextEncoder().encode(text), parseJsonPath(path));
 
-/** Every path of a value, with what is there. */
+/** Yields every path in a value, together with the value at that path. */
 function* placesIn(value, path = []) {
   yield [path, value];
   if (typeof value === "object" && value !== null)
     for (const [name, inner] of Object.entries(value)) yield* placesIn(inner, [...path, name]);
 }
 
-test("it finds at every path what a parser finds there", () => {
+test("finds the same value at every path as a parser does", () => {
   fc.assert(
     fc.property(
       fc.jsonValue({ stringUnit: "grapheme", maxDepth: 4 }),
@@ -30,14 +30,14 @@ test("it finds at every path what a parser finds there", () => {
   );
 });
 
-test("numbers keep their digits, and dates and big integers have their text", () => {
+test("keeps the digits of numbers, and returns dates and bigints as strings", () => {
   assert.equal(pick('{"\\u0069d":9007199254740993}', "id"), "9007199254740993");
   assert.equal(pick('{"id":{"$bigint":"5"}}', "id"), "5");
   assert.equal(pick('[{"$date":"2030-01-01T00:00:00.000Z"}]', "[0]"), "2030-01-01T00:00:00.000Z");
   assert.equal(pick('{"idx":1,"a":{"id":2}}', "id"), undefined);
 });
 
-test("any bytes may come", () => {
+test("accepts arbitrary bytes", () => {
   const pieces = fc.array(fc.constantFrom("{", "}", "[", "]", '"a"', '"', "\\", ":", ",", "1", " ", "é"));
   fc.assert(
     fc.property(
@@ -48,7 +48,7 @@ test("any bytes may come", () => {
   );
 });
 
-test("a path names one value, and a filter holds any", () => {
+test("a path selects exactly one value, and a tag filter can contain any value", () => {
   for (const path of ["", "$..a", "$.a[*]", "a[", "$.a[?(@.b)]", "a b"])
     assert.equal(parseJsonPath(path), undefined, path);
   const value = fc.string({ minLength: 1, unit: fc.constantFrom("a", ",", "\\", "=", "\n") });

@@ -1,21 +1,25 @@
 /**
- * Takes one value out of a JSON text without parsing the rest. An input may have megabytes, and a parser would round the 64-bit ids
- * of other languages. Any bytes may come: what is no JSON has no value, or that of its valid beginning.
+ * Extracts one value from JSON without parsing the rest. An input can be megabytes long, and a parser would round the 64-bit
+ * ids that other languages produce. Any bytes are accepted: invalid JSON yields either no value or a value from its valid
+ * prefix.
  */
 import { isTagValue, TAG_LENGTH_MAX, type JsonPath } from "@holdfast/protocol";
 
 const [SPACE, QUOTE, COMMA, COLON, BACKSLASH] = [0x20, 0x22, 0x2c, 0x3a, 0x5c];
 const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d];
-/** Bytes of the longest way to write a character: \u00e9. */
+/** The length in bytes of the longest encoding of a character, such as \u00e9. */
 const ESCAPE_BYTES = 6;
 const NUMBER_OR_FLAG = /^(?:true|false|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?)$/;
-/** Stored forms of values that have one text. */
+/** Keys of the stored wrapper objects whose value is a single string. */
 const WRAPPERS = ["$bigint", "$date"];
 const NOWHERE = -1;
 
 const utf8 = new TextDecoder();
 
-/** The text, number or flag at the path, as the value of a tag. Undefined for anything else, and for what is empty or too long. */
+/**
+ * Returns the string, number or boolean at the path as a tag value. Returns undefined for other types, and for values that
+ * are empty or too long.
+ */
 export function pickJson(bytes: Uint8Array, path: JsonPath): string | undefined {
   let at = behindSpaces(bytes, 0);
   for (const part of path) {
@@ -31,7 +35,7 @@ export function pickJson(bytes: Uint8Array, path: JsonPath): string | undefined 
   return value !== undefined && isTagValue(value) ? value : undefined;
 }
 
-/** Where the value of the first field with this name begins, in the object that begins at `start`. */
+/** Returns the offset of the value of the first field with this name, in the object that starts at `start`. */
 function fieldAt(bytes: Uint8Array, start: number, name: string): number {
   for (let at = start, before = OPEN_OBJECT; bytes[at] === before; before = COMMA) {
     const key = behindSpaces(bytes, at + 1);
@@ -56,7 +60,7 @@ function itemAt(bytes: Uint8Array, start: number, place: string): number {
   return NOWHERE;
 }
 
-/** Most keys are plain ASCII, and are compared without making a string. */
+/** Most keys are plain ASCII, and are compared without allocating a string. */
 function isKey(bytes: Uint8Array, start: number, end: number, name: string): boolean {
   const length = end - start - 2;
   if (length < name.length || length > name.length * ESCAPE_BYTES) return false;

@@ -14,7 +14,7 @@ function world(limits: Readonly<Record<string, number>>): World {
   return w;
 }
 
-/** `Infinity`: the rule is taken away. */
+/** Sets concurrency limits. `Infinity` removes the rule. */
 function limit(w: World, limits: Readonly<Record<string, number>>): void {
   const changes = Object.entries(limits).map(([pattern, concurrency]) => ({
     pattern,
@@ -37,7 +37,7 @@ function withStatus(w: World, status: string): string[] {
   return [...w.tables.invocations.all()].filter(([, row]) => row.status === status).map(([id]) => id);
 }
 
-/** Ends whatever runs, the first first, and says in which order all began. */
+/** Completes the running invocations one at a time, oldest first, and returns the order in which they started. */
 function orderOf(w: World): string[] {
   const begun: string[] = [];
   for (let running = withStatus(w, "running"); running.length > 0; running = withStatus(w, "running")) {
@@ -47,7 +47,7 @@ function orderOf(w: World): string[] {
   return begun;
 }
 
-test("no more invocations of a scope run than its rule allows, and the next starts in the record that ends one", () => {
+test("a scope runs no more invocations than its rule allows, and the next starts in the record that completes one", () => {
   const w = world({ s: 2 });
   const ids = ["1", "2", "3", "4"].map((id) => send(w, id));
   assert.deepEqual(withStatus(w, "running"), ["1", "2"]);
@@ -65,7 +65,7 @@ test("no more invocations of a scope run than its rule allows, and the next star
   assert.deepEqual(withStatus(w, "ready"), []);
 });
 
-test("a suspended, paused or long backing-off invocation frees its slot, and gets one before invocations that have not started", () => {
+test("an invocation frees its slot when it suspends, pauses or backs off for long, and regains it before new calls", () => {
   const w = world({ s: 1 });
   for (const id of ["1", "2", "3"]) send(w, id);
   const sleep = w.attempt("1").sleep(1_000);
@@ -110,7 +110,7 @@ test("each part of a limit key has its own slots, and an invocation needs one in
   assert.deepEqual(withStatus(w, "running"), ["ax2", "ax3", "ay1", "b1", "b2"]);
 });
 
-test("limit keys take turns, and one without a free slot delays no other", () => {
+test("limit keys are served round-robin, and one without a free slot does not delay the others", () => {
   const w = world({ s: 1 });
   for (const id of ["a1", "a2", "a3", "a4"]) send(w, id, "a");
   for (const id of ["b1", "b2"]) send(w, id, "b");
@@ -123,7 +123,7 @@ test("limit keys take turns, and one without a free slot delays no other", () =>
   assert.deepEqual(withStatus(other, "running"), ["a1", "b1"]);
 });
 
-test("of several matching rules only the one that names the earlier part applies", () => {
+test("when several rules match, only the one that names the leftmost part applies", () => {
   const w = world({ "*": 1, s: 3, "s/a/*": 1, "s/*/b": 2 });
   for (const id of ["1", "2"]) send(w, id, "a/b");
   assert.deepEqual(withStatus(w, "running"), ["1"]);
@@ -145,7 +145,7 @@ test("a changed rule counts running invocations, and starts others while slots a
   assert.deepEqual(withStatus(w, "running"), ["3", "4", "5", "6"]);
 });
 
-test("a change of a rule may expect a version, and changes nothing when another is there", () => {
+test("a rule change with an expected version does nothing if the version differs", () => {
   const w = world({ s: 1 });
   const rule = { concurrency: 2, description: "", disabled: false };
   const change = (pattern: string, expectedVersion: number) => ({ pattern, rule, expectedVersion });
@@ -195,7 +195,7 @@ test("an object's lock is held while its holder waits for a slot", () => {
   assert.deepEqual(orderOf(w), ["first", "second", "third"]);
 });
 
-test("the same key is another object, another workflow and another idempotency key in each scope", () => {
+test("objects, workflows and idempotency keys with the same key are separate in each scope", () => {
   const w = world({});
   const runs = [{}, { scope: "s" }, { scope: "t" }].map((flow) => w.invoke("flow/k/run", flow));
   assert.equal(new Set(runs).size, 3);
@@ -228,7 +228,7 @@ test("a handler's call may name a scope, and an invalid one fails the attempt", 
   }
 });
 
-test("a slot that was never freed is found, even when no invocation runs any more", () => {
+test("the table check finds a leaked slot, even when no invocation is running", () => {
   const w = world({ s: 1 });
   send(w, "1");
   const buckets = ["lanes", "lanes/s"].map(
@@ -253,7 +253,7 @@ test("a change that frees many slots visits each full bucket once, not once for 
   assert.ok(mock.callCount() < 5_000, `${mock.callCount()} looks at buckets`);
 });
 
-test("a change starts all that its slots allow, however many buckets have to be read from the store", () => {
+test("a change starts every invocation that fits, however many buckets have to be read from the store", () => {
   const w = new World({ services: [service("mail", ["send"])], monitored: false });
   limit(w, { "*": 1 });
   for (let i = 0; i < 5_100; i++)

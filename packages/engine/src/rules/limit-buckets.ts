@@ -1,13 +1,14 @@
 /**
- * Slots. An invocation has an attempt only while it has a slot in each of its buckets. With the limit key `a/b` in the scope `s` these
- * are `s`, `s/a` and `s/a/b`, below the bucket of all scopes; with a rule for its handler, also those of the service and the handler.
- * `limit-rules.ts` decides how many slots a bucket has, and `limit-rates.ts` how fast they are given out.
+ * Concurrency slots. An invocation has an attempt only while it holds a slot in each of its buckets. For the limit key `a/b`
+ * in the scope `s`, these are `s`, `s/a` and `s/a/b`, under the root bucket of all scopes. If a rule applies to its handler,
+ * they also include the buckets of the service and the handler. `limit-rules.ts` determines how many slots a bucket has, and
+ * `limit-rates.ts` how fast they are granted.
  *
  * Invariants:
- * - A bucket's `running` counts the invocations with a slot in it and in the buckets below: those with an attempt, or with one due
- *   within seconds. The record that starts an attempt takes the slot, and the record that ends it releases the slot. Suspended and
- *   paused invocations, and those with a long back-off, have none.
- * - A bucket has a row only while invocations run or wait in it, or its rate has a debt.
+ * - A bucket's `running` counts the invocations that hold a slot in it or its descendants: those that have an attempt, or
+ *   will have one within seconds. The record that starts an attempt takes the slot, and the record that ends it releases the
+ *   slot. Invocations that are suspended, paused or in a long backoff hold no slot.
+ * - A bucket has a row only while invocations run or wait in it, or while it has rate debt.
  */
 import { assert } from "../assert.ts";
 import type { BucketRow, Invocation, LimitRule, Places, Target } from "../rows.ts";
@@ -16,7 +17,7 @@ import { setExtras, type Fold } from "./fold.ts";
 import { addStart, isWithinRate, watchDebt } from "./limit-rates.ts";
 import { concurrencyIn, handlerBucketOf, rateIn, ruleFor } from "./limit-rules.ts";
 
-/** Keys of a bucket and of those above it, from the top down. */
+/** Returns the keys of a bucket's ancestors and the bucket itself, root first. */
 export function pathTo(bucket: string | undefined): string[] {
   if (bucket === undefined) return [];
   const path: string[] = [];
@@ -26,23 +27,26 @@ export function pathTo(bucket: string | undefined): string[] {
   return path;
 }
 
-/** The lowest bucket of a scope and a limit key. */
+/** Returns the leaf bucket for a scope and a limit key. */
 export function scopeBucketOf({ scope, limitKey }: Pick<Target, "scope" | "limitKey">): string | undefined {
   if (scope === undefined) return undefined;
   return limitKey === undefined ? `${ROOT_BUCKET}/${scope}` : `${ROOT_BUCKET}/${scope}/${limitKey}`;
 }
 
-/** Keys of the buckets of a scope and a limit key, from the bucket of all scopes down. */
+/** Returns the keys of the buckets for a scope and a limit key, starting with the root bucket of all scopes. */
 export function bucketsOf(target: Pick<Target, "scope" | "limitKey">): string[] {
   return pathTo(scopeBucketOf(target));
 }
 
-/** The buckets of its handler, then those of its scope. */
+/** Returns an invocation's handler buckets, followed by its scope buckets. */
 export function allBucketsOf(target: Target, handlerBucket: string | undefined): string[] {
   return [...pathTo(handlerBucket), ...bucketsOf(target)];
 }
 
-/** The buckets in which it has a slot. One that is ready has those of its scope at most: see `limit-queues.ts`. */
+/**
+ * Returns the buckets in which the invocation holds a slot. A ready invocation can hold only scope slots. See
+ * `limit-queues.ts`.
+ */
 export function slotsOf({ hasSlot, status, target, extras }: Readonly<Invocation>): string[] {
   return hasSlot ? allBucketsOf(target, status === "ready" ? undefined : extras?.handlerBucket) : [];
 }
@@ -51,7 +55,7 @@ export function isFull(tables: Tables, bucket: string): boolean {
   return (tables.buckets.get(bucket)?.running ?? 0) >= concurrencyIn(tables.limitRules, bucket);
 }
 
-/** True if an attempt can begin as far as this bucket is concerned. */
+/** Returns true if this bucket allows an attempt to start. */
 export function isOpen(tables: Tables, bucket: string): boolean {
   return !isFull(tables, bucket) && isWithinRate(tables, bucket);
 }
@@ -60,20 +64,23 @@ export function areOpen(tables: Tables, buckets: readonly string[]): boolean {
   return buckets.every((bucket) => isOpen(tables, bucket));
 }
 
-/** True if an invocation that has kept its slot can begin another attempt in it: no rule is a pause, and every rate allows it. */
+/**
+ * Returns true if an invocation that kept its slot can start another attempt: no rule is a pause, and every rate limit
+ * allows it.
+ */
 export function mayGoOn(tables: Tables, buckets: readonly string[]): boolean {
   return buckets.every(
     (bucket) => concurrencyIn(tables.limitRules, bucket) > 0 && isWithinRate(tables, bucket),
   );
 }
 
-/** The rule that keeps a bucket closed. */
+/** Returns the rule that keeps a bucket closed, if it is closed. */
 export function closingRule(tables: Tables, bucket: string): LimitRule | undefined {
   if (isOpen(tables, bucket)) return undefined;
   return ruleFor(tables.limitRules, bucket, isFull(tables, bucket) ? "concurrency" : "rate");
 }
 
-/** The rules with a limit of 0 that hold a call. */
+/** Returns the rules with a limit of 0 that block a call. */
 export function pausesOf(tables: Tables, target: Target): LimitRule[] {
   if (!tables.limits.hasPauses) return [];
   return allBucketsOf(target, handlerBucketOf(tables, target)).flatMap((bucket) => {
@@ -82,7 +89,7 @@ export function pausesOf(tables: Tables, target: Target): LimitRule[] {
   });
 }
 
-/** True if a rate or a pause applies to a call, so that each try of a step has to ask for its turn. */
+/** Returns true if a rate limit or a pause applies to a call, in which case each retry of a step must be admitted separately. */
 export function isMetered(tables: Tables, target: Target): boolean {
   if (!tables.limits.hasRates && !tables.limits.hasPauses) return false;
   const buckets = allBucketsOf(target, handlerBucketOf(tables, target));
@@ -110,7 +117,7 @@ export function waitsForSlotOf(
   return wanted.some((bucket) => taken.has(bucket) && isFull(tables, bucket));
 }
 
-/** Takes a slot in each bucket, whatever its limit. */
+/** Takes a slot in each bucket, regardless of its limit. */
 export function takeSlots(tables: Tables, buckets: readonly string[]): void {
   for (const bucket of buckets) editBucket(tables, bucket).running += 1;
 }
@@ -120,7 +127,7 @@ export function countStart(fold: Fold, buckets: readonly string[]): void {
   for (const bucket of buckets) addStart(fold, bucket, fold.tables.buckets.edit(bucket));
 }
 
-/** Gives a slot in each bucket back. */
+/** Releases a slot in each bucket. */
 export function returnSlots(tables: Tables, buckets: readonly string[]): void {
   for (const bucket of buckets) {
     const row = tables.buckets.edit(bucket);
@@ -130,7 +137,7 @@ export function returnSlots(tables: Tables, buckets: readonly string[]): void {
   }
 }
 
-/** Promises a start to an invocation that has taken the slots before its attempt (1), or ends the promise (-1). */
+/** Reserves a start (1) for an invocation that has taken its slots ahead of its attempt, or releases the reservation (-1). */
 export function promiseStart(fold: Fold, buckets: readonly string[], change: 1 | -1): void {
   for (const bucket of buckets) {
     fold.tables.buckets.edit(bucket).promised += change;
