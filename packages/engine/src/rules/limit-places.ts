@@ -1,4 +1,7 @@
-/** Tells people where a ready invocation waits, and for how long. The fold does not use it. It reads a bounded number of rows. */
+/**
+ * Reports where a ready invocation is queued and its estimated wait. The state machine does not use this module. It reads a
+ * bounded number of rows.
+ */
 import { RESUME_STREAK_MAX } from "../limits.ts";
 import type { BucketRow, Invocation, LimitRule } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
@@ -10,23 +13,26 @@ import { bucketName, HANDLER_PARTS, isOfHandlers, weightOf } from "./limit-rules
 export type LimitWait = {
   readonly rule: LimitRule;
   readonly bucket: string;
-  /** The scope, or part of one, that the rule limits. Undefined for the rule of a handler. */
+  /** The scope, or part of a scope, that the rule limits. Undefined for a handler rule. */
   readonly scope: string | undefined;
-  /** From 1, among all that wait for this rule there, if no others come. */
+  /** The 1-based position among the invocations that wait for this rule in this bucket, assuming that no others arrive. */
   readonly place: number;
   readonly isExact: boolean;
-  /** All slots of the rule are taken. Otherwise it waits for the rule's rate. */
+  /** True if all of the rule's slots are in use. Otherwise the invocation is waiting for the rate limit. */
   readonly isFull: boolean;
-  /** When the rates allow its start. Undefined without a rate, and in a pause. */
+  /**
+   * The time at which the rate limits allow the invocation to start. Undefined if there is no rate limit, and during a
+   * pause.
+   */
   readonly startAt: number | undefined;
 };
 
-/** Buckets with turns whose rows are read. The others are taken to be like these. */
+/** The maximum number of sibling buckets whose rows are read. The rest are assumed to be similar. */
 const SAMPLE_MAX = 16;
 
 type Position = { readonly place: number; readonly isExact: boolean };
 
-/** Undefined if it is in no queue. */
+/** Returns what the invocation is waiting for, or undefined if it is not in a queue. */
 export function limitWaitOf(tables: Tables, row: Readonly<Invocation>, now: number): LimitWait | undefined {
   if (row.inboxSeq === 0) return undefined;
   const buckets = allBucketsOf(row.target, row.extras?.handlerBucket);
@@ -54,14 +60,14 @@ export function limitWaitOf(tables: Tables, row: Readonly<Invocation>, now: numb
   };
 }
 
-/** The bucket on the path of its queue that stands for one of its buckets. */
+/** Maps one of an invocation's buckets to the corresponding bucket on the path of its queue. */
 function counterpart(bucket: string, lowest: string): string {
   if (isOfHandlers(bucket) || !isOfHandlers(lowest)) return bucket;
   const depth = bucket.split("/").length - 1;
   return depth === 0 ? "" : lowest.split("/", HANDLER_PARTS + depth).join("/");
 }
 
-/** Its position in each bucket of the path of its queue, but for the top one. */
+/** Returns the invocation's position in each bucket on the path of its queue, except the root. */
 function positionsOf(tables: Tables, row: Readonly<Invocation>, own: Place): Map<string, Position> {
   const positions = new Map<string, Position>();
   let position: Position | undefined;
@@ -94,7 +100,7 @@ function amongLines(
       return other !== undefined && waitsSince(other) < waitsSince(row);
     };
     let [from, to] = line === own.line ? [own.seq, own.seq] : [head, tail];
-    // A line is in the order of age, so its part that is ahead is found by halving.
+    // A line is sorted by age, so a binary search finds the part that is ahead.
     while (from < to) {
       const middle = Math.floor((from + to) / 2);
       if (isAhead(middle)) from = middle + 1;
@@ -111,7 +117,7 @@ function amongLines(
   return { place: place + Math.min(others, between), isExact };
 }
 
-/** Adds the starts that the others get in the rounds that this turn needs. */
+/** Adds the starts that sibling buckets get during the round-robin rounds that it takes to reach this position. */
 function amongTurns(tables: Tables, bucket: string, own: string, { place, isExact }: Position): Position {
   const { turns, waiting } = tables.buckets.get(bucket) ?? { turns: new Set<string>(), waiting: 0 };
   const shareOf = (turn: string) => {

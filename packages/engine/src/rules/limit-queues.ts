@@ -1,14 +1,16 @@
 /**
- * The queues of ready invocations. Each waits in a line of one bucket: that of its scope and limit key, or, with a rule for its handler,
- * the one of the same names below the handler's bucket. The buckets below a bucket take turns. Nothing here scans: a change touches the
- * rows of one path.
+ * The queues of ready invocations. Each invocation waits in a *line* (a FIFO queue) of one bucket. Normally that is the
+ * bucket of its scope and limit key. If a rule applies to its handler, it is the bucket with the same names under the
+ * handler's bucket. The children of a bucket are served round-robin. Nothing here scans: a change touches only the rows on
+ * one path.
  *
- * An invocation whose turn comes at its handler while its scope is closed makes a *claim*: it keeps its place, gets a second one in the
- * scope's queue, and its bucket below the handler is *parked*, which takes it out of the turns. If the handler is closed when the scope's
- * turn comes, the invocation takes the scope's slots, and the claim moves to the front of the handler's queue. So two busy limits cannot
- * starve it by never being open at the same moment, and a closed scope costs the other scopes nothing.
+ * If an invocation reaches the front of its handler's queue while its scope is closed, it makes a *claim*. It keeps its
+ * position and gets a second one in the scope's queue. Its bucket under the handler is *parked*, which removes that bucket
+ * from the round-robin. If the handler is closed when the claim reaches the front of the scope's queue, the invocation takes
+ * the scope's slots and the claim moves to the front of the handler's queue. As a result, two busy limits cannot starve an
+ * invocation by never being open at the same time, and a closed scope does not delay other scopes.
  *
- * Invariant: a bucket is in the `turns` of the one above exactly if it is not parked and has turns of its own.
+ * Invariant: a bucket is in its parent's `turns` if and only if it is not parked and its own `turns` is not empty.
  */
 import { PRIORITY_STEP_MS } from "@holdfast/protocol";
 
@@ -20,17 +22,17 @@ import { setExtras } from "./fold.ts";
 import { dropEmptyBucket, editBucket, isOpen, noPlaces, pathTo, scopeBucketOf } from "./limit-buckets.ts";
 import { NO_SCOPE, weightOf } from "./limit-rules.ts";
 
-/** Entry in `turns` that stands for the bucket's own lines. */
+/** The entry in `turns` that represents the bucket's own lines. */
 export const OWN_LINES = "";
-/** Names of lines. Those of priorities are the number. */
+/** Line names. The line for a priority is named after its number. */
 export const BEGUN = "begun";
 const FRESH = "fresh";
 const CLAIMS = "claims";
 
-/** A place in a line of a bucket. */
+/** A position in one of a bucket's lines. */
 export type Place = { readonly bucket: string; readonly line: string; readonly seq: number };
 
-/** Where a ready invocation waits. */
+/** Returns the queue position of a ready invocation. */
 export function placeOf({ target, attempt, extras, inboxSeq }: Readonly<Invocation>): Place {
   const { scope = NO_SCOPE, limitKey } = target;
   const priority = extras?.queueing?.priority ?? 0;
@@ -49,7 +51,7 @@ export function idAt(tables: Tables, { bucket, line, seq }: Place): string | und
   return tables.inbox.get(inboxKey(bucketInbox(bucket, line), seq))?.id;
 }
 
-/** The lines of a bucket in which invocations wait. */
+/** Returns the non-empty lines of a bucket. */
 export function linesOf({ begun, fresh, lines }: Readonly<BucketRow>): Array<readonly [string, Places]> {
   const all = [[BEGUN, begun] as const, [FRESH, fresh] as const, ...lines];
   return all.filter(([, { length }]) => length > 0);
@@ -62,7 +64,7 @@ function editLine(row: BucketRow, line: string): Places {
   return places;
 }
 
-/** Takes the last place of a line, and returns its number. */
+/** Appends an invocation to a line, and returns its sequence number. */
 function enter(tables: Tables, bucket: string, line: string, id: string): number {
   const places = editLine(editBucket(tables, bucket), line);
   const seq = places.tail;
@@ -78,14 +80,15 @@ function exit(tables: Tables, place: Place): void {
   tables.inbox.delete(inboxKey(bucketInbox(place.bucket, place.line), place.seq));
   places.length -= 1;
   if (places.length === 0) row.lines.delete(place.line);
-  // Keeps `head` at an occupied place. Gaps are skipped only once, when all places before them are free.
+  // Keep `head` at an occupied position. Each gap is skipped only once, when all positions before it are free.
   while (places.head < places.tail && idAt(tables, { ...place, seq: places.head }) === undefined)
     places.head += 1;
 }
 
 /**
- * Brings the rows from a bucket up to the top in line with a change in it. `waiting`: by how many more wait there. `served`: the
- * invocation whose turn the change was, if any. The turn passes on when a bucket has had as many as its weight.
+ * Propagates a change from a bucket up to the root. `waiting` is the change in the number of waiting invocations. `served`
+ * is the invocation that used a round-robin turn, if any. The turn passes to the next bucket after as many starts as a
+ * bucket's weight.
  */
 function update(tables: Tables, lowest: string, waiting: number, served?: Readonly<Invocation>): void {
   const hadTurn = served !== undefined;
@@ -116,7 +119,7 @@ export function joinQueue(tables: Tables, row: Invocation): void {
   update(tables, bucket, 1);
 }
 
-/** Removes an invocation from its line. Its claim must have ended. */
+/** Removes an invocation from its line. Any claim must have been ended first. */
 export function leaveQueue(tables: Tables, row: Invocation, hadTurn: boolean): void {
   const place = placeOf(row);
   exit(tables, place);
@@ -124,7 +127,7 @@ export function leaveQueue(tables: Tables, row: Invocation, hadTurn: boolean): v
   update(tables, place.bucket, -1, hadTurn ? row : undefined);
 }
 
-/** Parks a bucket on the path of an invocation, whose turn this was, and queues its claim in its scope. */
+/** Parks a bucket on the path of the invocation that was just selected, and queues the invocation's claim in its scope. */
 export function makeClaim(tables: Tables, row: Invocation, parked: string): void {
   tables.buckets.edit(parked).isParked = true;
   update(tables, placeOf(row).bucket, 0, row);
@@ -133,7 +136,10 @@ export function makeClaim(tables: Tables, row: Invocation, parked: string): void
   update(tables, bucket, 1);
 }
 
-/** Moves a claim whose turn has come in its scope to the bucket of its handler. The invocation counts as waiting there already. */
+/**
+ * Moves a claim that has reached the front of its scope's queue to its handler's bucket. The invocation already counts as
+ * waiting there.
+ */
 export function moveClaim(tables: Tables, row: Invocation, claim: Claim): void {
   exit(tables, placeOfClaim(claim));
   update(tables, claim.bucket, -1, row);
@@ -142,7 +148,10 @@ export function moveClaim(tables: Tables, row: Invocation, claim: Claim): void {
   update(tables, bucket, 0);
 }
 
-/** `hadTurn`: it starts. That is a turn of its scope; the one at its handler it has had before. */
+/**
+ * Ends a claim. `hadTurn` is true if the invocation starts. That uses a round-robin turn in its scope only, because it
+ * already had its turn at the handler.
+ */
 export function endClaim(tables: Tables, row: Invocation, claim: Claim, hadTurn: boolean): void {
   exit(tables, placeOfClaim(claim));
   if (claim.bucket === row.extras?.handlerBucket) update(tables, claim.bucket, 0);
@@ -153,14 +162,14 @@ export function endClaim(tables: Tables, row: Invocation, claim: Claim, hadTurn:
 }
 
 /**
- * Yields the invocations that can pass a bucket of scopes, in the order of their turns. Each must leave the queue before the next one is
- * requested. Closed buckets below are skipped once.
+ * Yields the invocations that a scope bucket can admit, in round-robin order. The caller must dequeue each one before it
+ * requests the next. Closed descendant buckets are skipped once.
  */
 export function* readyIn(tables: Tables, bucket: string): Generator<string, void, undefined> {
   const row = tables.buckets.get(bucket);
   if (row === undefined) return;
   const below = new Map<string, Generator<string, void, undefined>>();
-  // A bucket that had its turn moves to the end (`update`), so this loop meets it again.
+  // `update` moves a bucket to the end after its turn, so this loop visits it again.
   for (const turn of row.turns) {
     do {
       if (!isOpen(tables, bucket)) return;
@@ -174,19 +183,22 @@ export function* readyIn(tables: Tables, bucket: string): Generator<string, void
   }
 }
 
-/** True if a bucket is where it was in the turns, because its weight gives it more starts. */
+/** Returns true if a bucket keeps its round-robin position because its weight entitles it to more starts. */
 function keepsTurn(tables: Tables, above: Readonly<BucketRow>, bucket: string, turn: string): boolean {
   return turn !== OWN_LINES && above.turns.has(turn) && (tables.buckets.get(bucket)?.startsInTurn ?? 0) > 0;
 }
 
-/** The invocation whose turn it is in the bucket of a service, if the service and its handler are open. */
+/**
+ * Returns the next invocation in a service's bucket whose handler is open, or undefined if there is none or the service is
+ * closed.
+ */
 export function nextInService(tables: Tables, service: string): string | undefined {
   if (!isOpen(tables, service)) return undefined;
   for (const handler of tables.buckets.get(service)?.turns ?? []) {
     let bucket = `${service}/${handler}`;
     if (!isOpen(tables, bucket)) continue;
     let row = must(tables.buckets.get(bucket), bucket);
-    // The own lines of a handler's bucket hold the claims that have their scope's slots.
+    // The handler bucket's own lines hold the claims that already have their scope's slots.
     let [turn] = row.turns.has(OWN_LINES) ? [OWN_LINES] : row.turns;
     while (turn !== OWN_LINES) {
       bucket += `/${must(turn, `a turn in ${bucket}`)}`;
@@ -199,8 +211,9 @@ export function nextInService(tables: Tables, service: string): string | undefin
 }
 
 /**
- * The next invocation of a bucket's own lines. Retries and resumptions go first, because others may wait for them and for their locks.
- * They can fill a queue indefinitely, so the oldest new call goes first after `RESUME_STREAK_MAX` of them.
+ * Returns the next invocation from a bucket's own lines. Retries and resumptions go first, because other invocations may be
+ * waiting for them or for their locks. They could fill a queue indefinitely, so the oldest new call goes first after
+ * `RESUME_STREAK_MAX` of them.
  */
 function firstOf(tables: Tables, bucket: string, row: Readonly<BucketRow>): string {
   const heads = linesOf(row).map(([line, { head }]) =>
@@ -210,24 +223,24 @@ function firstOf(tables: Tables, bucket: string, row: Readonly<BucketRow>): stri
   const rows = heads.map((id) => must(tables.invocations.get(id), `the ready invocation ${id}`));
   const [oldestNew] = rows.filter(({ attempt }) => attempt === 0).sort(byAge);
   if (oldestNew !== undefined && row.resumeStreak >= RESUME_STREAK_MAX) return oldestNew.id;
-  // At most two: the head of `begun`, and a claim. They alternate, so that neither starves the other.
+  // There are at most two: the head of `begun`, and a claim. They alternate, so that neither starves the other.
   const resuming = rows.filter(({ attempt }) => attempt > 0);
   return must(resuming[row.resumeStreak % 2] ?? resuming[0] ?? oldestNew, `a line in ${bucket}`).id;
 }
 
-/** From when on an invocation counts as waiting. */
+/** Returns the effective time since which an invocation has been waiting, adjusted for its priority. */
 export function waitsSince({ attempt, createdAt, scheduledAt, extras }: Readonly<Invocation>): number {
   if (attempt > 0) return Number.MIN_SAFE_INTEGER;
   return Math.max(createdAt, scheduledAt) - (extras?.queueing?.priority ?? 0) * PRIORITY_STEP_MS;
 }
 
-/** Of the same age, one with a claim comes first. */
+/** Orders by age. On a tie, an invocation with a claim comes first. */
 export function byAge(a: Readonly<Invocation>, b: Readonly<Invocation>): number {
   const claims = Number(b.extras?.claim !== undefined) - Number(a.extras?.claim !== undefined);
   return waitsSince(a) - waitsSince(b) || claims || (a.id < b.id ? -1 : 1);
 }
 
-/** A bucket and those below it that have turns, in the order of their turns. */
+/** Yields a bucket and the descendants that are in its round-robin, in round-robin order. */
 export function* bucketsBelow(tables: Tables, bucket: string): Generator<string, void, undefined> {
   const row = tables.buckets.get(bucket);
   if (row === undefined) return;
@@ -235,7 +248,7 @@ export function* bucketsBelow(tables: Tables, bucket: string): Generator<string,
   for (const turn of row.turns) if (turn !== OWN_LINES) yield* bucketsBelow(tables, `${bucket}/${turn}`);
 }
 
-/** The invocations that have a place in these buckets, or those that have a claim there. In the order of each line. */
+/** Returns the invocations that have a position, or a claim, in these buckets. Each line is listed in order. */
 export function idsIn(tables: Tables, buckets: Iterable<string>, what: "places" | "claims"): string[] {
   const ids: string[] = [];
   for (const bucket of buckets) {

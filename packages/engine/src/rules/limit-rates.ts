@@ -1,9 +1,10 @@
 /**
- * Rates. Each start adds to the debt of its buckets, and time pays the debt off. A bucket takes a start while the debt with it stays
- * within the burst. A debt is counted in whole numbers: a start adds `periodMs`, and each millisecond takes `limit` away.
+ * Rate limits. Each start adds to the debt of its buckets, and the debt decreases over time. A bucket admits a start if the
+ * resulting debt is within the burst. Debt is an integer: a start adds `periodMs`, and each millisecond subtracts `limit`.
  *
- * Invariant: time alone opens no bucket. Whether one is open follows from its row and its rule, and it has a timer for the moment at
- * which enough is paid off. So a new call never passes those that wait for a timer that is late.
+ * Invariant: the passage of time alone never opens a bucket. Whether a bucket is open depends only on its row and its rule,
+ * and a timer fires when enough debt has been paid off. A new call therefore never overtakes calls that are waiting for a
+ * late timer.
  */
 import type { Rate } from "@holdfast/protocol";
 
@@ -13,22 +14,25 @@ import type { Fold } from "./fold.ts";
 import { rateIn } from "./limit-rules.ts";
 import { clearTimer, setBucketTimer } from "./timers.ts";
 
-/** A timer that is up to this late costs no start: the next one comes that much sooner, ms. */
+/**
+ * A timer that fires up to this many milliseconds late does not reduce throughput, because the next start is allowed that
+ * much sooner.
+ */
 const LATE_MS_MAX = 100;
 
-/** True if the rate of a bucket allows one more start, beside those that it has promised. */
+/** Returns true if the bucket's rate allows one more start, in addition to the reserved ones. */
 export function isWithinRate(tables: Tables, bucket: string): boolean {
   const rate = rateIn(tables.limitRules, bucket);
   const row = rate === undefined ? undefined : tables.buckets.get(bucket);
   return rate === undefined || row === undefined || amountOf(row.debt, rate) <= allowedIn(row, rate);
 }
 
-/** The largest debt with which a bucket is open. */
+/** Returns the largest debt at which a bucket is still open. */
 function allowedIn({ promised }: Readonly<BucketRow>, { burst, periodMs }: Rate): number {
   return (burst - 1 - promised) * periodMs;
 }
 
-/** A debt by a rule that may have changed since. */
+/** Converts a debt to the units of the current rate, which may have changed since the debt was recorded. */
 function amountOf(debt: Debt | undefined, { burst, periodMs }: Rate): number {
   if (debt === undefined) return 0;
   const { amount, rate } = debt;
@@ -36,7 +40,7 @@ function amountOf(debt: Debt | undefined, { burst, periodMs }: Rate): number {
   return Math.min(scaled, burst * periodMs);
 }
 
-/** The debt at a later time, but no less than `least`. */
+/** Returns the debt at a later time, with a lower bound of `least`. */
 function paidOff(debt: Debt | undefined, rate: Rate, at: number, least = 0): number {
   const amount = amountOf(debt, rate);
   return debt === undefined || debt.at === at
@@ -52,18 +56,21 @@ export function addStart(fold: Fold, bucket: string, row: BucketRow): void {
   watchDebt(fold, bucket);
 }
 
-/** Call when the timer of a bucket has fired, and `watchDebt` when those that wait have had their chance. */
+/** Call this when a bucket's timer fires. Then start the waiting invocations, and call `watchDebt`. */
 export function payOff(fold: Fold, bucket: string): void {
   const row = fold.tables.buckets.edit(bucket);
   row.timer = "";
   if (row.debt === undefined) return;
-  // The debt outlasts its rule, so that a short pause gives no second burst.
+  // The debt outlives its rule, so that a short pause does not grant a second burst.
   const rate = rateIn(fold.tables.limitRules, bucket) ?? row.debt.rate;
   const credit = Math.min(rate.periodMs - 1, LATE_MS_MAX * rate.limit);
   row.debt = { amount: paidOff(row.debt, rate, fold.at, 0 - credit), at: fold.at, rate };
 }
 
-/** Makes sure that a timer fires when the bucket opens, or else when its debt is paid and its row can go. */
+/**
+ * Ensures that a timer fires when the bucket opens or, if it is already open, when its debt is paid off and its row can be
+ * deleted.
+ */
 export function watchDebt(fold: Fold, bucket: string): void {
   const known = fold.tables.buckets.get(bucket);
   if (known?.debt === undefined) return;
@@ -78,7 +85,10 @@ export function watchDebt(fold: Fold, bucket: string): void {
   if (amount <= 0) row.debt = undefined;
 }
 
-/** When a bucket allows the start with this number, counted from 1. Undefined without a rate. */
+/**
+ * Returns the time at which a bucket allows start number `number`, counted from 1. Returns undefined if there is no rate
+ * limit.
+ */
 export function timeOfStart(tables: Tables, bucket: string, number: number, now: number): number | undefined {
   const rate = rateIn(tables.limitRules, bucket);
   if (rate === undefined) return undefined;

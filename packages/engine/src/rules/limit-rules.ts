@@ -1,11 +1,12 @@
 /**
- * Finds the rules of buckets and of calls.
+ * Finds the rules that apply to buckets and calls.
  *
- * A rule for scopes limits each bucket that its pattern matches, separately. Of several matching rules, the most specific one that sets
- * a limit decides it: compared part by part from the left, a name comes before "*". But an operator's pause has no exceptions.
+ * A scope rule limits each matching bucket separately. If several rules match, the most specific one that sets a limit
+ * applies. Patterns are compared part by part from the left, and a name is more specific than "*". An operator's pause
+ * overrides all other rules.
  *
- * A rule for handlers has one bucket for all callers. The bucket of a service has a bucket below it for each handler and key with a
- * rule, and one for the rest.
+ * A handler rule has one bucket for all callers. A service's bucket has a child for each handler and key with a rule, and
+ * one for the rest.
  */
 import {
   serviceOfRule,
@@ -23,14 +24,17 @@ type Rules = ReadonlyMap<string, LimitRule>;
 type Limit = "concurrency" | "rate" | "weight";
 
 const ANY_PART = "*";
-/** Precedes an object's key in the key of its bucket. No handler's name begins with it. */
+/** Precedes an object key in its bucket's key. No handler name starts with it. */
 const KEY_MARK = "=";
-/** Stands for the scope of calls without one, below a handler's bucket. No scope has this name. */
+/** The placeholder scope, under a handler's bucket, for calls without a scope. No real scope has this name. */
 export const NO_SCOPE = "~";
-/** Parts in the key of a handler's bucket: the root, the service, the handler. Those behind them are scope and limit key. */
+/**
+ * The number of parts in the key of a handler's bucket: the root, the service and the handler. Later parts are the scope and
+ * the limit key.
+ */
 export const HANDLER_PARTS = 3;
 
-/** Number of slots of a bucket; `Infinity` without a limit. */
+/** Returns the number of slots in a bucket, or `Infinity` if there is no limit. */
 export function concurrencyIn(rules: Rules, bucket: string): number {
   return ruleFor(rules, bucket)?.concurrency ?? Number.POSITIVE_INFINITY;
 }
@@ -39,13 +43,16 @@ export function rateIn(rules: Rules, bucket: string): Rate | undefined {
   return ruleFor(rules, bucket, "rate")?.rate;
 }
 
-/** Starts in a row that a bucket gets. Below a handler's bucket, scopes and limit keys have the weights of their own rules. */
+/**
+ * Returns the number of consecutive starts that a bucket gets per round. Under a handler's bucket, scopes and limit keys use
+ * the weights of their own rules.
+ */
 export function weightOf(rules: Rules, bucket: string): number {
   if (rules.size === 0) return 1;
   return ruleFor(rules, scopeBucketFor(bucket) ?? bucket, "weight")?.weight ?? 1;
 }
 
-/** The bucket of the same scope and limit key as one below a handler's bucket. */
+/** Maps a bucket under a handler's bucket to the scope bucket with the same scope and limit key. */
 export function scopeBucketFor(bucket: string): string | undefined {
   const parts = isOfHandlers(bucket) ? bucket.split("/").slice(HANDLER_PARTS) : [];
   return parts.length === 0 || parts[0] === NO_SCOPE ? undefined : [ROOT_BUCKET, ...parts].join("/");
@@ -55,7 +62,7 @@ export function isOfHandlers(bucket: string): boolean {
   return bucket.startsWith(HANDLERS_BUCKET);
 }
 
-/** The rule that decides this limit of a bucket. */
+/** Returns the rule that determines this limit for a bucket. */
 export function ruleFor(rules: Rules, bucket: string, limit: Limit = "concurrency"): LimitRule | undefined {
   if (rules.size === 0) return undefined;
   let found: LimitRule | undefined;
@@ -73,7 +80,7 @@ function applied(rules: Rules, pattern: string): LimitRule | undefined {
   return rule?.disabled === false ? rule : undefined;
 }
 
-/** Name of a bucket without the prefix of its key: "s", "s/a" or "s/a/b". */
+/** Returns a bucket's key without the root prefix: "s", "s/a" or "s/a/b". */
 export function bucketName(bucket: string): string {
   return bucket.slice(ROOT_BUCKET.length + 1);
 }
@@ -89,7 +96,7 @@ function patternsOf(bucket: string): string[] {
   return [`${HANDLER_RULE}${service}/${named}`];
 }
 
-/** All matching patterns, the most specific first: "s/a", "s/*", and then those that begin with "*". */
+/** Returns all matching patterns, most specific first: "s/a", "s/*", and then those that start with "*". */
 function patternsFor([first = "", ...rest]: readonly string[]): string[] {
   const own = [first, ANY_PART];
   if (rest.length === 0) return own;
@@ -103,14 +110,14 @@ function handlerRulesOf({ limitRules }: Tables, { service, handler, key }: Targe
   return [key === "" ? undefined : named(`${key}/${ANY_PART}`), named(handler), named(ANY_PART)] as const;
 }
 
-/** False for a rule that only gives calls their defaults. */
+/** Returns false for a rule that only provides defaults for calls. */
 export function hasBucket(rule: (RuleLimits & { readonly disabled: boolean }) | undefined): boolean {
   return rule?.disabled === false && (rule.concurrency ?? rule.rate ?? rule.weight) !== undefined;
 }
 
 /**
- * The bucket in which a call counts by the rules for handlers, below that of its service. A key's rule takes the place of the handler's,
- * unless the handler is paused.
+ * Returns the call's bucket under its service's bucket, according to the handler rules. A rule for the key replaces the rule
+ * for the handler, unless the handler is paused.
  */
 export function handlerBucketOf(tables: Tables, target: Target): string | undefined {
   if (!tables.hasRulesFor(target.service)) return undefined;
@@ -141,7 +148,7 @@ function rulesOfCall(tables: Tables, target: Target): LimitRule[] {
   ].filter((rule) => rule !== undefined);
 }
 
-/** The options of a new call: its own, and for the others those of its rules. */
+/** Returns the options of a new call: its own options, with defaults from its rules. */
 export function queueingOf(tables: Tables, target: Target, own: Queueing | undefined): Queueing | undefined {
   if (!tables.limits.hasQueueing) return own;
   let queueing = own;
@@ -150,7 +157,7 @@ export function queueingOf(tables: Tables, target: Target, own: Queueing | undef
   return queueing;
 }
 
-/** Keys of buckets are split at "/", and sorted by the store as parts of timers' keys. */
+/** Escapes an object key. Bucket keys are split at "/", and the store sorts them as parts of timer keys. */
 function escaped(key: string): string {
   return key.replaceAll(/[^\w.-]/g, (unit) => `%${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }

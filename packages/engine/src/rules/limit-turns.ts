@@ -1,7 +1,8 @@
 /**
- * Lets invocations pass their limits: at once, or when their turn has come.
+ * Admits invocations through their limits, either immediately or when they reach the front of their queue.
  *
- * Invariant: between two records, whoever is first in a queue has a closed bucket. So when buckets open, it is enough to look in those.
+ * Invariant: between records, the head of every queue is blocked by at least one closed bucket. When buckets open, it is
+ * therefore enough to check those buckets.
  */
 import { assert } from "../assert.ts";
 import { isSixthEdition } from "../limits.ts";
@@ -36,7 +37,7 @@ import {
 import { watchDebt } from "./limit-rates.ts";
 import { handlerBucketOf, HANDLER_PARTS, isOfHandlers } from "./limit-rules.ts";
 
-/** Buckets in which invocations may have got their turn. */
+/** Buckets in which waiting invocations may now be able to start. */
 type Opened = string[];
 
 /** Starts the attempt of an invocation that has a scope or a rule for its service, or queues the invocation. */
@@ -53,12 +54,12 @@ export function passLimits(fold: Fold, row: Invocation): void {
   }
   joinQueue(tables, row);
   enterStatus(fold, row, "ready");
-  // The timer of a bucket in which nobody waited may be that of an earlier rule.
+  // If nothing was waiting in a bucket, its timer may have been set for an earlier rule.
   for (const bucket of buckets) watchDebt(fold, bucket);
   if (handlerBucket !== undefined) startWaiting(fold, [handlerBucket]);
 }
 
-/** `missing`: the buckets in which it has no slot yet. */
+/** `missing` lists the buckets in which the invocation does not hold a slot yet. */
 function start(fold: Fold, row: Invocation, missing: readonly string[]): void {
   const buckets = allBucketsOf(row.target, row.extras?.handlerBucket);
   takeSlots(fold.tables, missing);
@@ -67,7 +68,10 @@ function start(fold: Fold, row: Invocation, missing: readonly string[]): void {
   runAttempt(fold, row);
 }
 
-/** Releases the slots of an invocation that will have no attempt soon, or its place in the queue, and starts those that can start then. */
+/**
+ * Releases the slots or the queue position of an invocation that will not have an attempt soon, and starts the invocations
+ * that this unblocks.
+ */
 export function releaseSlot(fold: Fold, row: Invocation): void {
   const isQueued = row.status === "ready" && row.inboxSeq !== 0;
   if (!row.hasSlot && !isQueued) return;
@@ -89,7 +93,10 @@ function giveBack(tables: Tables, row: Invocation, opened: Opened): void {
   row.hasSlot = false;
 }
 
-/** Notes where to look after a change that may open its buckets: at its handler, and in the highest closed bucket of its scope. */
+/**
+ * Records the buckets to check after a change that may open them: the invocation's handler bucket, and the highest closed
+ * bucket of its scope.
+ */
 function noteClosed(tables: Tables, { target, extras }: Invocation, opened: Opened): void {
   const closed = bucketsOf(target).find((bucket) => !isOpen(tables, bucket));
   if (closed !== undefined) opened.push(closed);
@@ -102,7 +109,7 @@ function leave(fold: Fold, row: Invocation, costsTurn: boolean, opened: Opened):
   leaveQueue(fold.tables, row, costsTurn);
 }
 
-/** Ends the claim of an invocation, if it has one. It keeps its place at its handler. */
+/** Ends an invocation's claim, if it has one. The invocation keeps its position in its handler's queue. */
 export function dropClaim(fold: Fold, row: Invocation, opened: Opened = []): void {
   const claim = row.extras?.claim;
   if (claim === undefined) return;
@@ -114,7 +121,10 @@ export function dropClaim(fold: Fold, row: Invocation, opened: Opened = []): voi
   endClaim(fold.tables, row, claim, false);
 }
 
-/** Starts all that can start now. The queues of scopes come first, because the claims in them have had their turn at a handler. */
+/**
+ * Starts every invocation that can start now. Scope queues go first, because their claims have already reached the front of
+ * a handler's queue.
+ */
 export function startWaiting(fold: Fold, opened: Opened): void {
   const services = new Set<string>();
   for (;;) {
@@ -171,7 +181,7 @@ function takeTurnAtHandler(fold: Fold, row: Invocation, opened: Opened): void {
   const { tables } = fold;
   const claim = row.extras?.claim;
   const scope = bucketsOf(row.target);
-  // The lowest, so that the other limit keys of the scope go on if they can.
+  // Park the deepest closed bucket, so that the scope's other limit keys can continue.
   const closed = scope.findLastIndex((bucket) => !isOpen(tables, bucket));
   if (isOverdue(fold, row)) setAside(fold, row, false, opened);
   else if (claim !== undefined) startClaimed(fold, row, claim, opened);
@@ -184,7 +194,7 @@ function takeTurnAtHandler(fold: Fold, row: Invocation, opened: Opened): void {
 }
 
 function startClaimed(fold: Fold, row: Invocation, claim: Claim, opened: Opened): void {
-  // A promised start that is counted now may leave room for more, because time has paid off the debt meanwhile.
+  // Counting a reserved start now may make room for more, because the debt has decreased in the meantime.
   noteClosed(fold.tables, row, opened);
   const held = slotsOf(row);
   endClaim(fold.tables, row, claim, true);
@@ -199,12 +209,15 @@ function startClaimed(fold: Fold, row: Invocation, claim: Claim, opened: Opened)
   );
 }
 
-/** True if the time in which it may begin is over, and only the timer that ends it is late. */
+/** Returns true if the invocation's start deadline has passed, but its expiry timer has not fired yet. */
 export function isOverdue({ at }: Fold, { extras }: Invocation): boolean {
   return extras?.expiry !== undefined && timerDue(extras.expiry) < at;
 }
 
-/** It stays ready, in no queue, until its timer ends it. `costsTurn`: `readyIn` goes on only with a bucket that has had a turn. */
+/**
+ * Removes an overdue invocation from all queues. It stays ready until its timer expires it. `costsTurn` is needed because
+ * `readyIn` continues only with a bucket that has used a turn.
+ */
 function setAside(fold: Fold, row: Invocation, costsTurn: boolean, opened: Opened): void {
   const claim = row.extras?.claim;
   if (claim !== undefined && costsTurn) {

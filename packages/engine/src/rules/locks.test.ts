@@ -20,7 +20,7 @@ function holder(w: World): string | undefined {
   return w.tables.objects.get(KEY)?.holder;
 }
 
-test("exclusive handlers of one key run one at a time, in the order they came", () => {
+test("exclusive handlers of one key run one at a time, in arrival order", () => {
   const w = world();
   const ids = [1, 2, 3, 4].map(() => w.invoke("cart/ada/add"));
   const other = w.invoke("cart/bob/add");
@@ -36,7 +36,7 @@ test("exclusive handlers of one key run one at a time, in the order they came", 
   assert.equal(w.tables.objects.get(KEY), undefined, "nothing is left of an object without state");
 });
 
-test("the lock passes on in the very record that ends its holder", () => {
+test("the lock is handed over in the same record that completes its holder", () => {
   const w = world();
   const first = w.invoke("cart/ada/add", { as: "first" });
   w.invoke("cart/ada/add", { as: "second" });
@@ -66,7 +66,7 @@ test("the lock is held through retries, suspension and pause", () => {
   assert.deepEqual([status(w, second), holder(w)], ["running", second]);
 });
 
-test("every way to end gives the lock back", () => {
+test("every kind of completion releases the lock", () => {
   const endings: ReadonlyArray<(w: World, id: string) => void> = [
     (w, id) => w.attempt(id).return({ code: 500, message: "no" }),
     (w, id) => w.attempt(id).error("no", { behavior: 2 }),
@@ -91,7 +91,7 @@ test("every way to end gives the lock back", () => {
   }
 });
 
-test("shared handlers run beside the one that holds the lock", () => {
+test("shared handlers run concurrently with the lock holder", () => {
   const w = world();
   w.invoke("cart/ada/add");
   const shared = w.invoke("cart/ada/show");
@@ -100,7 +100,7 @@ test("shared handlers run beside the one that holds the lock", () => {
   assert.notEqual(holder(w), undefined);
 });
 
-test("an invocation that leaves the queue leaves a gap, which delays no other", () => {
+test("an invocation that leaves the queue leaves a gap that does not delay the others", () => {
   const w = world();
   const ids = [1, 2, 3, 4, 5].map(() => w.invoke("cart/ada/add"));
   w.apply({ kind: "cancel", id: ids[1] ?? "" });
@@ -115,7 +115,7 @@ test("an invocation that leaves the queue leaves a gap, which delays no other", 
   assert.equal([...w.tables.inbox.all()].length, 0);
 });
 
-test("a delayed start takes its place in the queue when its time comes", () => {
+test("a delayed invocation joins the queue when it becomes due", () => {
   const w = world();
   const first = w.invoke("cart/ada/add");
   const delayed = w.invoke("cart/ada/add", { delayMs: 100 });
@@ -128,7 +128,7 @@ test("a delayed start takes its place in the queue when its time comes", () => {
   }
 });
 
-test("a queue that is full refuses callers and handlers, and names its limit", () => {
+test("a full queue rejects calls from clients and handlers, and the error names the limit", () => {
   const w = world(2);
   for (let place = 0; place < 3; place++) w.invoke("cart/ada/add");
   const refused = w.tryInvoke("cart/ada/add");
@@ -159,7 +159,7 @@ test("a full queue accepts calls and sends from the lock holder and its callees"
   assert.equal(status(w, stranger.id), "backing-off");
 });
 
-test("a key may hold any character, also those that keys are made of", () => {
+test("a key may contain any character, including the separators of row keys", () => {
   const w = world();
   const keys = ["a", "a\u0000000000000001", "a\u0000", "\u0000", "\uffff", "a/b"];
   const first = keys.map((key) => w.invoke(`cart/${key}/add`));

@@ -1,7 +1,7 @@
 /**
- * The lock of an object's key: one exclusive invocation at a time, the others queue in the order of their calls. Invariant: an
- * invocation holds the lock from the record that starts its first attempt to the record that completes it, through retries,
- * suspension and pause.
+ * The lock of an object key. One exclusive invocation runs at a time, and the others queue in call order. Invariant: an
+ * invocation holds the lock from the record that starts its first attempt to the record that completes it, including during
+ * retries, suspensions and pauses.
  */
 import { assert } from "../assert.ts";
 import type { Invocation, ObjectRow } from "../rows.ts";
@@ -23,7 +23,7 @@ function newObjectRow(): ObjectRow {
   };
 }
 
-/** The row of an object or workflow, created if necessary. */
+/** Returns the row of an object or workflow for editing, and creates it if necessary. */
 export function editObject(tables: Tables, name: ObjectName): ObjectRow {
   const rowKey = objectKeyOf(name);
   if (tables.objects.get(rowKey) === undefined) tables.objects.insert(rowKey, newObjectRow());
@@ -53,7 +53,7 @@ export function startOrQueue(fold: Fold, row: Invocation): void {
   fold.tables.inbox.insert(inboxKey(objectKeyOf(row.target), row.inboxSeq), { id: row.id }, true);
 }
 
-/** Removes a queued invocation that ended before its turn. Its number remains as a gap. */
+/** Removes a queued invocation that completed before it got the lock. Its sequence number remains as a gap. */
 export function leaveInbox(fold: Fold, row: Invocation): void {
   const key = objectKeyOf(row.target);
   fold.tables.objects.edit(key).inboxLength -= 1;
@@ -87,7 +87,7 @@ export function releaseLock(fold: Fold, row: Invocation): void {
   dropEmptyObject(fold.tables, key, object);
 }
 
-/** Deletes the row of an object without lock, queue, state and promises. */
+/** Deletes an object's row if it has no lock holder, queue, state or promises. */
 export function dropEmptyObject(tables: Tables, key: string, object: ObjectRow): void {
   const empty =
     object.holder === undefined &&

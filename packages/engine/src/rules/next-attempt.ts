@@ -1,4 +1,4 @@
-/** Decides whether the next attempt of an invocation begins now. */
+/** Decides whether the next attempt of an invocation starts now. */
 import { assert } from "../assert.ts";
 import type { Invocation } from "../rows.ts";
 import { runAttempt } from "./attempt-start.ts";
@@ -18,7 +18,7 @@ export function startAttempt(fold: Fold, row: Invocation): void {
   row.nextRetryAt = 0;
   row.modifiedAt = fold.at;
   const { scope, service } = row.target;
-  // It waits in no queue for the timer that ends it.
+  // An overdue invocation waits for its expiry timer, outside of any queue.
   if (isOverdue(fold, row)) enterStatus(fold, row, "ready");
   else if (scope !== undefined || row.hasSlot || fold.tables.hasRulesFor(service)) passLimits(fold, row);
   else runAttempt(fold, row);

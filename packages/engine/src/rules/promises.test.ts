@@ -29,7 +29,7 @@ test("a resolved promise wakes its waiters", () => {
   assert.equal(w.attempt(run.id).number, 2);
 });
 
-test("a promise may be resolved before anyone waits for it", () => {
+test("a promise can be resolved before any handler waits for it", () => {
   const w = world();
   const approver = w.attempt(w.invoke("deploy/app/approve"));
   approver.resolve("approval", "yes");
@@ -38,7 +38,7 @@ test("a promise may be resolved before anyone waits for it", () => {
   assert.match(w.journal(run.id).at(-1), /GetPromiseCompletion completionId=1 result="yes"/);
 });
 
-test("the first outcome of a promise stays, and a second completion reports that there is one", () => {
+test("the first outcome of a promise wins, and a second completion reports that it is already settled", () => {
   const w = world();
   w.invoke("deploy/app/run");
   const approver = w.attempt(w.invoke("deploy/app/approve"));
@@ -73,7 +73,7 @@ test("several handlers wait for one promise", () => {
   for (const { id } of waiters) assert.match(w.journal(id).at(-1), /"yes"/);
 });
 
-test("when the workflow ends its promises are closed: waiters fail, what was settled stays to be read", () => {
+test("when the workflow completes, waiters on open promises fail and settled promises stay readable", () => {
   const w = world();
   const run = w.attempt(w.invoke("deploy/app/run"));
   const waiter = w.attempt(w.invoke("deploy/app/approve"));
@@ -94,7 +94,7 @@ test("when the workflow ends its promises are closed: waiters fail, what was set
   w.restart();
 });
 
-test("a handler of Restate's SDK may settle a promise when the workflow has completed, and others read it", () => {
+test("a Restate SDK handler can settle a promise after the workflow has completed, and others can read it", () => {
   const w = new World({ settings: { restateVersionMax: 6 } });
   w.register([workflow("deploy", ["approve"])], { restate: RESTATE });
   w.attempt(w.invoke("deploy/app/run")).return("live");
@@ -105,7 +105,7 @@ test("a handler of Restate's SDK may settle a promise when the workflow has comp
   assert.match(w.journal(late.id).at(-1), /GetPromiseCompletion .*"x"/);
 });
 
-test("a promise that is settled from outside before its workflow begins is kept for it", () => {
+test("a promise that is settled externally before its workflow starts is kept for the workflow", () => {
   const w = world();
   assert.match(describeOutcome(settle(w, "approval", "yes")), /existed=false/);
   assert.match(describeOutcome(settle(w, "approval", "no")), /existed=true unchanged=true result="yes"/);
@@ -116,7 +116,7 @@ test("a promise that is settled from outside before its workflow begins is kept 
   assert.match(w.journal(run.id).at(-1), /GetPromiseCompletion completionId=1 result="yes"/);
 });
 
-test("a promise that no workflow can have is refused, from clients and handlers", () => {
+test("a promise that no workflow can have is rejected, from clients and handlers", () => {
   const run = { name: "run", kind: "run", promises: { approval: true } } as const;
   const declared = { name: "strict", kind: "workflow", handlers: [run] } as const;
   const w = new World({ services: [workflow("deploy", []), object("cart", ["add"]), declared] });
@@ -129,7 +129,7 @@ test("a promise that no workflow can have is refused, from clients and handlers"
   assert.deepEqual([...w.tables.objects.all()], []);
 });
 
-test("what a workflow waits for can be settled when the newest revision no longer declares it", () => {
+test("a promise that a run waits for can be settled even if the newest revision no longer declares it", () => {
   const flow = (promises: Record<string, unknown>) =>
     ({ name: "deploy", kind: "workflow", handlers: [{ name: "run", kind: "run", promises }] }) as const;
   const w = new World({ services: [flow({ approval: true })] });
@@ -148,7 +148,7 @@ function namesOf(w: World, key = "app"): string[] {
   return [...(w.tables.objects.get(`deploy\u0000${key}`)?.promises.keys() ?? [])];
 }
 
-test("promises of a workflow that never begins go when its retention is over, each from when it was settled", () => {
+test("promises of a workflow that never starts expire one retention period after each was settled", () => {
   const w = new World({ services: [workflow("deploy", ["approve"], { workflowRetentionMs: 1_000 })] });
   settle(w, "first", "1");
   w.advance(600);
@@ -163,7 +163,7 @@ test("promises of a workflow that never begins go when its retention is over, ea
   assert.equal(w.nextDue(), undefined);
 });
 
-test("a workflow that begins in time keeps its promises as long as itself", () => {
+test("a workflow that starts in time keeps its promises until it is removed", () => {
   const w = new World({ services: [workflow("deploy", [], { workflowRetentionMs: 1_000 })] });
   settle(w, "early", "1");
   const run = w.attempt(w.invoke("deploy/app/run"));
@@ -176,7 +176,7 @@ test("a workflow that begins in time keeps its promises as long as itself", () =
   assert.deepEqual(namesOf(w), []);
 });
 
-test("a workflow that is not kept when it has completed is given a day to begin", () => {
+test("promises of a workflow with zero retention are kept for a day before the workflow starts", () => {
   const w = new World({ services: [workflow("deploy", [], { workflowRetentionMs: 0 })] });
   settle(w, "approval", "yes");
   w.advance(DAY_MS - 1);
@@ -185,7 +185,7 @@ test("a workflow that is not kept when it has completed is given a day to begin"
   assert.deepEqual(namesOf(w), []);
 });
 
-test("a run that is cancelled before it begins leaves what is settled to the next one", () => {
+test("a run that is cancelled before it starts leaves the settled promises to the next run", () => {
   const w = world();
   settle(w, "early", "1");
   const later = w.invoke("deploy/app/run", { delayMs: 1_000 });
@@ -206,7 +206,7 @@ test("a waiter for a promise of a workflow that never started leaves nothing beh
   assert.equal(w.tables.objects.get("deploy\u0000app"), undefined);
 });
 
-test("promises belong to workflows", () => {
+test("only workflows can use promises", () => {
   const w = world();
   for (const ask of ["promise", "peek"] as const) {
     const a = w.attempt(w.invoke("cart/ada/add", { idempotencyKey: ask }));

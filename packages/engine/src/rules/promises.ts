@@ -24,7 +24,7 @@ function closedFailure(target: ObjectName): Failure {
   };
 }
 
-/** The newest invocation of the workflow's `run`; `undefined` before it is called. */
+/** Returns the workflow's latest `run` invocation, or `undefined` if it has not been called. */
 export function runOf(tables: Tables, workflow: ObjectName): Readonly<Invocation> | undefined {
   const runId = tables.objects.get(objectKeyOf(workflow))?.runId;
   return runId === undefined ? undefined : tables.invocations.get(runId);
@@ -47,8 +47,8 @@ function editPromise(tables: Tables, promise: PromiseName): PromiseRow {
 }
 
 /**
- * Settles a promise. The first result stays, and later calls get it. `isLateAllowed`: settle it even if the workflow has
- * completed, so that only later readers see it.
+ * Settles a promise. The first result wins, and later calls receive it. If `isLateAllowed` is set, the promise is settled
+ * even if the workflow has completed, so only later readers see the result.
  */
 export function settlePromise(
   fold: Fold,
@@ -74,7 +74,7 @@ function tellWaiters(fold: Fold, name: string, promise: PromiseRow, result: Resu
   }
 }
 
-/** The promise's result, if it has one. Otherwise registers the waiter and returns `undefined`. */
+/** Returns the promise's result, if it has one. Otherwise registers the waiter and returns `undefined`. */
 export function awaitPromise(
   fold: Fold,
   promise: PromiseName,

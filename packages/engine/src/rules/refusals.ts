@@ -1,4 +1,4 @@
-/** Refusals of actions on invocations that several records share. */
+/** Rejections of actions on invocations, shared by several records. */
 import type { Outcome } from "../effect.ts";
 import type { Invocation } from "../rows.ts";
 

@@ -1,7 +1,10 @@
-/** Recognizes the failure with which an SDK refuses a handler's input, before it calls the handler. */
+/** Recognizes the failure that an SDK reports when it rejects a handler's input before calling the handler. */
 import { INPUT_REFUSED, type Result } from "@holdfast/protocol";
 
-/** Restate's SDKs mark it by nothing but its text: those for TypeScript, Go, Python and Rust. */
+/**
+ * Restate's SDKs identify this failure only by its message. These are the messages of the TypeScript, Go, Python and Rust
+ * SDKs.
+ */
 const RESTATE_TEXT =
   /^(?:\[\d+\] )?(?:Failed to deserialize input|request could not be decoded into handler input type|Unable to parse an input argument|Cannot decode input payload)/;
 

@@ -19,7 +19,10 @@ export function countStall(fold: Fold, row: Invocation): void {
   extendStreak(fold, found.outcomes);
 }
 
-/** Call when the invocation has made progress. Progress on another release, or after a cancellation, does not clear this release. */
+/**
+ * Call when the invocation has made progress. Progress on another release, or after a cancellation, does not lower the
+ * stalled count.
+ */
 export function countRecovery(fold: Fold, row: Invocation): void {
   const stalledOn = row.extras?.stalledOn;
   if (stalledOn === undefined) return;
@@ -40,7 +43,7 @@ export function countCompletion(fold: Fold, row: Invocation): void {
   const isFailure = row.result?.kind === "failure";
   if (!isFailure) countRecovery(fold, row);
   if (row.extras?.stalledOn !== undefined) {
-    // It was killed or ran out of attempts, and stays counted as stalled.
+    // The invocation was killed or ran out of attempts, so it stays counted as stalled.
     setExtras(row, { stalledOn: undefined });
     return;
   }
@@ -63,7 +66,10 @@ function extendStreak({ at }: Fold, outcomes: HandlerOutcomes): void {
   outcomes.lastFailureAt = at;
 }
 
-/** The counts of the invocation's handler, for editing. Undefined if the invocation has no deployment, or its release is not in the history. */
+/**
+ * Returns the counts of the invocation's handler, for editing. Returns undefined if the invocation has no deployment, or its
+ * release is not in the history.
+ */
 function outcomesOf(
   { tables }: Fold,
   { deployment, target: { service, handler } }: Readonly<Invocation>,

@@ -38,7 +38,7 @@ function counts(w: World, number: number) {
   return { succeeded, failed, stalled };
 }
 
-test("every change of the serving code is an entry, and the history survives a checkpoint and a replay", () => {
+test("every change of the serving code adds an entry, and the history survives a checkpoint and a replay", () => {
   const w = new World({ historic: true });
   register(w, "a", { release: { label: "v1" } });
   register(w, "a");
@@ -73,7 +73,7 @@ test("every change of the serving code is an entry, and the history survives a c
   assert.deepEqual(releaseRows(w.tables), []);
 });
 
-test("another reported name is a new release, and does not route calls to an older deployment", () => {
+test("a different reported name is a new release, and does not route calls to an older deployment", () => {
   const w = new World();
   register(w, "a", { reported: "1111111" });
   register(w, "a", { reported: "1111111" });
@@ -99,7 +99,7 @@ test("a restart of an embedded engine is a release only if its manifest or name 
   assert.equal(history(w).releases.length, 3);
 });
 
-test("a rollback takes only the services that it names", () => {
+test("a rollback affects only the services that it names", () => {
   const w = new World();
   const services = [MAIL, SHOP];
   register(w, "a", { services });
@@ -124,7 +124,7 @@ test("the history is bounded, and a number is never used twice", () => {
   );
 });
 
-test("an earlier edition keeps no history, and the upgrade reconstructs one in the order of the revisions", () => {
+test("earlier editions keep no history, and an upgrade reconstructs one in revision order", () => {
   const w = new World({ settings: { edition: 5 } });
   register(w, "a");
   register(w, "b");

@@ -17,7 +17,7 @@ export type DeploymentChange = {
   readonly after: Deployment | undefined;
   readonly cause: ReleaseCause;
   readonly label?: string | undefined;
-  /** The request says that the code was replaced, even if its manifest and name are the same. */
+  /** True if the request declares that the code was replaced, even if its manifest and name are unchanged. */
   readonly isReplaced?: boolean;
 };
 
@@ -33,7 +33,10 @@ export function releaseOn(
   return history?.releases.findLast((release) => release.deployment === deployment);
 }
 
-/** Compares what the handlers declare. `certain` is left out, because a newer runtime may describe the same schema in more detail. */
+/**
+ * Compares what the handlers declare. `certain` is ignored, because a newer runtime may describe the same schema in more
+ * detail.
+ */
 export function hasSameServices(a: EndpointManifest, b: EndpointManifest): boolean {
   const text = ({ services }: EndpointManifest): string =>
     JSON.stringify(
@@ -99,8 +102,8 @@ export function recordReleases(fold: Fold, change: DeploymentChange): void {
 }
 
 /**
- * Gives each service without a history one release for each deployment that serves it. Revisions give the order in which calls last
- * went to them. The only known time is that of each deployment's first registration.
+ * Builds a history for each service that has none, with one release for each deployment that serves it. Revisions give the
+ * order in which the deployments last became current. The only known time is each deployment's first registration.
  */
 export function reconstructReleases({ tables }: Fold): void {
   if (!isSixthEdition(tables.settings)) return;

@@ -13,7 +13,7 @@ function speaking(minProtocolVersion: number, maxProtocolVersion: number): Resta
   return { minProtocolVersion, maxProtocolVersion, mode: "bidirectional", http: "2" };
 }
 
-/** A world in which `mail` is served by an SDK of Restate at http://one. */
+/** Creates a world in which a Restate SDK serves `mail` at http://one. */
 function world(restate: RestateEndpoint, settings: Partial<FoldSettings> = {}): World {
   const w = new World({ settings });
   w.register(SERVICES, { id: "dp1", url: "http://one", restate });
@@ -40,7 +40,7 @@ function code(w: World, body: Parameters<World["apply"]>[0]): string {
   return outcome.ok ? "" : outcome.code;
 }
 
-test("the first attempt speaks the newest version that both sides know", () => {
+test("the first attempt uses the newest version that both sides support", () => {
   const cases: ReadonlyArray<readonly [RestateEndpoint, number | undefined, number]> = [
     [speaking(5, 7), 6, 6],
     [speaking(5, 7), 7, 7],
@@ -56,7 +56,7 @@ test("the first attempt speaks the newest version that both sides know", () => {
   }
 });
 
-test("a started invocation keeps its protocol version when its deployment supports another, through retries, crashes and checkpoints", () => {
+test("a started invocation keeps its protocol version across deployment changes, retries, crashes and checkpoints", () => {
   const w = world(speaking(5, 5));
   const old = w.invoke("mail/send");
   reRegister(w, speaking(5, 6));
@@ -69,7 +69,7 @@ test("a started invocation keeps its protocol version when its deployment suppor
   assert.equal(version(w, w.invoke("mail/send")), 6);
 });
 
-test("a started invocation keeps its protocol version when another is allowed", () => {
+test("a started invocation keeps its protocol version when the server allows a newer one", () => {
   const w = world(speaking(5, 7), { restateVersionMax: 6 });
   const id = w.invoke("mail/send");
   w.must({ kind: "engine-started", epoch: 2, settings: { ...w.tables.settings, restateVersionMax: 7 } });
@@ -97,7 +97,7 @@ test("an invocation that has not started has no version yet", () => {
   assert.equal(version(w, id), 6);
 });
 
-test("no version is kept where another protocol is spoken", () => {
+test("the version is reset when the deployment switches to a different protocol", () => {
   const w = world(speaking(5, 6));
   const id = w.invoke("mail/send");
   reRegister(w, undefined);
@@ -105,7 +105,7 @@ test("no version is kept where another protocol is spoken", () => {
   assert.equal(version(w, id), 0);
 });
 
-test("it moves only to a deployment that supports its version", () => {
+test("an invocation moves only to a deployment that supports its version", () => {
   const w = world(speaking(5, 5));
   const id = w.invoke("mail/send");
   w.must({ kind: "pause", id });
@@ -117,7 +117,7 @@ test("it moves only to a deployment that supports its version", () => {
   assert.equal(version(w, id), 5);
 });
 
-test("a prefix is repeated in the version that it was recorded in, and what draws by its id not at all", () => {
+test("a restart replays a prefix in its recorded version, and is rejected if random numbers derive from the id", () => {
   const done = (w: World): string => {
     const id = w.invoke("mail/send");
     const attempt = w.attempt(id);

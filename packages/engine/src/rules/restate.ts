@@ -1,6 +1,6 @@
 /**
- * The rules of the fold that differ for handlers of Restate's SDKs. `usesRestateSdk` depends on the invocation, not on its service,
- * which another deployment may serve now.
+ * The state machine rules that differ for Restate SDK handlers. `usesRestateSdk` depends on the invocation rather than its
+ * service, because another deployment may serve the service now.
  */
 import { decodeMessage, isRestateEndpoint, MessageType } from "@holdfast/protocol";
 
@@ -10,33 +10,35 @@ import type { Invocation, Target } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import type { Fold } from "./fold.ts";
 
-/** From this version of Restate's protocol on, a handler's random numbers come from a seed in the start message. */
+/** Starting with this Restate protocol version, a handler's random numbers come from a seed in the start message. */
 const RESTATE_VERSION_SEEDED = 6;
 
-/** True if a Restate SDK runs the handler. False before the first attempt, when this is not decided. */
+/** Returns true if a Restate SDK runs the handler. Returns false before the first attempt, when the SDK is not yet known. */
 export function usesRestateSdk({ restateVersion }: Pick<Invocation, "restateVersion">): boolean {
   return restateVersion > 0;
 }
 
 /**
- * Version of Restate's protocol for the next attempt; 0 for our own protocol. It is chosen once, and changes only if a deployment
- * uses another protocol.
+ * Returns the Restate protocol version for the next attempt, or 0 for the Holdfast protocol. The version is chosen once, and
+ * changes only if the deployment uses a different protocol.
  */
 export function restateVersionOf({ tables }: Fold, row: Invocation): number {
   const deployment = row.deployment === undefined ? undefined : tables.deployments.get(row.deployment);
-  // The deployment was removed. The attempt will fail with that, and the invocation can continue on another one.
+  // The deployment was removed. The attempt will fail for that reason, and the invocation can then continue on another
+  // deployment.
   if (deployment === undefined) return row.restateVersion;
   const { restate } = deployment.manifest;
   if (restate === undefined) return 0;
   const { restateVersionMax: newest } = tables.settings as Partial<FoldSettings>;
   if (row.restateVersion > 0 || newest === undefined) return row.restateVersion;
-  // Earlier attempts, from before versions were pinned, used the newest version of their time.
+  // Attempts made before versions were pinned used the newest version available at the time.
   const known = row.attempt > 1 ? Math.min(newest, RESTATE_VERSION_FIRST_MAX) : newest;
   return Math.min(restate.maxProtocolVersion, known);
 }
 
 /**
- * Why a journal with this version of Restate's protocol (0: none) cannot continue on the deployment, or `undefined` if it can.
+ * Returns the reason why a journal with this Restate protocol version (0 for none) cannot continue on the deployment, or
+ * `undefined` if it can.
  */
 export function refuseVersion(
   tables: Tables,
@@ -54,7 +56,10 @@ export function refuseVersion(
   };
 }
 
-/** Why an invocation with this version cannot be restarted after a prefix of its journal, or `undefined` if it can. */
+/**
+ * Returns the reason why an invocation with this version cannot be restarted after a prefix of its journal, or `undefined`
+ * if it can.
+ */
 export function refuseUnseeded(id: string, restateVersion: number): Outcome | undefined {
   if (restateVersion === 0 || restateVersion >= RESTATE_VERSION_SEEDED) return undefined;
   return {
@@ -65,26 +70,29 @@ export function refuseUnseeded(id: string, restateVersion: number): Outcome | un
 }
 
 /**
- * True if an idempotency key may be used with one input only. With Restate it identifies the call whatever the input, and
- * programs for its SDKs rely on that: a timestamp in the input is enough to change it.
+ * Returns true if an idempotency key may be used with only one input. In Restate, the key identifies the call regardless of
+ * the input. Code written for its SDKs relies on that, because even a timestamp makes inputs differ.
  */
 export function isStrict({ tables }: Fold, { service }: Target): boolean {
   return tables.service(service)?.usesRestateSdk !== true || !isSecondEdition(tables.settings);
 }
 
-/** With Restate it is not a failure to settle a promise after the workflow has completed, and its handlers do not expect one. */
+/** Restate allows a promise to be settled after its workflow has completed, so Restate handlers do not expect that to fail. */
 export function maySettleLate({ tables }: Fold, row: Readonly<Invocation>): boolean {
   return usesRestateSdk(row) && isSecondEdition(tables.settings);
 }
 
-/** True if the handler's SDK cancels the called invocations. Restate's SDKs do, unless the program does it itself. */
+/** Returns true if the handler's SDK cancels the callees. Restate's SDKs do, unless the application does it itself. */
 export function cancelsCallees({ tables }: Fold, row: Readonly<Invocation>): boolean {
   if (isThirdEdition(tables.settings)) return usesRestateSdk(row);
   const deployment = row.deployment === undefined ? undefined : tables.deployments.get(row.deployment);
   return deployment !== undefined && isRestateEndpoint(deployment.manifest);
 }
 
-/** Invocations that this handler created, without those that it only joined through an idempotency key. A kill ends them too. */
+/**
+ * Returns the invocations that this handler created, excluding those that it only joined through an idempotency key. A kill
+ * terminates them too.
+ */
 export function createdBy({ tables }: Fold, row: Readonly<Invocation>): string[] {
   if (!usesRestateSdk(row)) return [];
   const begun: string[] = [];

@@ -15,7 +15,7 @@ function row(w: World, id: string) {
   return w.tables.invocations.get(id) ?? assert.fail();
 }
 
-/** Fails the newest attempt and waits for the next. Returns the wait. */
+/** Fails the current attempt and advances to the next one. Returns the delay. */
 function failOnce(w: World, id: string): number {
   w.attempt(id).error("no");
   const delay = row(w, id).nextRetryAt - w.now;
@@ -23,7 +23,7 @@ function failOnce(w: World, id: string): number {
   return delay;
 }
 
-test("the wait grows by the policy's factor up to its maximum, plus a third at most", () => {
+test("the delay grows by the policy's factor up to its maximum, plus at most a third for jitter", () => {
   const w = world({ initialIntervalMs: 100, factor: 2, maxIntervalMs: 1_000, maxAttempts: 100 });
   const id = w.invoke("mail/send");
   for (const base of [100, 200, 400, 800, 1_000, 1_000]) {
@@ -33,14 +33,14 @@ test("the wait grows by the policy's factor up to its maximum, plus a third at m
   assert.equal(row(w, id).attempt, 7);
 });
 
-test("waits of different invocations are spread", () => {
+test("different invocations get different jitter", () => {
   const w = world({ initialIntervalMs: 100_000 });
   const ids = Array.from({ length: 20 }, () => w.invoke("mail/send"));
   for (const id of ids) w.attempt(id).error("no");
   assert.ok(new Set(ids.map((id) => row(w, id).nextRetryAt)).size > 10);
 });
 
-test("an attempt does not start before its time", () => {
+test("a retry does not start before it is due", () => {
   const w = world({ initialIntervalMs: 100 });
   const id = w.invoke("mail/send");
   w.attempt(id).error("no");
@@ -65,7 +65,7 @@ test("after the last attempt the invocation is paused, with the reason", () => {
   assert.equal(row(w, id).retryCount, 0, "counted anew");
 });
 
-test("or it ends with the failure, when the policy says so", () => {
+test("after the last attempt the invocation fails if the policy is kill", () => {
   const w = world({ maxAttempts: 2, onMaxAttempts: "kill" });
   const id = w.invoke("mail/send");
   failOnce(w, id);
@@ -73,14 +73,14 @@ test("or it ends with the failure, when the policy says so", () => {
   assert.equal(describeResult(row(w, id).result ?? assert.fail()), 'failure 503 "no"');
 });
 
-test("a single attempt is one that is not repeated", () => {
+test("a policy with a single attempt never retries", () => {
   const w = world({ maxAttempts: 1 });
   const id = w.invoke("mail/send");
   w.attempt(id).error("no");
   assert.equal(row(w, id).status, "paused");
 });
 
-test("a delay that the handler asks for is kept and costs no attempt", () => {
+test("a delay that the handler requests is honored and does not count as an attempt", () => {
   const w = world({ maxAttempts: 2 });
   const id = w.invoke("mail/send");
   for (let again = 0; again < 5; again++) {
@@ -106,7 +106,7 @@ test("an attempt that is lost through no fault of the handler is not counted, an
   assert.equal(row(w, id).retryCount, 1);
 });
 
-test("an attempt that can never succeed is paused at once", () => {
+test("an invocation whose attempt can never succeed is paused immediately", () => {
   const w = world();
   const lost = w.invoke("mail/send");
   w.lose(lost, { pause: true });
@@ -115,7 +115,7 @@ test("an attempt that can never succeed is paused at once", () => {
   assert.deepEqual([row(w, lost).status, row(w, said).status], ["paused", "paused"]);
 });
 
-test("an error that is the outcome ends the invocation", () => {
+test("a terminal error completes the invocation", () => {
   const w = world();
   const id = w.invoke("mail/send");
   w.attempt(id).error("no", { behavior: ErrorBehavior.Fail, code: 422 });
@@ -144,7 +144,7 @@ test("progress resets the count: a command, a step's result, a suspension", () =
   assert.equal(row(w, id).status, "running");
 });
 
-test("a step's own failures are counted through attempts and told to the next", () => {
+test("a step's failures are counted across attempts and reported to the next attempt", () => {
   const w = world();
   const id = w.invoke("mail/send", { as: "a" });
   const a = w.attempt(id);
@@ -162,7 +162,7 @@ test("a step's own failures are counted through attempts and told to the next", 
   );
 });
 
-test("the same failure again is counted and not repeated, and only the newest events are kept", () => {
+test("a repeated failure increments its event's count, and only the newest events are kept", () => {
   const w = world({ maxAttempts: 1_000, initialIntervalMs: 1 });
   const id = w.invoke("mail/send");
   for (let again = 0; again < 5; again++) failOnce(w, id);
@@ -178,7 +178,7 @@ test("the same failure again is counted and not repeated, and only the newest ev
   assert.equal(row(w, id).events.at(-1)?.message, "no 29");
 });
 
-test("the same failure of another command is another failure", () => {
+test("the same error in a different command is a separate event", () => {
   const w = world({ maxAttempts: 1_000, initialIntervalMs: 1 });
   const id = w.invoke("mail/send");
   for (const [relatedCommandIndex, relatedCommandName] of [
@@ -200,7 +200,7 @@ test("the same failure of another command is another failure", () => {
   );
 });
 
-test("errors of the protocol have names of their own", () => {
+test("protocol errors have their own error codes", () => {
   const w = world();
   const codes = [500, 570, 571, 404].map((code) => {
     const id = w.invoke("mail/send");
@@ -210,7 +210,7 @@ test("errors of the protocol have names of their own", () => {
   assert.deepEqual(codes, ["handler-error", "journal-mismatch", "protocol-violation", "handler-error"]);
 });
 
-test("messages of an ended attempt are refused as a whole, and change nothing", () => {
+test("messages from a finished attempt are rejected as a whole and change nothing", () => {
   const w = world({ initialIntervalMs: 1 });
   const id = w.invoke("mail/send");
   const zombie = w.attempt(id);
