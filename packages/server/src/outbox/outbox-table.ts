@@ -1,6 +1,7 @@
 /**
- * The statements on the table of an outbox, for each kind of database. Each is a transaction of its own, so none holds a lock for long.
- * Their only values are checked ids, claims and handler names, and strings in hex, so they need no parameters.
+ * The SQL statements for an outbox table, in each dialect. Every statement is its own transaction, so none holds a lock for
+ * long. The statements need no parameters, because their only values are validated ids, claims and handler names, and
+ * hex-encoded strings.
  */
 
 import { hash } from "node:crypto";
@@ -10,10 +11,10 @@ import type { Dialect, OutboxAddress } from "./outbox-address.ts";
 import type { OutboxConnection } from "./outbox-connection.ts";
 import { FINAL_CODES, type RowTarget } from "./rejection.ts";
 
-/** A row for good: ids may come again after a TRUNCATE, but not with the same claim. */
+/** Permanently identifies a row. An id can be reused after a TRUNCATE, but never with the same claim. */
 export type RowName = { readonly id: string; readonly claim: string };
 
-/** A row before it is claimed: enough to decide which engine takes it. */
+/** The columns that are read before a row is claimed. They are enough to decide which engine takes the row. */
 export type ListedRow = RowTarget & {
   readonly id: string;
   readonly claim: string | undefined;
@@ -23,22 +24,22 @@ export type ListedRow = RowTarget & {
 
 export type OutboxRow = ListedRow &
   RowName & {
-    /** Undefined also if it is too large to be read. */
+    /** Undefined if the input is blank or too large to read. */
     readonly input: string | undefined;
     readonly delay: string | undefined;
     readonly limitKey: string | undefined;
-    /** As in the header `x-holdfast-queue`. */
+    /** Queue options, in the format of the `x-holdfast-queue` header. */
     readonly queue: string | undefined;
-    /** By the clock of the database. */
+    /** The age of the row according to the database's clock. */
     readonly ageMs: number;
   };
 
 export type OutboxCounts = {
   readonly waiting: number;
-  /** Rejected rows, including the next two kinds. */
+  /** The number of rejected rows, including the `final` and `unclaimed` ones. */
   readonly refused: number;
   readonly final: number;
-  /** Rejected by an engine that lacks the handler. Another engine may have it. */
+  /** The number of rows rejected by an engine that lacks the handler. Another engine may have it. */
   readonly unclaimed: number;
   readonly oldestMs: number;
 };
@@ -58,7 +59,10 @@ export type IdBounds = {
 export const LOWEST_ID = -9223372036854775807n;
 export const WHOLE_TABLE: IdRange = { after: LOWEST_ID, until: undefined };
 export const ROWS_PER_ROUND = 500;
-/** Most rows that a statement reads, however many rejected rows the table has. SQLite runs on the engine's thread. */
+/**
+ * The maximum number of rows that one statement reads, however many rejected rows the table has. The limit matters because
+ * SQLite runs on the engine's thread.
+ */
 const ROWS_PER_PAGE = 5_000;
 const RECENT_ROWS = 1_000;
 const ERROR_LENGTH = 500;
@@ -73,11 +77,11 @@ const TEXTS =
 type Sql = {
   readonly quote: string;
   readonly text: string;
-  /** The column `handler`, for a case-sensitive comparison. */
+  /** An expression for comparing the `handler` column case-sensitively. */
   readonly handler: string;
   readonly inputBytes: string;
   readonly ageMs: string;
-  /** Selects a value that differs when another table has taken the name. */
+  /** Returns a query for a value that changes when another table takes over the name. */
   readonly identity: (table: string, address: Pick<OutboxAddress, "table" | "schema">) => string;
   readonly create: (table: string, address: Pick<OutboxAddress, "table" | "schema">) => readonly string[];
 };
@@ -128,7 +132,7 @@ const SQL: Readonly<Record<Dialect, Sql>> = {
 };
 
 export class OutboxTable {
-  /** Identifies the address, without credentials and options, and the table that `ensure` found there. */
+  /** A hash of the address (without credentials and options) and of the table that `ensure` found there. */
   fingerprint = "";
   readonly #connection: OutboxConnection;
   readonly #address: OutboxAddress;
@@ -144,11 +148,11 @@ export class OutboxTable {
     const { quote, text } = this.#sql;
     const names = address.schema === undefined ? [address.table] : [address.schema, address.table];
     this.#table = names.map((name) => quote + name + quote).join(".");
-    // The id as text, because a number of JavaScript cannot hold every id.
+    // Read the id as text, because a JavaScript number cannot represent every id.
     this.#listed = `CAST(id AS ${text}) AS id_text, ${this.#sql.inputBytes}, claim, error, handler, object_key, scope, idempotency_key`;
   }
 
-  /** Creates the table only if it is missing, because the user may lack the right to. */
+  /** Creates the table only if it is missing, because the database user may lack the privilege to create tables. */
   async ensure(): Promise<void> {
     try {
       await this.#connection.query(`SELECT id FROM ${this.#table} WHERE 1 = 0`);
@@ -163,7 +167,7 @@ export class OutboxTable {
     this.fingerprint = hash("sha256", `${place} ${this.#table} ${textOf(identity[0])}`).slice(0, 16);
   }
 
-  /** The bounds of the page that begins after an id, and of the table. */
+  /** Returns the bounds of the table and of the page that starts after the given id. */
   async bounds(after: bigint): Promise<IdBounds> {
     const ids = [
       `WHERE id > ${after} ORDER BY id LIMIT 1 OFFSET ${ROWS_PER_PAGE - 1}`,
@@ -177,24 +181,27 @@ export class OutboxTable {
     return { pageEnd, belowRecent, highest };
   }
 
-  /** Where the first page of a range ends, and the range itself. An open range ends at the table's highest id now, so that a pass ends although the table grows. */
+  /**
+   * Returns the end of a range's first page and the end of the range. An open range ends at the table's current highest id,
+   * so that a pass finishes even while the table grows.
+   */
   async firstPage({ after, until }: IdRange): Promise<{ readonly until: bigint; readonly end: bigint }> {
     const { pageEnd, highest = LOWEST_ID } = await this.bounds(after);
     const end = until ?? highest;
     return { until: pageEnd !== undefined && pageEnd < end ? pageEnd : end, end };
   }
 
-  /** The oldest rows whose `error` is NULL. An index finds them, however many rejected rows the table has. */
+  /** Lists the oldest rows whose `error` is NULL. Uses an index, so the number of rejected rows does not matter. */
   listIndexed(claimant: Claimant): Promise<ListedRow[]> {
     return this.#list(claimant, "error IS NULL");
   }
 
-  /** The oldest waiting rows of a page. */
+  /** Lists the oldest waiting rows of a page. */
   listWaiting(claimant: Claimant, handlers: readonly string[], page: IdRange): Promise<ListedRow[]> {
     return this.#list(claimant, `${within(page)} AND ${this.#isWaiting(handlers)}`);
   }
 
-  /** The rows of a page that are not final, and that neither `listIndexed` nor `listWaiting` above `floor` finds. */
+  /** Lists the rows of a page that are not final and that neither `listIndexed` nor `listWaiting` above `floor` would find. */
   listRetryable(
     claimant: Claimant,
     handlers: readonly string[],
@@ -205,7 +212,10 @@ export class OutboxTable {
     return this.#list(claimant, `${within(page)} AND error IS NOT NULL AND NOT ${IS_FINAL} AND ${isMissed}`);
   }
 
-  /** A row waits if its `error` is blank, or if it is for one of `handlers` and was rejected by an engine that lacked the handler. */
+  /**
+   * Returns the SQL condition for a waiting row. A row is waiting if its `error` is blank, or if it is for one of `handlers`
+   * and was rejected by an engine that lacked the handler.
+   */
   #isWaiting(handlers: readonly string[]): string {
     const names = handlers.filter((name) => /^[\w./-]+$/.test(name)).map((name) => `'${name}'`);
     if (names.length === 0) return NO_ERROR;
@@ -213,7 +223,7 @@ export class OutboxTable {
     return `(${NO_ERROR} OR (${NO_CLAIM} AND ${isKnown} AND NOT ${IS_FINAL}))`;
   }
 
-  /** Leaves out rows that another engine has claimed. */
+  /** Lists matching rows, excluding those that another engine has claimed. */
   async #list(claimant: Claimant, condition: string): Promise<ListedRow[]> {
     const rows = await this.#connection.query(
       `SELECT ${this.#listed} FROM ${this.#table} WHERE ${condition} AND (${NO_CLAIM} OR ${claimedBy(claimant)}) ` +
@@ -222,14 +232,14 @@ export class OutboxTable {
     return rows.map(listedRow);
   }
 
-  /** Claims those of the rows that still have no claim. */
+  /** Claims the given rows if they are still unclaimed. */
   async claim(ids: readonly string[], claim: string): Promise<void> {
     await this.#connection.query(
       `UPDATE ${this.#table} SET claim = ${literal(claim)} WHERE ${among(ids)} AND ${NO_CLAIM}`,
     );
   }
 
-  /** Those of the rows that `claimant` selects and that are not final. */
+  /** Reads the given rows if `claimant` matches their claim and they are not final. */
   async read(ids: readonly string[], claimant: Claimant, bytesMax: number): Promise<OutboxRow[]> {
     const { inputBytes, ageMs, text } = this.#sql;
     const rows = await this.#connection.query(
@@ -256,17 +266,17 @@ export class OutboxTable {
     for (const [claim, same] of Map.groupBy(rows, (row) => row.claim)) {
       const ids = same.map(({ id }) => whole(id));
       const them = `FROM ${this.#table} WHERE ${among(ids)} AND claim = ${literal(claim)}`;
-      // With a list of ids, MySQL and MariaDB may read the whole table, and wait for every insert that is not committed yet.
+      // With an IN list, MySQL and MariaDB may scan the whole table and block on every uncommitted insert.
       const wanted = ids.map((id) => `SELECT ${id} AS id`).join(" UNION ALL ");
       const byKey = `t FROM (${wanted}) w STRAIGHT_JOIN ${this.#table} t FORCE INDEX (PRIMARY) WHERE t.id = w.id AND claim = ${literal(claim)}`;
       await this.#connection.query(`DELETE ${this.#address.dialect === "mysql" ? byKey : them}`);
-      // Else they would be started again and again.
+      // Verify the delete. Rows that remain would otherwise be started repeatedly.
       if ((await this.#connection.query(`SELECT id ${them}`)).length > 0)
         throw new Error("DELETE leaves the rows in the table: a trigger, a rule or a policy keeps them");
     }
   }
 
-  /** Writes why these rows cannot be started, unless their claims have changed. A write that arrives late replaces no final error. */
+  /** Stores why these rows cannot be started, unless their claims have changed. A late write never overwrites a final error. */
   async reject(rows: ReadonlyArray<Pick<ListedRow, "id" | "claim">>, reason: string): Promise<void> {
     for (const [claim, same] of Map.groupBy(rows, (row) => row.claim)) {
       const hasClaim = claim === undefined ? NO_CLAIM : `claim = ${literal(claim)}`;
@@ -280,7 +290,7 @@ export class OutboxTable {
     }
   }
 
-  /** Some of the claims on the waiting rows of a page. */
+  /** Returns a sample of the claims on the waiting rows of a page. */
   async waitingClaims(page: IdRange): Promise<string[]> {
     const rows = await this.#connection.query(
       `SELECT DISTINCT claim FROM ${this.#table} WHERE ${within(page)} AND ${NO_ERROR} AND NOT ${NO_CLAIM} ORDER BY claim LIMIT 10`,
@@ -300,7 +310,10 @@ export class OutboxTable {
   }
 }
 
-/** A reason quotes the row, so it is cut to what the column holds. Every encoding of a database has these characters. */
+/**
+ * Formats a reason for the `error` column. A reason can quote the row, so it is truncated to fit and restricted to printable
+ * ASCII, which every database encoding supports.
+ */
 export function storedError(reason: string): string {
   return reason
     .replaceAll("…", "...")
@@ -324,14 +337,14 @@ function listedRow([
     claim: unlessBlank(claim),
     error: unlessBlank(error),
     handler: textOf(handler) ?? "",
-    // Spaces are a valid key of an object.
+    // A string of spaces is a valid object key.
     key: textOf(key),
     scope: unlessBlank(scope),
     idempotencyKey: unlessBlank(idempotencyKey),
   };
 }
 
-/** Languages without a null string write an empty one. */
+/** Converts a column value to a string. An empty string counts as NULL, because some languages have no null string. */
 function textOf(value: unknown): string | undefined {
   if (value === null || value === undefined) return undefined;
   return (value instanceof Uint8Array ? Buffer.from(value).toString() : `${value as string}`) || undefined;
@@ -345,7 +358,7 @@ function unlessBlank(value: unknown): string | undefined {
 
 function isBlank(column: string): string {
   const stripped = ["\t", "\r", "\n"].reduce((text, space) => `replace(${text}, '${space}', '')`, column);
-  // The first character rules out most values at a fraction of the cost.
+  // Checking the first character rules out most values cheaply.
   return `(${column} IS NULL OR (substr(${column}, 1, 1) IN ('', ' ', '\t', '\r', '\n') AND trim(${stripped}) = ''))`;
 }
 

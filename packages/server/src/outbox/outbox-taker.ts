@@ -1,21 +1,23 @@
 /**
- * Takes rows from an outbox, so that each starts one invocation, wherever the process ends:
+ * Takes rows from an outbox so that each row starts exactly one invocation, no matter when the process dies:
  *
- * 1. Claim them in the table, with a value that is recorded in this engine's log. Engines with other logs leave them alone from then on.
- * 2. Start each. The same record of the log keeps a receipt for the row, as a document.
- * 3. Delete them from the table.
+ * 1. Claim the rows in the table with a value that is recorded in this engine's log. Engines with other logs then skip them.
+ * 2. Start each row. The same log record stores a receipt for the row, as a document.
+ * 3. Delete the rows from the table.
  * 4. Remove the receipts.
  *
- * After a start or a failure, steps 3 and 4 are done for all receipts first. Step 2 skips a row that has a receipt.
- * Receipts do not expire, and depend on no retention. A server that has lost the lead cannot do step 2 any more, and the other steps
- * stay right if they come late.
+ * After startup or a failure, steps 3 and 4 first run for all existing receipts. Step 2 skips any row that has a receipt.
+ * Receipts never expire and do not depend on retention. A server that has lost leadership can no longer perform step 2, and
+ * the other steps remain correct if they run late.
  *
- * An engine claims only rows whose handler or key it has. If the handler is removed later, the engine releases its claim, again with a
- * receipt before the statement. The next leader therefore never starts a row under a claim that a late statement could still remove.
+ * An engine claims a row only if it has the row's handler or key. If the handler is removed later, the engine releases its
+ * claim, and again stores a receipt before it runs the statement. The next leader therefore never starts a row under a claim
+ * that a late statement could still remove.
  *
- * No statement reads all rejected rows. A poll reads the index of rows without an error, and one page of rows above a floor. The floor
- * passes only rows that a poll has seen, which keeps the order, and stays below the newest rows, among which others may still commit.
- * A slower pass retries rejected rows, and finds what committed below the floor and is not in the index.
+ * No statement reads all rejected rows. A poll reads the index of rows without an error, plus one page of rows above a floor
+ * id. The floor advances only past rows that a poll has seen, which preserves the order. It also stays below the newest
+ * rows, because other transactions may still commit rows in that range. A slower pass retries rejected rows and finds rows
+ * that committed below the floor and are not in the index.
  */
 
 import { documentsUnder, documentText } from "../engine/documents.ts";
@@ -35,37 +37,40 @@ import {
 import { errorOf, keyOwner, missingHandler, type Rejection } from "./rejection.ts";
 import { startRow, type RowLimits } from "./row-start.ts";
 
-/** Prefixes of receipts: the row has to be deleted, or its claim has to be released. */
+/** Key prefixes of receipts. `STARTED` means that the row must be deleted, and `RELEASED` that its claim must be released. */
 const [STARTED, RELEASED] = ["outbox/started/", "outbox/released/"];
-/** Inputs that are read at once, bytes. A larger one is read alone. */
+/** The maximum total size of the inputs that one round reads. A single larger input is read on its own. */
 const BYTES_PER_ROUND = 8 * 1024 * 1024;
-/** Never reached: a round leaves at most `ROWS_PER_ROUND` receipts, and they outlast the next round only if the address changes. */
+/**
+ * Never reached. A round leaves at most `ROWS_PER_ROUND` receipts, and they outlive the next round only if the address
+ * changes.
+ */
 const RECEIPTS_MAX = 2 ** 30;
-/** How long another engine has to take a row before this one reports that it lacks the handler, ms. */
+/** How long another engine has to take a row before this engine reports that it lacks the handler. */
 const FOREIGN_MS = 1_000;
 
 type Rejected = { readonly row: ListedRow; readonly rejection: Rejection };
 
 export class OutboxTaker {
-  /** Rows that have been started. */
+  /** The number of rows that have been started. */
   started = 0;
   readonly claims: Claims;
   readonly #engine: EngineAccess;
   readonly #table: OutboxTable;
   readonly #limits: RowLimits;
-  /** By id: when this engine first saw the waiting rows whose handlers it lacks. */
+  /** When this engine first saw each waiting row whose handler it lacks, by row id. */
   #foreignSince = new Map<string, number>();
   /** Polls find rows up to this id only through the index. */
   #floor = LOWEST_ID;
-  /** The handlers for which the rows up to the floor were read. */
+  /** The set of handlers that was registered when the rows up to the floor were read. */
   #floorHandlers = "";
-  /** Start of the last poll that handled all waiting rows, in the engine's time. */
+  /** The start of the last poll that handled all waiting rows, in engine time. */
   #waitingCheckedAt = 0;
-  /** Start of the last complete pass over the retryable rows. Undefined while polls find every row. */
+  /** The start of the last complete pass over the retryable rows. Undefined while polls find every row. */
   #retryableCheckedAt: number | undefined = 0;
-  /** The pass over the retryable rows that is in progress. */
+  /** The current pass over the retryable rows, if any. */
   #pass: { readonly startedAt: number; readonly rest: IdRange } | undefined;
-  /** Rows retried since the last pause. */
+  /** The number of rows retried since the last pause. */
   #retried = 0;
 
   constructor(engine: EngineAccess, table: OutboxTable, limits: RowLimits) {
@@ -76,14 +81,15 @@ export class OutboxTaker {
   }
 
   /**
-   * Every row that was committed before this time has since been compared with the engine's keys, and each duplicate among them is
-   * deleted or final. A key whose retention ended by this time can be removed without letting a duplicate start.
+   * Every row that was committed before this time has been checked against the engine's keys, and every duplicate among
+   * those rows is deleted or final. A key whose retention ended by this time can be removed without letting a duplicate
+   * start.
    */
   get checkedUntil(): number {
     return Math.min(this.#waitingCheckedAt, this.#retryableCheckedAt ?? Infinity);
   }
 
-  /** Call before the first round, and after each one that has failed. */
+  /** Call this before the first round and after every failed round. */
   async recover(): Promise<void> {
     const { tables } = this.#engine;
     await this.#table.ensure();
@@ -92,8 +98,8 @@ export class OutboxTaker {
     for (const prefix of [STARTED, RELEASED]) {
       const receipts = documentsUnder(tables, prefix, RECEIPTS_MAX);
       for (let at = 0; at < receipts.length; at += ROWS_PER_ROUND) {
-        // A receipt from another address or table stays, because its row may still be there. It also applies here: the table may have moved.
-        // Receipts of earlier versions have no address.
+        // Keep receipts from another address or table, because their rows may still exist there. Apply them here too,
+        // because the table may have moved. Receipts from earlier versions have no address.
         const { here = [], elsewhere = [] } = Object.groupBy(
           receipts.slice(at, at + ROWS_PER_ROUND),
           ({ text }) => (text === "" || text === this.#table.fingerprint ? "here" : "elsewhere"),
@@ -113,7 +119,7 @@ export class OutboxTaker {
     this.#floorHandlers = handlers.join();
     const floor = this.#floor;
     const { pageEnd, belowRecent, highest = LOWEST_ID } = await this.#table.bounds(floor);
-    // Rows were deleted, and SQLite uses their ids again.
+    // Rows were deleted, and SQLite reuses their ids.
     if (floor > LOWEST_ID && (belowRecent === undefined || highest <= floor)) {
       this.#resetFloor();
       return true;
@@ -122,14 +128,14 @@ export class OutboxTaker {
       after: floor,
       until: pageEnd,
     });
-    // Read second, so that it has every row that committed before one of `above`.
+    // Read this second, so that it includes every row that committed before any row of `above`.
     const indexed = floor === LOWEST_ID ? [] : await this.#table.listIndexed(this.claims.claimant);
     const listed = [...indexed.filter(({ id }) => BigInt(id) <= floor), ...above].slice(0, ROWS_PER_ROUND);
     const rows = this.#withinBytes(listed);
     const isAll = rows.length === listed.length && listed.length < ROWS_PER_ROUND;
     const { own, foreign } = this.#split(rows);
     this.#foreignSince = new Map(foreign.map(({ row: { id } }) => [id, this.#foreignSince.get(id) ?? now]));
-    // Rows of other engines must not hide the rows after them, so a full page gets its errors without delay.
+    // Rows for other engines must not hide later rows, so errors are written immediately if the page is full.
     const overdue = foreign.filter(
       ({ row }) => !isAll || now - (this.#foreignSince.get(row.id) ?? now) >= FOREIGN_MS,
     );
@@ -172,7 +178,7 @@ export class OutboxTaker {
     return pauses ? "pause" : "continue";
   }
 
-  /** The rows below the old floor pass from the retries to the polls, which have not checked them. */
+  /** Resets the floor. The rows below it move from the retry pass to the polls, which have not checked them yet. */
   #resetFloor(): void {
     this.#waitingCheckedAt = this.checkedUntil;
     this.#floor = LOWEST_ID;
@@ -194,7 +200,10 @@ export class OutboxTaker {
     return excess < 0 ? rows : rows.slice(0, excess);
   }
 
-  /** A duplicate of one of this engine's invocations is its own even without the handler: no other engine could recognize it. */
+  /**
+   * Splits rows into this engine's and other engines'. A duplicate of one of this engine's invocations belongs to this
+   * engine even if the handler is missing, because no other engine could recognize it.
+   */
   #split(rows: readonly ListedRow[]): { own: ListedRow[]; foreign: Rejected[] } {
     const own: ListedRow[] = [];
     const foreign: Rejected[] = [];
@@ -209,20 +218,21 @@ export class OutboxTaker {
 
   async #start(listed: readonly ListedRow[]): Promise<void> {
     if (listed.length === 0) return;
-    // Only these are updated: MySQL would wait for the lock of any other row in the list, such as one that a person is repairing.
+    // Update only unclaimed rows. MySQL would wait for the lock on any listed row, such as one that an operator is
+    // repairing.
     const unclaimed = listed.filter(({ claim }) => claim === undefined).map(({ id }) => id);
     if (unclaimed.length > 0) await this.#table.claim(unclaimed, await this.claims.next());
     const ids = listed.map(({ id }) => id);
     const claimed = await this.#table.read(ids, this.claims.claimant, this.#limits.bodyBytesMax);
     // A copy of this engine may have claimed some of them first.
     const rows = claimed.filter(({ claim }) => this.claims.isOwn(claim));
-    // A row can still have a receipt if its table was away during the last recovery, for example under another name.
+    // A row can still have a receipt if its table was unavailable during the last recovery, for example after a rename.
     const starts = rows.map((row) =>
       documentText(this.#engine.tables, receiptOf(STARTED, row)) === undefined
         ? startRow(this.#engine, this.#limits, row, this.#receipt(STARTED, row))
         : Promise.resolve(undefined),
     );
-    // All of them, so that no receipt is still on its way when `recover` looks for them.
+    // Wait for all of them, so that no receipt is still in flight when `recover` looks for receipts.
     const outcomes = await Promise.allSettled(starts);
     this.started += outcomes.filter((one) => one.status === "fulfilled" && one.value === undefined).length;
     const rejections = await Promise.all(starts);
@@ -256,7 +266,7 @@ export class OutboxTaker {
     const byError = Map.groupBy(rejected, ({ row, rejection }) =>
       storedError(errorOf(this.#engine, row, rejection)),
     );
-    // A final error names an invocation, which a crash must not undo.
+    // A final error names an invocation, so that invocation must be durable first.
     await this.#durable();
     for (const [error, same] of byError)
       await this.#table.reject(

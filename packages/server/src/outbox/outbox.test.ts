@@ -19,7 +19,7 @@ import { OutboxTaker } from "./outbox-taker.ts";
 import { checkOutbox, Outbox } from "./outbox.ts";
 import { RowCounter } from "./row-counter.ts";
 
-it("a row that was started and not deleted starts nothing a year later; a new row with its id does", async (t) => {
+it("a row that was started but not deleted does not start again a year later, but a new row with its id does", async (t) => {
   const path = join(temporaryDirectory(t), "shop.db");
   writeFileSync(path, "");
   using db = new DatabaseSync(path);
@@ -50,7 +50,7 @@ it("a row that was started and not deleted starts nothing a year later; a new ro
   assert.deepEqual(second.engine.tables.documents.scan("documents/outbox/s", "documents/outbox/t", 1), []);
 });
 
-/** A SQLite outbox whose rounds the test runs itself. */
+/** Creates a SQLite outbox whose rounds the test runs manually. */
 async function manualOutbox(t, services, limits = {}) {
   const path = join(temporaryDirectory(t), "shop.db");
   const db = new DatabaseSync(path);
@@ -112,7 +112,7 @@ it("a duplicate that is rejected for a temporary cause becomes final", async (t)
   assert.deepEqual(calls, [1, 2]);
 });
 
-it("rows that an earlier version rejected: a conflict is final, and a claim without a handler is released", async (t) => {
+it("handles rows rejected by an earlier version: a conflict is final, and a claim without a handler is released", async (t) => {
   const { calls, mail } = shop();
   const { db, tested, table, taker, takerOf, rows } = await manualOutbox(t, [mail]);
   const claim = `${documentText(tested.engine.tables, "outbox/engine")}:old`;
@@ -218,7 +218,7 @@ it("starts rows in order after another engine has rejected some, among many reje
 it("reports that keys are held when the check of the rejected rows falls behind", async (t) => {
   const { path, fill, tested } = await manualOutbox(t, []);
   fill(900, "handler, error", "'gone/send', 'service-not-found: gone'");
-  // The clock of the outbox stands still, so its pass over the rejected rows stays incomplete.
+  // The outbox's clock is frozen, so its pass over the rejected rows never completes.
   const clock = { ...systemClock, elapsed: () => 0 };
   const settings = { url: `sqlite:${path}`, table: "jobs", intervalMs: 5, limits: defaultCallLimits };
   const outbox = await Outbox.open(tested.engine, clock, settings);
@@ -232,7 +232,7 @@ it("reports that keys are held when the check of the rejected rows falls behind"
   }
 });
 
-it("a copy of the log leaves alone the rows that the running original has claimed since", async (t) => {
+it("a copy of the log skips rows that the running original claimed after the copy was made", async (t) => {
   const { calls, mail } = shop();
   const { db, fill, table, tested, taker, takerOf } = await manualOutbox(t, [mail]);
   fill(1, "handler, input", "'mail/send', 0");
@@ -241,7 +241,7 @@ it("a copy of the log leaves alone the rows that the running original has claime
   await copy.engine.propose({ kind: "keep-documents" }, documentsUnder(tested.engine.tables, "outbox/", 10));
   const copyTaker = await takerOf(copy);
 
-  // The original has started a full page, and has not deleted it yet.
+  // The original has started a full page of rows but has not deleted them yet.
   fill(510, "handler, input", "'mail/send', n");
   t.mock.method(table, "delete", () => Promise.reject(new Error("lost")), { times: 1 });
   await assert.rejects(taker.takeNew(), /lost/);
@@ -270,7 +270,7 @@ it("after a restart, starts the rows that it had claimed, but not those that it 
   assert.deepEqual(documentsUnder(restarted.engine.tables, "outbox/started/", 1), []);
 });
 
-it("does not start a row again whose table was renamed before the row was deleted", async (t) => {
+it("does not start a row again if its table was renamed before the row was deleted", async (t) => {
   const { mail } = shop();
   const { path, connection, db, table, tested, taker, takerOf } = await manualOutbox(t, [mail]);
   db.exec("INSERT INTO jobs (handler, input) VALUES ('mail/send', '1')");
@@ -287,7 +287,7 @@ it("does not start a row again whose table was renamed before the row was delete
   assert.deepEqual([next.started, db.prepare("SELECT id FROM tasks").all()], [0, []]);
 });
 
-it("does not start a row again whose table is renamed back while the engine runs", async (t) => {
+it("does not start a row again if its table is renamed back while the engine is running", async (t) => {
   const { calls, mail } = shop();
   const { db, table, tested, taker, rows } = await manualOutbox(t, [mail]);
   db.exec("INSERT INTO jobs (handler, input) VALUES ('mail/send', '1')");
@@ -319,7 +319,7 @@ it("reports a row that stays claimed by another engine, with a statement that re
   }
 });
 
-it("starts a row with a large integer only if that is accepted, and the handler's log then warns once", async (t) => {
+it("starts a row with a large integer only if the setting allows it, and then logs one warning in the handler", async (t) => {
   const { calls, mail } = shop();
   const warn = t.mock.method(console, "warn", () => {});
   const { db, tested, taker } = await manualOutbox(t, [mail], { acceptsLargeIntegers: true });
@@ -332,7 +332,7 @@ it("starts a row with a large integer only if that is accepted, and the handler'
   assert.match(warn.mock.calls[0].arguments[0], /has the integer 9007199254740993/);
 });
 
-it("refuses an address that cannot be used, and does not repeat its password", async () => {
+it("rejects an invalid address without revealing its password", async () => {
   for (const [url, words, table = "t"] of [
     ["redis://u:hunter2@127.0.0.1", /does not begin with/],
     ["mysql://u:hunter2@127.0.0.1", /names no database/],

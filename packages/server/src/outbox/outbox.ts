@@ -1,4 +1,4 @@
-/** Keeps taking rows from an outbox while an engine leads, and tells what is wrong with it. */
+/** Polls an outbox for rows while an engine is the leader, and reports the outbox's problems. */
 
 import { reasonOf, withShownAddresses, type HealthInfo } from "@holdfast/protocol";
 
@@ -16,23 +16,23 @@ import type { RowLimits } from "./row-start.ts";
 export type OutboxSettings = {
   readonly url: string;
   readonly table: string;
-  /** Wait after a look that has found no row. */
+  /** The delay after a poll that found no rows. */
   readonly intervalMs: number;
   readonly limits: RowLimits;
   /** Called after every round. */
   readonly onProblems?: (problems: HealthInfo["problems"]) => void;
 };
 
-/** Time between two counts of the rows, and between two tries of refused ones, ms. */
+/** The interval between row counts and between retries of rejected rows. */
 const REVIEW_MS = 5_000;
-/** A waiting row that another engine has claimed for this long is reported, ms. */
+/** A waiting row is reported once another engine has held its claim for this long. */
 const ABANDONED_MS = 60_000;
-/** Wait after a failure, which doubles from the first to the second, ms. */
+/** The minimum and maximum delay after a failure. The delay doubles with each failure. */
 const [RETRY_MS_MIN, RETRY_MS_MAX] = [50, 5_000];
-/** How long `close` lets a round go on, ms. What it leaves is finished after the next start. */
+/** How long `close` waits for the current round. Any remaining work is finished after the next startup. */
 const CLOSE_MS = 1_000;
 
-/** Rejects with `config-invalid` like `Outbox.open`, for a server that does not lead yet. */
+/** Validates the settings on a server that is not the leader yet. Rejects with `config-invalid`, like `Outbox.open`. */
 export async function checkOutbox({ url, table }: Pick<OutboxSettings, "url" | "table">): Promise<void> {
   await (await outboxConnection(readOutboxAddress(url, table))).close();
 }
@@ -45,7 +45,7 @@ export class Outbox {
   readonly #counter: RowCounter;
   readonly #taker: OutboxTaker;
   readonly #running: Promise<void>;
-  /** In the engine's time. */
+  /** In engine time. */
   readonly #openedAt: number;
   #failing: { readonly since: number; readonly lastAt: number; readonly reason: string } | undefined;
   #isRecovered = false;
@@ -66,7 +66,7 @@ export class Outbox {
     this.#running = this.#run();
   }
 
-  /** Rejects with `config-invalid` if the address cannot be used. A database that does not answer is a problem, not an error. */
+  /** Rejects with `config-invalid` if the address is invalid. An unreachable database is reported by `problems` instead. */
   static async open(engine: Engine, clock: Clock, settings: OutboxSettings): Promise<Outbox> {
     const connection = await outboxConnection(readOutboxAddress(settings.url, settings.table));
     return new Outbox(engine, clock, settings, connection);
@@ -97,7 +97,7 @@ export class Outbox {
     if (!this.#isRecovered) await this.#taker.recover();
     this.#isRecovered = true;
     const now = this.#clock.elapsed();
-    // An engine that takes no work says so itself, and the rows wait.
+    // If the engine is rejecting work, it reports that itself, and the rows stay in the table.
     const takes = this.#engine.health().refusal === undefined;
     let hasMore = takes && (await this.#taker.takeNew());
     if (takes && now >= this.#retryRefusedAt) {

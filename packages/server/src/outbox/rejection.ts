@@ -12,7 +12,7 @@ import { HoldfastError, type ErrorCode } from "@holdfast/protocol";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { findHandler, findService } from "../ingress/addressing.ts";
 
-/** The columns that decide which invocation a row stands for. */
+/** The columns that determine which invocation a row corresponds to. */
 export type RowTarget = {
   readonly handler: string;
   readonly key: string | undefined;
@@ -22,19 +22,22 @@ export type RowTarget = {
 
 export type Rejection = { readonly code?: ErrorCode; readonly message: string };
 
-/** A row is final if its column `error` begins with one of these and a colon. This is a stored format: users' tables have such rows. */
+/**
+ * A row is final if its `error` column starts with one of these codes and a colon. This is a stored format, because users'
+ * tables contain such rows.
+ */
 export const FINAL_CODES = [
   "idempotency-conflict",
   "workflow-already-started",
 ] as const satisfies ErrorCode[];
 
-/** Both names are empty unless the column has the form SERVICE/HANDLER. */
+/** Parses the `handler` column. Both names are empty unless it has the form SERVICE/HANDLER. */
 export function handlerOf(row: RowTarget): { readonly service: string; readonly handler: string } {
   const [, service = "", handler = ""] = /^([^/]+)\/([^/]+)$/.exec(row.handler) ?? [];
   return { service, handler };
 }
 
-/** Undefined if the row's handler is registered with this engine. */
+/** Returns a rejection if the row's handler is not registered with this engine. */
 export function missingHandler(tables: Tables, row: RowTarget): Rejection | undefined {
   const { service, handler } = handlerOf(row);
   if (service === "")
@@ -50,7 +53,7 @@ export function missingHandler(tables: Tables, row: RowTarget): Rejection | unde
   }
 }
 
-/** The invocation that has the row's workflow key or idempotency key. The handler need not be registered any more. */
+/** Returns the invocation that holds the row's workflow key or idempotency key, even if its handler is no longer registered. */
 export function keyOwner(engine: EngineAccess, row: RowTarget): Readonly<Invocation> | undefined {
   const { tables } = engine;
   const { service, handler } = handlerOf(row);
@@ -70,13 +73,13 @@ export function keyOwner(engine: EngineAccess, row: RowTarget): Readonly<Invocat
             ...scope,
           }),
         );
-  // A plain service takes no key, so a row that has one by mistake still duplicates the invocation without it.
+  // A plain service takes no key, so a row that has one by mistake is still a duplicate of the keyless invocation.
   const owner = run?.target.handler === handler ? run : (byIdempotencyKey(key) ?? byIdempotencyKey(""));
-  // An invocation that ended before its handler began has freed its key.
+  // An invocation that completed before its handler started has released its key.
   return owner?.status === "completed" && !hasBegun(tables, owner) ? undefined : owner;
 }
 
-/** The value for the column `error`. The instructions come first, because the column holds 500 characters. */
+/** Returns the value for the `error` column. The instructions come first, because it is truncated to 500 characters. */
 export function errorOf(engine: EngineAccess, row: RowTarget, { code, message }: Rejection): string {
   const cause = code === undefined ? message : `${code}: ${message}`;
   const owner = keyOwner(engine, row);

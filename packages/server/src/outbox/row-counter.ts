@@ -1,4 +1,4 @@
-/** Counts the rows of an outbox one page at a time, so that no statement reads a large table. */
+/** Counts the rows of an outbox one page at a time, so that no statement scans a large table. */
 
 import { WHOLE_TABLE, type OutboxCounts, type OutboxTable } from "./outbox-table.ts";
 

@@ -1,4 +1,4 @@
-/** Starts the invocation that a row of an outbox asks for. The row gets the checks of a send over HTTP. */
+/** Starts the invocation that an outbox row requests. The row is validated like a send over HTTP. */
 
 import type { DocumentChange } from "@holdfast/engine";
 import {
@@ -24,8 +24,8 @@ export type RowLimits = Pick<
 };
 
 /**
- * Resolves when the invocation and `receipt` are durable, or with the reason if the row cannot be started. Proposes before it
- * returns, so rows start in the order of the calls. Rejects if the engine takes no work at all.
+ * Resolves when the invocation and `receipt` are durable, or resolves with the reason if the row cannot be started. The
+ * record is proposed synchronously, so rows start in call order. Rejects if the engine is not accepting any work.
  */
 export async function startRow(
   engine: EngineAccess,
@@ -45,7 +45,7 @@ export async function startRow(
     return { message: `"${service}" is a plain service, so object_key has to be NULL` };
   const { key, idempotencyKey, queue } = row;
   const body = Buffer.from(row.input ?? "");
-  // The SDKs of other languages read 64-bit integers exactly.
+  // The SDKs for other languages read 64-bit integers without rounding.
   const rounded =
     limits.acceptsLargeIntegers === true || known?.usesRestateSdk === true ? undefined : roundedInteger(body);
   if (rounded !== undefined)
@@ -76,13 +76,16 @@ export async function startRow(
   }
 }
 
-/** A delay counts from the insert, however long the row has waited. One that cannot be read is passed on, and refused. */
+/** Returns the remaining delay, which counts from the insert. An unparsable delay is passed on and rejected later. */
 function restOfDelay({ delay, ageMs }: OutboxRow): string | undefined {
   const ms = delay === undefined ? undefined : parseDuration(delay);
   return ms === undefined ? delay : `${Math.max(0, Math.ceil(ms - ageMs))}ms`;
 }
 
-/** "overloaded" is also the answer for one object whose queue is full. That must not hold up the rows of others. */
+/**
+ * Returns true if the error affects the whole engine. "overloaded" is also returned when a single object's queue is full,
+ * and that must not block other rows.
+ */
 function isEnginesFault(engine: EngineAccess, { code }: HoldfastError): boolean {
   return (
     code === "shutting-down" ||

@@ -1,6 +1,7 @@
 /**
- * Group commit: gathers records into batches and appends them to the log, in order. All records proposed during one turn of the
- * event loop, or while enough appends are under way, form one batch, which costs one frame, one write and one sync.
+ * Implements group commit: collects records into batches and appends them to the log in order. All records proposed during
+ * one event-loop tick, or while the maximum number of appends is in flight, form one batch. A batch costs one frame, one
+ * write and one sync.
  */
 
 import {
@@ -16,35 +17,35 @@ import type { AppendOutcome, PartitionLog } from "@holdfast/storage";
 import type { Clock } from "../base/clock.ts";
 import { DELAY_BOUNDS_MS, Histogram } from "../metrics/histogram.ts";
 
-/** Appends under way at a time: one that is being synced, and one that waits for it so that the disk never idles. */
+/** The maximum number of concurrent appends: one that is being synced, and one queued so that the disk is never idle. */
 const APPENDS_IN_FLIGHT_MAX = 2;
 /**
- * The same for a log that several servers share. Its appends take so long that one that waits would miss most of the records that come
- * meanwhile, and these would wait for both.
+ * The limit for a log that several servers share. Its appends are so slow that a queued append would miss most of the
+ * records that arrive in the meantime, and those records would then wait for both appends.
  */
 const SHARED_APPENDS_IN_FLIGHT_MAX = 1;
-/** Pause before an append that found the disk full is retried, ms. */
+/** The delay before an append is retried when the disk is full. */
 const FULL_RETRY_MS = 250;
-/** Encoding buffers kept for reuse: those of the appends under way, that of the open batch, and a spare. */
+/** The number of encoding buffers kept for reuse: one per in-flight append, one for the open batch, and a spare. */
 const WRITERS_KEPT_MAX = APPENDS_IN_FLIGHT_MAX + 2;
-/** How long a deferrable record may stay in the open batch, ms. It is the shortest delay of a timer. */
+/** How long a deferrable record may stay in the open batch. This is the shortest possible timer delay. */
 const DEFERRABLE_MS = 1;
 /**
- * An append that takes longer than this is reported as stuck, ms. A healthy disk syncs in milliseconds, a busy one in tenths of a
- * second.
+ * An append that takes longer than this is reported as stuck. A healthy disk syncs in milliseconds, and a busy one in tenths
+ * of a second.
  */
 const SLOW_APPEND_MS = 2_000;
 /**
- * No other server takes over a shared log within this time after an append began that succeeded, ms: `cluster.takeOverAfter` is a second at
- * least.
+ * No other server can take over a shared log within this time after the start of a successful append, because
+ * `cluster.takeOverAfter` is at least one second.
  */
 const UNCONTESTED_MS = 750;
 
-/** What has to happen when a batch is durable, in the order of the fields. */
+/** The work to do once a batch is durable, in field order. */
 export type Batch = {
   readonly position: number;
   readonly effects: Effect[];
-  /** Callbacks of the proposers, which get the outcomes of their records. */
+  /** The proposers' callbacks, which receive the outcomes of their records. */
   readonly proposers: Array<(outcome: Outcome) => void>;
   readonly outcomes: Outcome[];
   /** Holds the encoded records until they are durable. */
@@ -53,9 +54,9 @@ export type Batch = {
 };
 
 /**
- * `deferrable`: no caller waits for this record to be durable, so it joins the batch of the next record with a waiting caller. On
- * a busy object this halves the syncs between two of its handlers: otherwise each queued call would cause a sync of its own, and
- * the end of the running handler would wait for that.
+ * A record is `deferrable` if no caller is waiting for it to be durable. It joins the batch of the next record that has a
+ * waiting caller. On a busy object, this halves the number of syncs between two handlers. Otherwise each queued call would
+ * trigger its own sync, and the completion of the running handler would have to wait for it.
  */
 export type Urgency = "urgent" | "deferrable";
 
@@ -63,14 +64,14 @@ export type BatcherDeps = {
   readonly clock: Clock;
   readonly log: PartitionLog;
   readonly batchBytesMax: number;
-  /** Runs at the end of a turn, before the batch is closed. Records proposed here still join it. */
+  /** Runs at the end of a tick, before the batch is closed. Records proposed here still join the batch. */
   readonly beforeClose: () => void;
-  /** The batch is durable. Called in position order. */
+  /** Called when a batch is durable, in position order. */
   readonly onDurable: (batch: Batch) => void;
   readonly onClosed: (batch: Batch) => void;
-  /** The log has no space. Called each time an append is refused. */
+  /** Called each time an append is rejected because the log is out of space. */
   readonly onFull: () => void;
-  /** The log failed. Whatever is not durable yet never will be, and this process must not act any more. */
+  /** Called when the log fails. Records that are not durable yet never will be, and this process must stop acting. */
   readonly onFailed: (reason: Error) => void;
 };
 
@@ -79,25 +80,25 @@ export class Batcher {
   readonly #spareWriters: BinaryWriter[] = [];
   #open: Batch;
   #nextPosition: number;
-  /** Closed batches that wait to be appended, oldest first. */
+  /** Closed batches that are waiting to be appended, oldest first. */
   #waiting: Array<{ readonly batch: Batch; readonly payload: Uint8Array }> = [];
-  /** Appends under way, oldest first. */
-  readonly #appending: Array<{ readonly batch: Batch; /** By `Clock.elapsed`. */ readonly since: number }> =
+  /** In-flight appends, oldest first. */
+  readonly #appending: Array<{ readonly batch: Batch; /** From `Clock.elapsed`. */ readonly since: number }> =
     [];
-  /** Time from handing a batch to the log until it is durable. */
+  /** The time from handing a batch to the log until it is durable. */
   readonly appends: Histogram = new Histogram(DELAY_BOUNDS_MS);
   #inFlightBytes = 0;
   #appendedBytes = 0;
   #durable: number;
-  /** When the newest append that succeeded began, by `Clock.elapsed`. */
+  /** When the latest successful append started, from `Clock.elapsed`. */
   #confirmedAt = Number.NEGATIVE_INFINITY;
   #turnScheduled = false;
-  /** A caller waits for a record in the open batch. */
+  /** True if a caller is waiting for a record in the open batch. */
   #isOpenUrgent = false;
   #isDeferring = false;
-  /** The open batch is closed even if nothing is in it. */
+  /** True if the open batch must be closed even if it is empty. */
   #isAppendWanted = false;
-  /** The newest append was refused because the disk is full. */
+  /** True if the latest append was rejected because the disk is full. */
   #full = false;
   #isWaitingForSpace = false;
   #failed = false;
@@ -117,17 +118,17 @@ export class Batcher {
     return this.#durable;
   }
 
-  /** Position of the batch that holds the newest applied record. */
+  /** The position of the batch that contains the latest applied record. */
   get appliedPosition(): number {
     return this.#open.writer.length > 0 ? this.#nextPosition : this.#nextPosition - 1;
   }
 
-  /** Bytes accepted and not durable yet. */
+  /** The number of bytes that have been accepted but are not durable yet. */
   get pendingBytes(): number {
     return this.#open.writer.length + this.#inFlightBytes;
   }
 
-  /** Bytes made durable by this process. */
+  /** The number of bytes that this process has made durable. */
   get appendedBytes(): number {
     return this.#appendedBytes;
   }
@@ -136,30 +137,30 @@ export class Batcher {
     return this.#turnScheduled || this.#inFlightBytes > 0 || this.#isOpenUrgent;
   }
 
-  /** The log has no space. Accepted records wait until it has. */
+  /** True if the log is out of space. Accepted records wait until space is available. */
   get isFull(): boolean {
     return this.#full;
   }
 
-  /** The disk is so slow that the health check reports it. */
+  /** True if the disk is slow enough for the health check to report it. */
   get isSlow(): boolean {
     const oldest = this.#appending[0];
     return oldest !== undefined && this.#deps.clock.elapsed() - oldest.since > SLOW_APPEND_MS;
   }
 
-  /** No other server can have taken over yet. */
+  /** True if no other server can have taken over yet. */
   get isUncontested(): boolean {
     return !this.#failed && this.#deps.clock.elapsed() - this.#confirmedAt < UNCONTESTED_MS;
   }
 
-  /** Goes on behind a position that another process has written. Only while nothing was added. */
+  /** Continues after a position that another process has written. Valid only before any record has been added. */
   skipTo(position: number): void {
     this.#durable = position;
     this.#nextPosition = position + 1;
     this.#open = newBatch(this.#nextPosition, this.#open.writer);
   }
 
-  /** Sees to it that something is appended after this call, if only an empty batch. Returns its position. */
+  /** Ensures that a batch is appended after this call, even if it is empty. Returns the batch's position. */
   requestAppend(): number {
     this.#isAppendWanted = true;
     this.#isOpenUrgent = true;
@@ -167,7 +168,7 @@ export class Batcher {
     return this.#nextPosition;
   }
 
-  /** Takes the proposers of everything that is not durable. */
+  /** Removes and returns the proposers of all records that are not durable. */
   takeProposers(): Array<(outcome: Outcome) => void> {
     const batches = [...this.#appending, ...this.#waiting].map(({ batch }) => batch);
     return [...batches, this.#open].flatMap(({ proposers }) => proposers.splice(0));
@@ -181,7 +182,7 @@ export class Batcher {
     encodeRecord(this.#open.writer, record);
   }
 
-  /** Adds the outcome and the effects of the record that was encoded last. */
+  /** Adds the outcome and effects of the most recently encoded record. */
   add({ outcome, effects }: Applied, done: ((outcome: Outcome) => void) | undefined, urgency: Urgency): void {
     const batch = this.#open;
     for (const effect of effects) batch.effects.push(effect);
@@ -195,7 +196,8 @@ export class Batcher {
   }
 
   /**
-   * Call when a caller waits for a record in the open batch. The end of this turn closes it, unless enough appends are under way.
+   * Call this when a caller is waiting for a record in the open batch. The batch closes at the end of this tick, unless the
+   * maximum number of appends is in flight.
    */
   hurry(): void {
     if (this.#open.writer.length === 0) return;
@@ -212,7 +214,7 @@ export class Batcher {
     });
   }
 
-  /** Makes sure that the end of this turn closes the open batch, after `beforeClose`. */
+  /** Schedules the end-of-tick work, which runs `beforeClose` and then closes the open batch. */
   requestTurn(): void {
     if (this.#turnScheduled || this.#failed) return;
     this.#turnScheduled = true;
@@ -222,11 +224,11 @@ export class Batcher {
   #endTurn(): void {
     this.#turnScheduled = false;
     this.#deps.beforeClose();
-    // While enough appends are under way, the open batch stays open. `#appended` calls this again.
+    // The batch stays open while the maximum number of appends is in flight. `#appended` calls this again.
     if (this.#isOpenUrgent && this.#appending.length < this.#appendsMax) this.close();
   }
 
-  /** Closes the open batch, if it holds anything. Returns the position of the newest closed batch. */
+  /** Closes the open batch unless it is empty. Returns the position of the latest closed batch. */
   close(): number {
     if (this.#open.writer.length === 0 && !this.#isAppendWanted) return this.#nextPosition - 1;
     this.#isAppendWanted = false;
@@ -256,7 +258,7 @@ export class Batcher {
           (error: unknown) => this.#fail(error),
         )
         .catch((error: unknown) => {
-          // An effect or a proposer threw. The rest of the batch was not carried out, and nothing would repeat it.
+          // An effect or a proposer threw. The rest of the batch was not processed, and nothing would retry it.
           this.#fail(error);
         });
     }
@@ -265,7 +267,7 @@ export class Batcher {
   #appended(batch: Batch, payload: Uint8Array, outcome: AppendOutcome): void {
     if (this.#failed) return;
     const begun = this.#appending[0]?.since ?? 0;
-    // After a failure, `takeProposers` has to find it.
+    // After a failure, the batch stays in the list so that `takeProposers` can find it.
     if (outcome === "ok" || outcome === "full") this.#appending.shift();
     switch (outcome) {
       case "ok":
@@ -297,7 +299,7 @@ export class Batcher {
     if (this.#spareWriters.length < WRITERS_KEPT_MAX) this.#spareWriters.push(writer);
   }
 
-  /** The log stored no append behind a refused one either. All of them are queued again in order and retried. */
+  /** Requeues a rejected append in position order for a retry. The log has also rejected every later append. */
   #waitForSpace(batch: Batch, payload: Uint8Array): void {
     const behind = this.#waiting.findIndex((waiting) => waiting.batch.position > batch.position);
     this.#waiting.splice(behind < 0 ? this.#waiting.length : behind, 0, { batch, payload });

@@ -12,7 +12,7 @@ const EVERYTHING = { dirtyRows: 1, logBytes: 1, intervalMs: 1_000 };
 const NEVER = { dirtyRows: 1e9, logBytes: 1e9, intervalMs: 1e9 };
 
 describe("a checkpoint", () => {
-  it("makes the store reflect what was proposed before, and trims the log up to there", async () => {
+  it("stores everything proposed before it and trims the log up to that position", async () => {
     await using harness = await PartitionHarness.open({ checkpoints: NEVER });
     const body = harness.invoke();
     const told = harness.propose([body]);
@@ -24,7 +24,7 @@ describe("a checkpoint", () => {
     assert.ok(harness.storeMemory.tables.get("invocations")?.has(body.id));
   });
 
-  it("is begun by rows, by bytes, and by time", async () => {
+  it("is triggered by the row, byte and time thresholds", async () => {
     const thresholds = [
       { ...NEVER, dirtyRows: 10 },
       { ...NEVER, logBytes: 2_000 },
@@ -42,7 +42,7 @@ describe("a checkpoint", () => {
     }
   });
 
-  it("can be asked for while the open batch alone has crossed the threshold", async () => {
+  it("can be requested when the open batch alone exceeds the threshold", async () => {
     await using harness = await PartitionHarness.open({ checkpoints: { ...NEVER, dirtyRows: 5 } });
     harness.propose(Array.from({ length: 20 }, () => harness.invoke()));
     await harness.processor.checkpoint();
@@ -50,7 +50,7 @@ describe("a checkpoint", () => {
     assert.equal(harness.storeMemory.tables.get("invocations")?.size, 20);
   });
 
-  it("follows by time for what changed while the last one was being taken", async () => {
+  it("is scheduled for changes made while the previous checkpoint was running", async () => {
     await using harness = await PartitionHarness.open({ checkpoints: { ...NEVER, intervalMs: 5_000 } });
     harness.log.isHeld = true;
     const late = harness.invoke();
@@ -65,13 +65,13 @@ describe("a checkpoint", () => {
     assert.ok(harness.storeMemory.tables.get("invocations")?.has(late.id));
   });
 
-  it("holds exactly the rows as of its position while the fold goes on", async () => {
+  it("contains exactly the rows as of its position while the state machine keeps running", async () => {
     await using harness = await PartitionHarness.open({ checkpoints: NEVER });
     const bodies = Array.from({ length: 1_000 }, () => harness.invoke());
     harness.propose(bodies);
     const taken = harness.processor.checkpoint();
     const position = harness.log.tail() + 1;
-    // Encoding takes several turns; in each, rows that wait to be encoded change.
+    // Encoding takes several ticks. In each tick, change rows that have not been encoded yet.
     for (const { id } of bodies.slice(500)) {
       harness.propose([harness.end(id)]);
       if (Number(id.slice(4)) % 50 === 0) await turns(1);
@@ -87,7 +87,7 @@ describe("a checkpoint", () => {
     stored.processor.abandon();
   });
 
-  it("lets go of more rows than one turn can, and another follows", async () => {
+  it("evicts more rows than fit in one tick, and a later checkpoint still works", async () => {
     await using harness = await PartitionHarness.open({ checkpoints: NEVER });
     const later = START_TIME + 1_000_000;
     for (let round = 1; round <= 2; round++) {
@@ -112,8 +112,8 @@ describe("a checkpoint", () => {
   });
 });
 
-describe("a store that fails", () => {
-  it("is tried again until it works; the log keeps everything meanwhile", async () => {
+describe("a failing store", () => {
+  it("is retried until it succeeds, and the log keeps all records in the meantime", async () => {
     const storeMemory = new StoreMemory();
     const failures = { left: 3 };
     const store = await failingStore(storeMemory, failures);
@@ -135,7 +135,7 @@ describe("a store that fails", () => {
     assert.deepEqual(harness.failures, []);
   });
 
-  it("refuses what waits for it, and what comes while nothing more may wait", async () => {
+  it("causes waiting proposals to be rejected, as well as new ones that would have to wait", async () => {
     const storeMemory = new StoreMemory();
     const failures = { left: 1 };
     const store = await failingStore(storeMemory, failures);
@@ -144,7 +144,7 @@ describe("a store that fails", () => {
     harness.propose([harness.invoke()]);
     await turns();
     assert.match(harness.processor.checkpointFailure ?? "", /no space left/);
-    // As much as may gather for the next checkpoint, and more.
+    // Propose more than is allowed to accumulate for the next checkpoint.
     const told: Outcome[] = [];
     const crowd = Array.from({ length: 1_500 }, () => harness.invoke());
     let refused = 0;
@@ -168,7 +168,7 @@ describe("a store that fails", () => {
     assert.equal(told.length + refused, crowd.length + 1);
   });
 
-  it("tells those who wait for it already that it fails", async () => {
+  it("is reported to the proposers that are already waiting for it", async () => {
     const storeMemory = new StoreMemory();
     const slow = await slowStore(storeMemory);
     const harness = await PartitionHarness.open({ storeMemory, store: slow.store, checkpoints: EVERYTHING });
@@ -187,7 +187,7 @@ describe("a store that fails", () => {
     harness.processor.abandon();
   });
 
-  it("does not keep closing from ending", async () => {
+  it("does not block closing", async () => {
     const storeMemory = new StoreMemory();
     const store = await failingStore(storeMemory, { left: 1_000_000 });
     const harness = await PartitionHarness.open({ storeMemory, store, checkpoints: EVERYTHING });
@@ -203,7 +203,7 @@ describe("a store that fails", () => {
 });
 
 describe("a log that cannot be trimmed", () => {
-  it("is a warning, and is trimmed by the next checkpoint", async () => {
+  it("causes a warning and is trimmed by the next checkpoint", async () => {
     await using harness = await PartitionHarness.open({ checkpoints: NEVER });
     harness.log.trimError = new Error("EPERM: unlink");
     harness.propose([harness.invoke()]);
@@ -218,7 +218,7 @@ describe("a log that cannot be trimmed", () => {
 });
 
 describe("memory", () => {
-  it("is given back for what is parked, and what is parked can be woken", async () => {
+  it("is released for parked invocations, which can still be woken", async () => {
     await using harness = await PartitionHarness.open({
       checkpoints: { ...defaultCheckpointThresholds, dirtyRows: 500 },
     });

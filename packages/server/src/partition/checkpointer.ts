@@ -1,16 +1,16 @@
 /**
- * Takes checkpoints. It writes the tables, as of one log position, to the store while the fold goes on, then trims the log up to
- * that position.
+ * Takes checkpoints. A checkpoint writes the tables, as of one log position, to the store while the state machine keeps
+ * running. It then trims the log up to that position.
  *
- * The steps, and why a crash between any two of them is harmless:
+ * These are the steps. A crash between any two of them is safe:
  *
- *   1. Close the open batch. Its position P is the one that the checkpoint reflects.
- *   2. Freeze the tables. Rows that change from here on are copied first.
- *   3. Encode the frozen rows, a slice per turn.
- *   4. Wait until P is durable in the log. (A store ahead of its log could hold changes that were never acknowledged.)
- *   5. The store commits rows and P in one durable transaction. Until then the old checkpoint counts, with the whole log.
- *   6. The tables drop rows that are stored and not needed, a slice per turn. This only concerns memory.
- *   7. Trim the log up to P. Until then the log is longer than needed, which does no harm.
+ *   1. Close the open batch. The checkpoint reflects its position, P.
+ *   2. Freeze the tables. From here on, a row is copied before it changes.
+ *   3. Encode the frozen rows, one slice per tick.
+ *   4. Wait until P is durable in the log. A store ahead of its log could hold changes that were never acknowledged.
+ *   5. Commit the rows and P to the store in one durable transaction. Until then, the old checkpoint and the whole log apply.
+ *   6. Evict stored rows that are not needed from the tables, one slice per tick. This affects only memory.
+ *   7. Trim the log up to P. Until then, the log is longer than necessary, which is harmless.
  */
 
 import type { Tables } from "@holdfast/engine";
@@ -20,33 +20,33 @@ import { type PartitionLog, StoreCorruptError, type CheckpointStore, type RowWri
 import type { Clock } from "../base/clock.ts";
 import { Histogram, WAIT_BOUNDS_MS } from "../metrics/histogram.ts";
 
-/** Limits for the rows encoded in one turn, which takes a millisecond or two. */
+/** Limits on the rows encoded in one tick. A slice of this size takes one or two milliseconds. */
 const ENCODE_ROWS = 200;
 const ENCODE_BYTES = 512 * 1024;
-/** Rows of each table that are dropped from memory in one turn. */
+/** The number of rows per table that are evicted from memory in one tick. */
 const THAW_ROWS = 2_000;
 /**
- * Changes made during a checkpoint gather in memory for the next one. When they reach this multiple of the threshold for a
- * checkpoint, the store cannot keep up, and proposals from outside wait.
+ * Changes made during a checkpoint accumulate in memory for the next one. When they reach this multiple of the checkpoint
+ * threshold, the store is falling behind, and external proposals must wait.
  */
 const BEHIND = 2;
-/** Below these numbers the store never counts as behind, however often checkpoints are requested. */
+/** Below these values, the store never counts as behind, however often checkpoints are requested. */
 const BEHIND_ROWS_MIN = 1_000;
 const BEHIND_BYTES_MIN = 1024 * 1024;
-/** Batches without a record that are not worth a checkpoint. A start reads them in a second. */
+/** Fewer consecutive empty batches than this do not justify a checkpoint. Recovery reads this many in a second. */
 const EMPTY_BATCHES_MAX = 20_000;
-/** Pause before a failed commit is retried, ms. The log keeps all records meanwhile. */
+/** The delay before a failed commit is retried. The log keeps all records in the meantime. */
 const RETRY_MS = 1_000;
 
-/** Key of what a shared log wants to find again, in the table `meta`. */
+/** The key in the `meta` table under which a shared log's mark is stored with each checkpoint. */
 export const LOG_MARK_KEY = "log-mark";
 
 export type CheckpointThresholds = {
-  /** A checkpoint is due after this many changed rows, */
+  /** A checkpoint is due after this many rows have changed. */
   readonly dirtyRows: number;
-  /** or this many logged bytes, */
+  /** A checkpoint is due after this many bytes have been logged. */
   readonly logBytes: number;
-  /** or this time after a change. */
+  /** A checkpoint is due this long after a change. */
   readonly intervalMs: number;
 };
 
@@ -62,16 +62,16 @@ export type CheckpointerDeps = {
   readonly store: CheckpointStore;
   readonly log: PartitionLog;
   readonly thresholds: CheckpointThresholds;
-  /** Closes the open batch and returns the position of the newest closed one. */
+  /** Closes the open batch and returns the position of the latest closed batch. */
   readonly closeBatch: () => number;
-  /** Resolves when this position is durable in the log, or with false if it will not be in this process. */
+  /** Resolves with true when this position is durable in the log, or with false if it never will be in this process. */
   readonly whenDurable: (position: number) => Promise<boolean>;
-  /** A checkpoint has ended. */
+  /** Called when a checkpoint ends. */
   readonly onCaughtUp: () => void;
   readonly onCommitFailed: (error: unknown) => void;
-  /** The log could not be trimmed. It stays longer than needed until the next checkpoint succeeds in it. */
+  /** Called if the log could not be trimmed. The log stays longer than necessary until a later checkpoint trims it. */
   readonly onTrimFailed: (error: unknown) => void;
-  /** The tables cannot be written, because they violate an invariant. */
+  /** Called if the tables cannot be written because they violate an invariant. */
   readonly onBroken: (reason: Error) => void;
 };
 
@@ -79,7 +79,7 @@ export class Checkpointer {
   readonly #deps: CheckpointerDeps;
   #position: number;
   #bytesSince = 0;
-  /** Closed in a row. */
+  /** The number of consecutive empty batches. */
   #emptyBatches = 0;
   #running: Promise<boolean> | undefined;
   #stopWaiting: (() => void) | undefined;
@@ -87,9 +87,9 @@ export class Checkpointer {
   #closed = false;
   readonly durations: Histogram = new Histogram(WAIT_BOUNDS_MS);
   #failures = 0;
-  /** When the first change came that no checkpoint under way covers, by `Clock.elapsed`. */
+  /** The time of the first change that no running checkpoint covers, from `Clock.elapsed`. */
   #changedAt: number | undefined;
-  /** The same for the checkpoint under way. */
+  /** The time of the first change that the running checkpoint covers. */
   #coveredAt: number | undefined;
 
   constructor(deps: CheckpointerDeps) {
@@ -97,33 +97,33 @@ export class Checkpointer {
     this.#position = deps.store.appliedPosition();
   }
 
-  /** Log position of the newest durable checkpoint. */
+  /** The log position of the latest durable checkpoint. */
   get position(): number {
     return this.#position;
   }
 
-  /** Error of the newest commit, which will be retried. Undefined if it succeeded. */
+  /** The error of the latest commit, which will be retried. Undefined if that commit succeeded. */
   get commitFailure(): string | undefined {
     return this.#commitFailure;
   }
 
-  /** Number of commits that failed and were retried. */
+  /** The number of commits that failed and were retried. */
   get failures(): number {
     return this.#failures;
   }
 
-  /** Time since the first change that no checkpoint has, ms. 0 if there is none. */
+  /** The time since the oldest change that is not in a durable checkpoint, or 0 if there is none. */
   get ageMs(): number {
     const since = this.#coveredAt ?? this.#changedAt;
     return since === undefined ? 0 : this.#deps.clock.elapsed() - since;
   }
 
-  /** Bytes logged since the newest checkpoint began. */
+  /** The number of bytes logged since the latest checkpoint started. */
   get pendingBytes(): number {
     return this.#bytesSince;
   }
 
-  /** The store cannot keep up, so proposals that can wait should. `onCaughtUp` reports the end. */
+  /** True if the store is falling behind. Proposals that can wait should do so until `onCaughtUp` is called. */
   get isBehind(): boolean {
     if (this.#running === undefined) return false;
     const { thresholds, tables } = this.#deps;
@@ -133,13 +133,13 @@ export class Checkpointer {
     );
   }
 
-  /** Call for each closed batch. Takes a checkpoint if a threshold is reached. */
+  /** Call this for each closed batch. Takes a checkpoint if a threshold is reached. */
   noteBatch(bytes: number): void {
     this.#bytesSince += bytes;
     if (bytes > 0) this.#changedAt ??= this.#deps.clock.elapsed();
     if (this.#running !== undefined || this.#closed) return;
     const { thresholds, tables, clock } = this.#deps;
-    // An idle server of a shared log only writes signs of life.
+    // An idle server with a shared log writes only heartbeats.
     this.#emptyBatches = bytes === 0 ? this.#emptyBatches + 1 : 0;
     if (bytes === 0 && tables.dirtyCount === 0 && this.#emptyBatches < EMPTY_BATCHES_MAX) return;
     if (tables.dirtyCount >= thresholds.dirtyRows || this.#bytesSince >= thresholds.logBytes) {
@@ -150,8 +150,8 @@ export class Checkpointer {
   }
 
   /**
-   * Takes a checkpoint now, or joins the one under way. Resolves with true if the store has it. Never rejects: a failed commit is
-   * retried.
+   * Takes a checkpoint now, or joins the running one. Resolves with true once the store has committed it. Never rejects,
+   * because a failed commit is retried.
    */
   take(): Promise<boolean> {
     this.#stopWaiting?.();
@@ -159,7 +159,7 @@ export class Checkpointer {
     if (this.#running !== undefined) return this.#running;
     if (this.#closed) return Promise.resolve(false);
     const { promise, resolve } = Promise.withResolvers<boolean>();
-    // Set before `#run`, because closing the open batch calls `noteBatch`.
+    // Set this before calling `#run`, because closing the open batch calls `noteBatch`.
     this.#running = promise;
     void this.#run().then(resolve);
     return promise;
@@ -173,9 +173,9 @@ export class Checkpointer {
       this.#deps.onBroken(error instanceof Error ? error : new Error(String(error)));
     }
     this.#running = undefined;
-    // A checkpoint that was given up leaves the tables frozen, so none can follow.
+    // An abandoned checkpoint leaves the tables frozen, so no further checkpoint can run.
     if (!isDone) this.#closed = true;
-    // Schedules the next checkpoint: the rows changed meanwhile may be the last changes for a long time.
+    // Schedule the next checkpoint, because the rows changed in the meantime may be the last changes for a long time.
     else if (this.#deps.tables.dirtyCount > 0) this.noteBatch(0);
     this.#deps.onCaughtUp();
     return isDone;
@@ -225,7 +225,7 @@ export class Checkpointer {
         this.#commitFailure = undefined;
         return true;
       } catch (error) {
-        // A retry does not repair damage.
+        // Retrying does not fix corruption.
         if (error instanceof StoreCorruptError) throw error;
         this.#commitFailure = String(error);
         this.#failures += 1;
@@ -244,7 +244,7 @@ export class Checkpointer {
     });
   }
 
-  /** Waits for a commit under way. Starts no other. */
+  /** Waits for a running commit and starts no new one. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#stopWaiting?.();

@@ -1,4 +1,7 @@
-/** Who waits for the ends of invocations. Outlives a partition: when another server takes over, the callers of this one go on waiting. */
+/**
+ * Tracks the callers that are waiting for invocations to complete. It outlives a partition, so this server's callers keep
+ * waiting when another server takes over.
+ */
 
 import { BusyMap, type Result } from "@holdfast/protocol";
 
@@ -8,12 +11,12 @@ export class Completions {
   readonly #listeners = new BusyMap<string, Set<CompletionListener>>();
   #count = 0;
 
-  /** Listeners of all invocations. */
+  /** The total number of listeners across all invocations. */
   get count(): number {
     return this.#count;
   }
 
-  /** Calls `listener` once, when the invocation has completed. The returned function removes it. */
+  /** Calls `listener` once, when the invocation completes. The returned function removes the listener. */
   on(id: string, listener: CompletionListener): () => void {
     const listeners = this.#listeners.get(id);
     if (listeners === undefined) this.#listeners.set(id, new Set([listener]));

@@ -7,8 +7,8 @@ import { PartitionHarness, turns } from "./testing/partition-harness.ts";
 const RULES: CrashRules = { crashesMax: 5, holdMs: 30_000 };
 
 /**
- * A process that is started again after each crash. `culprit` brings it down `fuseMs` after it begins to run; nobody else
- * ever finishes a step. Gives the number of crashes until somebody is paused, and who that is.
+ * Simulates a process that restarts after each crash. `culprit` crashes it `fuseMs` after starting to run, and no other
+ * invocation ever finishes a step. Returns the first paused invocation and the number of crashes until then.
  */
 function crashUntilPaused(
   ids: readonly string[],
@@ -33,37 +33,37 @@ function crashUntilPaused(
   assert.fail("nobody was ever paused");
 }
 
-describe("the search for who brings the process down", () => {
+describe("the search for the invocation that crashes the process", () => {
   for (const fuseMs of [1, 29_999, 45_000, 15 * 60_000]) {
     for (const count of [1, 2, 3, 8, 1_000]) {
-      it(`finds the one among ${count} that takes ${fuseMs} ms to do it, wherever it stands, and pauses nobody else`, () => {
+      it(`pauses only the culprit among ${count} invocations if it crashes after ${fuseMs} ms, at any position`, () => {
         const ids = Array.from({ length: count }, (_, index) => `inv_${String(index).padStart(4, "0")}`);
         for (const at of new Set([0, count >> 1, count - 1])) {
           const culprit = ids[at] ?? "";
           const { crashes, paused } = crashUntilPaused(ids, culprit, fuseMs);
           assert.equal(paused, culprit);
-          // The wait outgrows the longest fuse here after seven crashes; then three halve the suspects.
+          // After seven crashes, the delay exceeds the longest `fuseMs` here. Then every three crashes halve the suspects.
           assert.ok(crashes <= RULES.crashesMax + 8 + 3 * Math.ceil(Math.log2(count)), `${crashes} crashes`);
         }
       });
     }
   }
 
-  it("is not misled by somebody innocent who was there in more crashes than the culprit", () => {
+  it("is not misled by an innocent invocation that was running in more crashes than the culprit", () => {
     const ids = Array.from({ length: 16 }, (_, index) => `inv_${String(index).padStart(2, "0")}`);
     for (const culprit of ids) {
-      // The innocent have up to eleven crashes behind them, the culprit has as many as its place says.
+      // The invocations start with up to eleven earlier crashes. The culprit's count depends on its position.
       const { paused } = crashUntilPaused(ids, culprit, 1_000, (index) => 5 + (index % 7));
       assert.equal(paused, culprit);
     }
   });
 
-  it("suspects nobody before the limit", () => {
+  it("suspects no invocation before the crash limit is reached", () => {
     const plan = planRestarts([running("a", 4), running("b", 1)], RULES);
     assert.deepEqual([...plan.values()], [{ kind: "go on" }, { kind: "go on" }]);
   });
 
-  it("never lets a suspect wait for longer than an hour", () => {
+  it("never delays a suspect for more than an hour", () => {
     const plan = planRestarts([running("a", 5_000), running("b", 5_000)], RULES);
     assert.deepEqual([...plan.values()], [{ kind: "go on" }, { kind: "wait", delayMs: 3_600_000 }]);
   });
@@ -85,7 +85,7 @@ describe("an invocation that was running when the engine crashed", () => {
     return harness;
   }
 
-  it("is tried again, and paused with its reason when it was there in as many crashes as are allowed", async () => {
+  it("is retried, and is paused with a reason once it reaches the crash limit", async () => {
     let harness = await PartitionHarness.open();
     const body = harness.invoke();
     harness.propose([body]);
@@ -94,7 +94,7 @@ describe("an invocation that was running when the engine crashed", () => {
     for (let crash = 1; crash <= 3; crash++) {
       harness = await reopen(harness, rules);
       statuses.push(harness.status(body.id));
-      // A checkpoint must not make it forget.
+      // The crash count must survive a checkpoint.
       await harness.processor.checkpoint();
     }
     assert.deepEqual(statuses, ["running", "running", "paused"]);
@@ -105,7 +105,7 @@ describe("an invocation that was running when the engine crashed", () => {
     await harness.processor.close();
   });
 
-  it("has all its chances again after a person resumed it", async () => {
+  it("has its crash count reset when an operator resumes it", async () => {
     let harness = await PartitionHarness.open();
     const body = harness.invoke();
     harness.propose([body]);
@@ -117,7 +117,7 @@ describe("an invocation that was running when the engine crashed", () => {
     await harness.processor.close();
   });
 
-  it("is no suspect through restarts that were meant, however many", async () => {
+  it("does not become a suspect through any number of planned restarts", async () => {
     let harness = await PartitionHarness.open();
     const body = harness.invoke();
     harness.propose([body]);

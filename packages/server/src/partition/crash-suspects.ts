@@ -1,45 +1,46 @@
 /**
- * Finds the invocation that crashes the process, from the invocations that were running at each crash.
+ * Identifies the invocation that crashes the process, based on which invocations were running at each crash.
  *
- * An invocation that crashes the engine does so again after each restart. An engine that simply resumes everything would crash in
- * a loop, and all other work with it. So an invocation that ran in `crashesMax` crashes in a row without finishing a step is a
- * suspect. A single suspect is paused. Of several suspects most are innocent, so none is paused yet: some resume at once and the
- * others later. The next crash then narrows it down:
+ * An invocation that crashes the engine does so again after each restart. If the engine simply resumed everything, it would
+ * crash in a loop and block all other work. An invocation therefore becomes a suspect after it has been running in
+ * `crashesMax` consecutive crashes without finishing a step. A single suspect is paused. If there are several suspects, most
+ * are innocent, so none is paused yet. Some resume immediately and the others resume after a delay. The next crash then
+ * narrows the set:
  *
- * - If it comes before the others resume, only those that resumed at once were running, and only they remain suspects.
- * - If it comes afterwards, those that resumed at once had survived alone, so the others go first the next time.
+ * - If it occurs before the delayed group resumes, only the first group was running, so only that group remains suspect.
+ * - If it occurs afterwards, the first group survived on its own, so the delayed group goes first next time.
  *
- * This ends, because the delay doubles with each crash until it is longer than the culprit takes to crash the process. The culprit
- * runs in every crash, so its count grows each time, while the count of a delayed invocation falls behind. Of the suspects with
- * the highest count, half resume first.
+ * The search terminates, because the delay doubles with each crash until it exceeds the time that the culprit needs to crash
+ * the process. The culprit runs in every crash, so its count increases each time, while the count of a delayed invocation
+ * falls behind. Half of the suspects with the highest count resume first.
  */
 
 import { ENGINE_CRASHED, ENGINE_RESTARTED, type Invocation, type RecordBody } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
 /**
- * Both messages have the same code, so that the fold counts these crashes in a row. The next start reads from the message which
- * invocations had resumed first.
+ * Both messages use the same code, so that the state machine counts the crashes as consecutive. After the next restart, the
+ * message shows which invocations had resumed first.
  */
 const WENT_ON = "The engine crashed while this attempt ran";
 const FOLLOWS =
   "The engine crashed while this attempt ran. It follows later, in case one of those that go on crashes it again";
-/** Longest delay of the suspects that resume later, ms. */
+/** The maximum delay for the suspects that resume later. */
 const HOLD_MS_MAX = 60 * 60_000;
 
 export type CrashRules = {
-  /** Number of crashes in a row without a finished step after which an invocation is a suspect. */
+  /** The number of consecutive crashes without a finished step after which an invocation becomes a suspect. */
   readonly crashesMax: number;
-  /** First delay of the suspects that resume later, ms. Doubles with each crash. */
+  /** The initial delay for the suspects that resume later. It doubles with each crash. */
   readonly holdMs: number;
 };
 
 /** An invocation that was running when the process crashed. */
 export type Running = {
   readonly id: string;
-  /** Number of crashes in a row in which it was running and finished no step, including the newest. */
+  /** The number of consecutive crashes, including the latest, in which the invocation was running and finished no step. */
   readonly crashes: number;
-  /** After the previous crash, it was one of those that resumed later. */
+  /** True if the invocation was in the delayed group after the previous crash. */
   readonly resumedLater: boolean;
 };
 
@@ -55,7 +56,7 @@ export function runningOf({ id, lastFailure }: Pick<Invocation, "id" | "lastFail
   return { id, crashes: lastFailure.count + 1, resumedLater: lastFailure.message === FOLLOWS };
 }
 
-/** Decides for each invocation that was running in the crash whether it resumes now, resumes later or is paused. */
+/** Decides whether each invocation that was running during the crash resumes now, resumes later or is paused. */
 export function planRestarts(
   running: readonly Running[],
   { crashesMax, holdMs }: CrashRules,
@@ -72,7 +73,7 @@ export function planRestarts(
   return plan;
 }
 
-/** Suspects that resume first: those most likely to include the culprit, but never all of several. */
+/** Returns the suspects that resume first: the group most likely to include the culprit, but never all suspects. */
 function resumingFirst(suspects: readonly Running[]): readonly Running[] {
   const resumed = suspects.filter(({ resumedLater }) => resumedLater);
   if (resumed.length > 0 && resumed.length < suspects.length) return resumed;
@@ -89,8 +90,8 @@ function mostCrashes(of: readonly Running[]): readonly Running[] {
 type AttemptLost = Extract<RecordBody, { readonly kind: "attempt-lost" }>;
 
 /**
- * The record's reason for the end of the previous process's attempt, and what happens next. `restart` is undefined if that
- * process stopped cleanly.
+ * Returns the fields of the `attempt-lost` record for an attempt of the previous process: why it ended and what happens
+ * next. `restart` is undefined if that process shut down cleanly.
  */
 export function lossOf(
   restart: Restart | undefined,
