@@ -10,7 +10,7 @@ import { rounds } from "../testing/fake-engine.ts";
 import { CANCEL } from "../testing/messages.ts";
 import { Execution, FencingTokens, LeftExecutions } from "./executions.ts";
 
-/** A function that ends when the test says so, whatever its signal says. */
+/** A function that ignores its signal and finishes when the test tells it to. */
 class Stubborn {
   readonly events: string[];
   #end: () => void = () => {};
@@ -32,7 +32,7 @@ class Stubborn {
   }
 }
 
-/** Timers that fire when the test says so. */
+/** Timers that the test fires manually. */
 class Timers {
   elapsed = 0;
   #waiting: Array<{ readonly ms: number; readonly callback: () => void }> = [];
@@ -61,7 +61,7 @@ function withTimers(timers: Timers): DriveOptions {
   return { environment: { timers, elapsed: () => timers.elapsed, suspendSleepMs: Number.POSITIVE_INFINITY } };
 }
 
-test("a step is undone when its function has ended, not when it was stopped", async () => {
+test("a step is undone after its function has finished, not when it is aborted", async () => {
   for (const how of ["failure", "cancel"]) {
     const events: string[] = [];
     const eu = new Stubborn(events);
@@ -83,7 +83,7 @@ test("a step is undone when its function has ended, not when it was stopped", as
   }
 });
 
-test("an undo that would wait longer than stopTimeout pauses the invocation, and says what to do", async () => {
+test("an undo that would wait longer than stopTimeout pauses the invocation, with a suggested fix", async () => {
   const events: string[] = [];
   const timers = new Timers();
   const { engine } = drive(async (ctx) => {
@@ -103,7 +103,7 @@ test("an undo that would wait longer than stopTimeout pauses the invocation, and
   assert.deepEqual(events, ["begins"]);
 });
 
-test("a step that failed for good after a time-out is undone: its function may have got to its end", async () => {
+test("a step that fails permanently after a timeout is undone, because its function may have completed", async () => {
   const events: string[] = [];
   const eu = new Stubborn(events);
   const timers = new Timers();
@@ -129,7 +129,7 @@ test("a step that failed for good after a time-out is undone: its function may h
   assert.deepEqual(events, ["begins", "ends", "undone"]);
 });
 
-test("after a time-out the next execution waits for the end of the last one, as long as that was allowed to take", async () => {
+test("after a timeout, the next execution waits up to one more timeout for the previous one to finish", async () => {
   const events: string[] = [];
   const slow = new Stubborn(events);
   const timers = new Timers();
@@ -139,9 +139,9 @@ test("after a time-out the next execution waits for the end of the last one, as 
   engine.begin();
   await rounds();
   assert.deepEqual(timers.waits, [10_000]);
-  timers.fire(); // It has taken too long.
+  timers.fire(); // The step times out.
   await rounds();
-  timers.fire(); // The wait before the next execution is over.
+  timers.fire(); // The backoff before the next execution ends.
   await rounds();
   assert.deepEqual([events, timers.waits], [["begins"], [10_000]]);
   slow.end();
@@ -179,7 +179,7 @@ test("when one of several steps fails, the others are not executed again", async
   );
   const first = engine.attempt();
   await rounds();
-  timers.fire(); // The attempt does not wait for "long" any longer. The function goes on.
+  timers.fire(); // The attempt stops waiting for "long". The function keeps running.
   assert.equal(errorIn(await first).relatedCommandName, "flaky");
   const second = engine.run();
   await rounds();
@@ -205,7 +205,7 @@ test("a failing step that lost a race does not delay the handler", async () => {
   assert.deepEqual([charges, engine.attempts], [1, 1]);
 });
 
-test("a failed step ends its attempt at once where the handler is still at it, and a pause waits for nothing but other steps", async () => {
+test("a failed step ends its attempt immediately if the handler has not moved on, and a pause waits only for steps", async () => {
   const flaky = (error: Error) => (ctx: Context) =>
     Promise.race([ctx.run("flaky", () => Promise.reject(error)), ctx.sleep("1h"), ctx.signal("stop")]);
   for (const error of [new Error("503"), new PauseError("look")]) {
@@ -217,7 +217,7 @@ test("a failed step ends its attempt at once where the handler is still at it, a
   }
 });
 
-test("an undo that fails does not wait for what its handler waited for", async () => {
+test("a failing undo does not wait for the operations that its handler was awaiting", async () => {
   const { engine } = drive(async (ctx) => {
     const failure = ctx.run("us", () => Promise.reject(new TerminalError("quota exceeded")));
     const undo = (): Promise<void> => Promise.reject(new Error("503"));
@@ -227,7 +227,7 @@ test("an undo that fails does not wait for what its handler waited for", async (
   assert.deepEqual([message, awaiting], ['step "undo eu": Error: 503', undefined]);
 });
 
-test("what a function returns is awaited as `await` does it, also when it is no promise", async () => {
+test("a function's result is resolved like `await` does, including a thenable that is not a promise", async () => {
   const later = (value: unknown): unknown => ({
     // oxlint-disable-next-line unicorn/no-thenable -- as query builders have it
     then: (resolve: (value: unknown) => void) => resolve(value),
@@ -250,7 +250,7 @@ test("what a function returns is awaited as `await` does it, also when it is no 
   assert.deepEqual(valueOf(await engine.run()), [1, 2, 3, "callable", "broken"]);
 });
 
-test("executions that no attempt asks for are aborted and dropped, also after one that was stopped", () => {
+test("executions that no attempt claims are aborted and dropped, even after an already aborted one", () => {
   const left = new LeftExecutions();
   const execution = (invocationId: string): Execution => {
     const of = { completionId: 1, attempt: 1, fencingToken: 1, startedAt: 0, stopTimeoutMs: 10 };
@@ -264,7 +264,7 @@ test("executions that no attempt asks for are aborted and dropped, also after on
   assert.deepEqual([left.invocationIds(), wanted.isAborted], [["c"], true]);
 });
 
-test("a new attempt takes the place of one whose engine is gone, and waits for what that had begun", async () => {
+test("a new attempt replaces one whose engine is gone, and waits for the executions that it started", async () => {
   const events: string[] = [];
   const lead = new Stubborn(events);
   const { engine } = drive((ctx) => ctx.run("lead", lead.run), withTimers(new Timers()));
@@ -278,7 +278,7 @@ test("a new attempt takes the place of one whose engine is gone, and waits for w
   assert.deepEqual(events, ["begins", "ends", "begins"]);
 });
 
-test("fencing tokens grow with every execution, also from one attempt to the next", async () => {
+test("fencing tokens increase with every execution, including across attempts", async () => {
   const tokens: number[] = [];
   const { engine } = drive(async (ctx) => {
     for (const name of ["a", "b"]) {
@@ -304,14 +304,14 @@ test("fencing tokens grow with every execution, also from one attempt to the nex
   );
 });
 
-test("no number of executions at once reaches the tokens of the next attempt", () => {
+test("concurrent executions never reach the tokens of the next attempt, however many there are", () => {
   const first = new FencingTokens({ fence: 10, attempt: 1 });
   const tokens = Array.from({ length: 20_000 }, () => first.next());
   assert.ok(tokens.every((token, index) => index === 0 || token >= (tokens[index - 1] ?? 0)));
   assert.ok(new FencingTokens({ fence: 11, attempt: 2 }).next() > (tokens.at(-1) ?? 0));
 });
 
-test("steps that follow each other have tokens of their own, however many there are", () => {
+test("sequential steps have distinct tokens, however many there are", () => {
   const tokens = new FencingTokens({ fence: 10, attempt: 1 });
   let last = 0;
   for (let step = 1; step <= 20_000; step++) {
@@ -325,14 +325,14 @@ test("steps that follow each other have tokens of their own, however many there 
   assert.ok(new FencingTokens({ fence: 20_011, attempt: 2 }).next() > last);
 });
 
-test("results that were proposed together count as one position, which is all that they need of the log", () => {
+test("results proposed together count as one position, because the log may store them at one position", () => {
   const first = new FencingTokens({ fence: 10, attempt: 1 });
   for (let step = 1; step <= 100; step++) first.proposed(step);
   for (let step = 1; step <= 100; step++) first.acknowledged(step);
   assert.ok(new FencingTokens({ fence: 12, attempt: 2 }).next() > first.next());
 });
 
-test("an engine that tells no position has its attempts in order", () => {
+test("tokens are ordered by attempt if the engine sends no position", () => {
   const first = new FencingTokens({ attempt: 1 });
   first.proposed(1);
   first.acknowledged(1);

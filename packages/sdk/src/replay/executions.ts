@@ -1,11 +1,14 @@
-/** Executions of steps' functions. One can outlive the attempt that started it, so nothing here depends on a session. */
+/**
+ * Tracks executions of step functions. An execution can outlive the attempt that started it, so nothing here depends on a
+ * session.
+ */
 import { BusyMap, stepKey, type StartMessage } from "@holdfast/protocol";
 
 import type { StepContext } from "../context.ts";
 import { CancelledError, isInstance, readable } from "../errors.ts";
 import { guardedController, type ListenerHost } from "./abort-listeners.ts";
 
-/** How the function ended. */
+/** The result of a step function. */
 export type ExecutionEnd =
   | { readonly kind: "returned"; readonly value: unknown }
   | { readonly kind: "threw"; readonly error: unknown };
@@ -15,26 +18,27 @@ interface StartingAttempt extends ListenerHost {
   readonly cancelledLater?: ((reason: CancelledError) => void) | undefined;
 }
 
-/** One execution, and the argument that its function gets. */
+/** One execution of a step function. It is also the argument that the function receives. */
 export class Execution implements StepContext {
-  /** Executions of the same group must not run at the same time, see `LeftExecutions`. */
+  /** Executions in the same group must not run concurrently. See `LeftExecutions`. */
   readonly group: string;
   readonly invocationId: string;
   readonly completionId: number;
   readonly #keptKey: string | undefined;
   readonly attempt: number;
   readonly fencingToken: number;
-  /** Start, as `Environment.elapsed` counts. */
+  /** The start time, on the `Environment.elapsed` clock. */
   readonly startedAt: number;
-  /** How long it may go on after it was aborted. */
+  /** How long the function may keep running after it is aborted. */
   readonly stopTimeoutMs: number;
   /**
-   * After an abort: the next execution waits for the end of this one until then. Counted like `startedAt`, as is `stopBy`.
+   * After an abort, the time until which the next execution waits for this one to finish. It uses the same clock as
+   * `startedAt`, as does `stopBy`.
    */
   blocksUntil = 0;
-  /** After an abort: the undo of the step waits for the end of this execution until then. */
+  /** After an abort, the time until which the step's undo waits for this execution to finish. */
   stopBy = 0;
-  /** The step that gets the result, unless none needs it any more. */
+  /** The step that receives the result, or undefined if no step needs it any longer. */
   owner: { executionEnded(execution: Execution, end: ExecutionEnd): void } | undefined = undefined;
   #end: ExecutionEnd | undefined = undefined;
   /** Created when the function first reads its signal, because an AbortController is expensive. */
@@ -81,12 +85,12 @@ export class Execution implements StepContext {
     return this.#abortReason !== undefined;
   }
 
-  /** How the function ended; `undefined` while it is running. */
+  /** The result of the function, or `undefined` while it is running. */
   get end(): ExecutionEnd | undefined {
     return this.#end;
   }
 
-  /** Calls the function. A synchronous function ends, and its owner gets the result, before this returns. */
+  /** Calls the function. If it is synchronous, the owner receives the result before this method returns. */
   begin(run: () => unknown): void {
     try {
       const value = run();
@@ -94,7 +98,7 @@ export class Execution implements StepContext {
         this.#settle({ kind: "returned", value });
         return;
       }
-      // The same as `await`, for any thenable.
+      // This is equivalent to `await`, and works for any thenable.
       Promise.resolve(value).then(
         (result) => this.#settle({ kind: "returned", value: result }),
         (error: unknown) => this.#settle({ kind: "threw", error }),
@@ -104,9 +108,9 @@ export class Execution implements StepContext {
     }
   }
 
-  /** `blockMs`: how long the next execution waits for the end of this one. */
+  /** `blockMs` is how long the next execution waits for this one to finish. */
   abort(reason: unknown, now: number, blockMs = this.stopTimeoutMs): void {
-    // The function may watch `ctx.cancelSignal` of an attempt that has ended, and that no cancellation reaches.
+    // The function may be watching `ctx.cancelSignal` of an attempt that has ended and no longer receives cancellations.
     if (isInstance(reason, CancelledError)) this.#attempt.cancelledLater?.(reason);
     if (this.isAborted) return;
     this.blocksUntil = now + blockMs;
@@ -115,7 +119,7 @@ export class Execution implements StepContext {
     this.#controller?.abort(this.#abortReason);
   }
 
-  /** Calls back when the function has ended, immediately if it already has. */
+  /** Calls `callback` when the function has finished, or immediately if it already has. */
   whenAtRest(callback: () => void): void {
     if (this.#end === undefined) (this.#restListeners ??= []).push(callback);
     else callback();
@@ -137,8 +141,8 @@ function isThenable(value: unknown): value is PromiseLike<unknown> {
 }
 
 /**
- * Shortest time for which an execution is kept. It has an end, because another process may make the next attempt, and an aborted
- * function may never end.
+ * The minimum time for which an execution is kept. Retention is limited, because the next attempt may run in another
+ * process, and an aborted function may never finish.
  */
 const KEPT_MS = 15 * 60_000;
 
@@ -152,7 +156,7 @@ interface Left {
   readonly overdueAt: number;
 }
 
-/** Group of an attempt's executions: the object's key for exclusive handlers, the invocation for all others. */
+/** Returns the group of an attempt's executions: the object key for exclusive handlers, and the invocation for all others. */
 export function groupOf(
   { deployment, service, scope, key, invocationId }: StartMessage,
   isExclusive: boolean,
@@ -163,22 +167,23 @@ export function groupOf(
 }
 
 /**
- * Executions of steps whose attempt has ended, for all handlers of this process.
+ * Tracks the step executions whose attempt has ended, for all handlers in this process.
  *
- * A running function cannot be stopped from outside, only asked to stop by its signal. So a step is executed again, or undone,
- * only after its earlier executions have ended, and a step of an object only after those of earlier calls for the same key. If an
- * attempt ended because another step failed, the function continues, and the next attempt takes its result.
+ * A running function cannot be stopped from outside. Its signal can only ask it to stop. A step is therefore retried or
+ * undone only after its earlier executions have finished. A step of an object also waits for the executions of earlier calls
+ * for the same key. If an attempt ended because another step failed, the function keeps running, and the next attempt uses
+ * its result.
  *
- * Executions are grouped by the key of an object, or else by invocation. A group's name begins with the deployment, because the
+ * Executions are grouped by object key, or otherwise by invocation. A group's name starts with the deployment, because the
  * ids of workflows and of calls with an idempotency key are the same in every engine.
  */
 export class LeftExecutions {
   /**
-   * The newest attempt of each invocation. An older one may still be open, if the connection of its engine was lost without
-   * notice.
+   * The newest attempt of each invocation. An older attempt may still be open if the connection to its engine was lost
+   * silently.
    */
   readonly #attempts = new BusyMap<string, RunningAttempt>();
-  /** Executions by group, the oldest first. */
+  /** Executions by group, oldest first. */
   readonly #left = new Map<string, Left[]>();
 
   attemptBegins(attempt: RunningAttempt): void {
@@ -189,7 +194,7 @@ export class LeftExecutions {
     this.#attempts.set(invocationId, attempt);
   }
 
-  /** True if this attempt, or a newer one of the same invocation, is running. */
+  /** Returns true if this attempt, or a newer attempt of the same invocation, is running. */
   isOpen({ invocationId, deployment, attempt }: RunningAttempt["start"]): boolean {
     const known = this.#attempts.get(invocationId)?.start;
     return known !== undefined && known.deployment === deployment && known.attempt >= attempt;
@@ -200,7 +205,7 @@ export class LeftExecutions {
     if (this.#attempts.get(invocationId) === attempt) this.#attempts.delete(invocationId);
   }
 
-  /** Invocations with a function that is still running, or whose result no attempt has taken yet. */
+  /** Returns the invocations that have a function that is still running, or whose result no attempt has consumed yet. */
   invocationIds(): readonly string[] {
     const ids = new Set<string>();
     for (const left of this.#left.values()) for (const { execution } of left) ids.add(execution.invocationId);
@@ -213,7 +218,7 @@ export class LeftExecutions {
     return false;
   }
 
-  /** Aborted functions of the invocation that are still running, and have time left to end. */
+  /** Returns the invocation's aborted executions that are still running and still block the next execution. */
   blocking(invocationId: string, now: number): readonly Execution[] {
     return [...this.#left.values()]
       .flatMap((left) => left.map(({ execution }) => execution))
@@ -225,7 +230,7 @@ export class LeftExecutions {
     return this.#left.get(group)?.map(({ execution }) => execution) ?? NONE;
   }
 
-  /** Keeps an execution until `take`. An aborted one is kept until it has ended. */
+  /** Keeps an execution until `take` is called. An aborted execution is kept until it finishes. */
   add(execution: Execution, now: number): void {
     execution.owner = undefined;
     if (execution.isAborted && execution.end !== undefined) return;
@@ -239,7 +244,7 @@ export class LeftExecutions {
     });
   }
 
-  /** Removes an execution, because a newer attempt has taken it over or nothing needs it. */
+  /** Removes an execution that a newer attempt has adopted, or that is no longer needed. */
   take(execution: Execution): void {
     const left = this.#left.get(execution.group);
     const index = left?.findIndex((one) => one.execution === execution) ?? -1;
@@ -248,16 +253,16 @@ export class LeftExecutions {
     if (left.length === 0) this.#left.delete(execution.group);
   }
 
-  /** Call when an invocation has ended that is a group of its own: no later step can collide with its functions. */
+  /** Call when an invocation that has its own group completes. No later step can conflict with its functions. */
   forget(group: string): void {
     this.#left.delete(group);
   }
 
-  /** Called when another execution is added, instead of by a timer, which would keep the process from ending. */
+  /** Runs when another execution is added. A timer would keep the process alive. */
   #dropOverdue(now: number): void {
     for (const left of this.#left.values()) {
       const overdue = left.filter(({ overdueAt }) => overdueAt <= now);
-      if (overdue.length === 0) return; // Later groups are younger.
+      if (overdue.length === 0) return; // Later groups are newer.
       for (const { execution } of overdue) {
         execution.abort(new Error("no attempt has asked for the result of this execution"), now);
         this.take(execution);
@@ -268,7 +273,10 @@ export class LeftExecutions {
 
 const NONE: readonly Execution[] = [];
 
-/** Calls back when all executions have ended, after `ms` at the latest. Returns a function that cancels the callback. */
+/**
+ * Calls `callback` when all executions have finished, or after `ms` at the latest. Returns a function that cancels the
+ * callback.
+ */
 export function whenAllAtRest(
   executions: readonly Execution[],
   ms: number,
@@ -296,23 +304,24 @@ export function whenAllAtRest(
   };
 }
 
-/** Tokens per position. Executions beyond that number share the last one. */
+/** The number of tokens per log position. Executions beyond this number share the last token. */
 const TOKENS_PER_POSITION = 4096;
 
 /**
- * Fencing tokens for the executions of one attempt: greater than those of all earlier attempts, smaller than those of all later
- * ones.
+ * Generates fencing tokens for the executions of one attempt. They are greater than those of all earlier attempts, and
+ * smaller than those of all later attempts.
  *
- * An attempt starts at a position of the log, its `fence`, and the next attempt at a later one. Within an attempt, the position
- * may be counted up when the engine acknowledges a result that was proposed after the last count: the log has then grown by at
- * least one position. So no position is used before the log has reached it, however many steps run at once.
+ * An attempt starts at a log position, its `fence`, and the next attempt starts at a later one. Within an attempt, the
+ * position can be incremented when the engine acknowledges a result that was proposed after the last increment, because the
+ * log has then grown by at least one position. A position is therefore never used before the log has reached it, however
+ * many steps run concurrently.
  */
 export class FencingTokens {
   #position: number;
   #executions = 0;
-  /** False if the engine sends no position. Then tokens are ordered by attempt only. */
+  /** False if the engine sends no position. In that case tokens are ordered only by attempt. */
   readonly #isPosition: boolean;
-  /** Step whose acknowledgement proves that the log has reached the next position. */
+  /** The step whose acknowledgement proves that the log has reached the next position. */
   #witness: number | undefined = undefined;
 
   constructor({ fence, attempt }: Pick<StartMessage, "fence" | "attempt">) {

@@ -45,7 +45,7 @@ const WAYS: ReadonlyArray<readonly [what: string, run: (ctx: Context) => unknown
 ];
 
 for (const [what, run, shown] of WAYS) {
-  test(`${what} ends the attempt, and that is logged`, async () => {
+  test(`${what} fails the attempt, and the failure is logged`, async () => {
     const { engine, logged } = drive(run);
     errorIn(await engine.attempt());
     assert.equal(logged.length, 1);
@@ -53,7 +53,7 @@ for (const [what, run, shown] of WAYS) {
   });
 }
 
-test("each failed execution of a step is logged, and none of the result", async () => {
+test("each failed execution of a step is logged, and the successful one is not", async () => {
   const { engine, logged } = drive((ctx) =>
     ctx.run("ask", ({ attempt }) => (attempt < 3 ? fail() : "answer"), { retry: { attempts: 5 } }),
   );
@@ -64,12 +64,12 @@ test("each failed execution of a step is logged, and none of the result", async 
   );
 });
 
-test("a log that fails keeps no attempt from its end", async () => {
+test("a log sink that throws does not prevent the attempt from ending", async () => {
   const { engine } = drive(fail, { session: { log: fail } });
   assert.match(errorIn(await engine.attempt()).message, /no answer/);
 });
 
-test("the place is the first in the user's code, and the message is one line", async () => {
+test("the logged location is the first frame in user code, and the message is one line", async () => {
   const stack = (...places: string[]): string => ["Error: no", ...places].join("\n    at ");
   const sdk = "textFrom (file:///app/node_modules/holdfast/dist/node/index.js:3339:9)";
   for (const [places, shown] of [
@@ -86,7 +86,7 @@ test("the place is the first in the user's code, and the message is one line", a
   }
 });
 
-test("the first call of ctx after the end of the handler is logged", async () => {
+test("the first ctx call after the handler has finished is logged", async () => {
   for (const end of [() => "done", () => Promise.reject(new TerminalError("over"))]) {
     let late: Context | undefined;
     const { engine, logged } = drive((ctx) => {
@@ -102,7 +102,7 @@ test("the first call of ctx after the end of the handler is logged", async () =>
   }
 });
 
-test("calls of ctx in an attempt that goes on later are no news", async () => {
+test("ctx calls after a failed attempt that will be retried are not logged", async () => {
   let early: Context | undefined;
   const { engine, logged } = drive((ctx) => {
     early ??= ctx;

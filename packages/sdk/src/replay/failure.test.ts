@@ -1,4 +1,4 @@
-/** Errors that come back from the journal, against the real engine. */
+/** Tests errors that are restored from the journal, against the real engine. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -9,7 +9,7 @@ import { secondCopy } from "../testing/second-copy.ts";
 
 const copy = await secondCopy();
 
-/** What a caller catches when its callee throws this. */
+/** Returns the error that a caller catches when its callee throws `error`. */
 async function caught(error: Error): Promise<TerminalError> {
   let seen: unknown;
   const callee = service("callee", {
@@ -20,7 +20,7 @@ async function caught(error: Error): Promise<TerminalError> {
   const caller = service("caller", {
     call: async (ctx) => {
       seen = await ctx.call(callee.fail).catch((reason: unknown) => reason);
-      throw seen; // Once more, as it came back.
+      throw seen; // Rethrow the restored error, so that it is stored a second time.
     },
   });
   const outer = service("outer", {
@@ -51,14 +51,14 @@ class OutOfSocksError extends StockError {
   override readonly name = "OutOfSocks";
 }
 
-test("an error of a registered class is one again, with its fields", async () => {
+test("an error of a registered class is restored as that class, with its fields", async () => {
   registerErrorClass(StockError);
   const error = await caught(new StockError("no socks", "socks"));
   assert.ok(error instanceof StockError);
   assert.deepEqual([error.item, error.shelf, error.code], ["socks", undefined, "stock"]);
 });
 
-test("an error of a class that extends a registered one is one of that", async () => {
+test("an error of an unregistered subclass is restored as its registered base class", async () => {
   const error = await caught(new OutOfSocksError("no socks", "red socks"));
   assert.ok(error instanceof StockError && !(error instanceof OutOfSocksError));
   assert.equal(error.item, "red socks");
@@ -66,7 +66,7 @@ test("an error of a class that extends a registered one is one of that", async (
   assert.ok((await caught(new OutOfSocksError("no socks", "socks"))) instanceof OutOfSocksError);
 });
 
-test("a registered class is known in a cause and in data", async () => {
+test("a registered class is restored inside cause and data", async () => {
   registerErrorClass(StockError);
   const inner = new StockError("no socks", "socks");
   const error = await caught(new TerminalError("no order", { cause: inner, data: [inner] }));
@@ -77,7 +77,7 @@ test("a registered class is known in a cause and in data", async () => {
   }
 });
 
-test("a class that a library registered with its own copy of the SDK is known", async () => {
+test("a class that a library registered with its own copy of the SDK is restored", async () => {
   class CardError extends copy.TerminalError {}
   copy.registerErrorClass(CardError);
   const error = await caught(new CardError("declined", { code: 7, status: 402 }));

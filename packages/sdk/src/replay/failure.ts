@@ -1,6 +1,6 @@
 /**
- * Errors in the forms that leave the handler's process: failures in the journal, messages that end an attempt, and lines of the
- * log.
+ * Converts errors to the forms in which they leave the handler's process: journal failures, messages that end an attempt,
+ * and log lines.
  */
 import {
   decodeValue,
@@ -23,15 +23,15 @@ import type { Environment } from "./environment.ts";
 
 // -- failures in the journal -------------------------------------------------------------------------------------------
 
-// Class, name, code, data, stack, cause and fields of an error are in the failure's metadata.
+// An error's class, name, code, data, stack, cause and fields are stored in the failure's metadata.
 const NAME = "holdfast.name";
 const CODE = "holdfast.code";
 const DATA = "holdfast.data";
 const STACK = "holdfast.stack";
 const CAUSE = "holdfast.cause";
-/** Registered class of the error, if it differs from the error's name. */
+/** The registered class of the error, if it differs from the error's name. */
 const CLASS = "holdfast.class";
-/** Prefix for properties that were added to the error, each by its name. */
+/** The key prefix for custom properties of the error. The property name follows it. */
 const FIELD = "holdfast.field.";
 const OTHERWISE_STORED: ReadonlySet<string> = new Set([
   "name",
@@ -43,18 +43,18 @@ const OTHERWISE_STORED: ReadonlySet<string> = new Set([
   "cause",
 ]);
 
-/** Longest stack that is stored, in characters. The top frames are enough for a reader. */
+/** The maximum length of a stored stack, in characters. The top frames are enough for diagnosis. */
 const STACK_LENGTH_MAX = 4_000;
 
-/** Longest JSON of a thrown object that is stored, in characters. */
+/** The maximum length of the stored JSON of a thrown object, in characters. */
 const JSON_LENGTH_MAX = 1_000;
 
 const decoder = new TextDecoder();
 const encoder = new TextEncoder();
 
 /**
- * The failure that callers get. Throws UnstorableValueError if `data` cannot be stored. User code may have given the fields any
- * value.
+ * Returns the failure that callers receive. Throws UnstorableValueError if `data` cannot be stored. User code may have
+ * assigned arbitrary values to the error's fields.
  */
 export function failureOf(error: TerminalError): Failure {
   const { code, data, cause } = error;
@@ -75,7 +75,7 @@ export function failureOf(error: TerminalError): Failure {
   return { code: status, message: plainMessageOf(error), metadata };
 }
 
-/** Some libraries attach sockets and requests to errors: what cannot be stored is left out. */
+/** Omits fields that cannot be stored, because some libraries attach sockets and requests to errors. */
 function pushField(metadata: Array<readonly [string, string]>, key: string, value: unknown): void {
   try {
     if (value !== undefined) metadata.push([FIELD + key.toWellFormed(), decoder.decode(encodeValue(value))]);
@@ -84,14 +84,14 @@ function pushField(metadata: Array<readonly [string, string]>, key: string, valu
   }
 }
 
-/** Name, message and causes of an error, or the text of anything else that was thrown. */
+/** Returns the name, message and causes of an error, or the string form of any other thrown value. */
 export function messageOf(error: unknown): string {
   if (isError(error)) return `${nameOf(error)}: ${withCauses(plainMessageOf(error), error)}`;
   const text = textOf(error);
   return (text === "[object Object]" ? (jsonOf(error) ?? text) : text).toWellFormed();
 }
 
-/** Some clients throw plain objects, whose own text says nothing. */
+/** Some client libraries throw plain objects, whose string form is uninformative. */
 function jsonOf(thrown: unknown): string | undefined {
   try {
     return JSON.stringify(thrown).slice(0, JSON_LENGTH_MAX);
@@ -100,17 +100,17 @@ function jsonOf(thrown: unknown): string | undefined {
   }
 }
 
-/** The stack of an error; "" if it has none. */
+/** Returns the stack of an error, or "" if it has none. */
 export function stackOf(error: unknown): string {
   try {
-    // Some programs set Error.prepareStackTrace, and it can return a list.
+    // Some programs set Error.prepareStackTrace, which can return an array.
     return isError(error) && typeof error.stack === "string" ? error.stack.toWellFormed() : "";
   } catch {
     return ""; // The stack is formatted when it is first read, which can throw.
   }
 }
 
-/** Failure of one execution of a step. It is shown to operators, and never converted back to an error. */
+/** Describes the failure of one step execution. It is shown to operators, and never converted back to an error. */
 export function describeError(error: unknown): Failure {
   if (!isError(error)) return { code: 500, message: messageOf(error) };
   const metadata: Array<readonly [string, string]> = [[NAME, nameOf(error)]];
@@ -123,7 +123,10 @@ function pushStack(metadata: Array<readonly [string, string]>, error: Error): vo
   if (stack !== "") metadata.push([STACK, stack.slice(0, STACK_LENGTH_MAX).toWellFormed()]);
 }
 
-/** Well-formed, like the text that was stored: half of a surrogate pair has no UTF-8 form, and a replay compares the two. */
+/**
+ * Returns a well-formed string, to match the stored one. A lone surrogate has no UTF-8 encoding, and a replay compares the
+ * two strings.
+ */
 function plainMessageOf(error: Error): string {
   return textOf(error.message).toWellFormed();
 }
@@ -132,7 +135,7 @@ function nameOf(error: Error): string {
   return textOf(error.name).toWellFormed();
 }
 
-/** The error that a recorded failure throws: a TerminalError, or its original subclass if that is registered. */
+/** Returns the error to throw for a recorded failure: a TerminalError, or its original subclass if that class is registered. */
 export function errorOf(failure: Failure): TerminalError {
   const metadata = new Map(failure.metadata ?? []);
   const name = metadata.get(NAME);
@@ -157,7 +160,7 @@ export function errorOf(failure: Failure): TerminalError {
   return error;
 }
 
-/** The cause, or its message if it cannot be stored. */
+/** Encodes the cause, or only its message if the cause cannot be stored. */
 function encodeCause(cause: unknown): Uint8Array {
   try {
     return encodeValue(cause, "error.cause");
@@ -177,8 +180,8 @@ function define(error: Error, key: string, value: unknown, enumerable = false): 
 const UNSURE = "holdfast.may-have-happened";
 
 /**
- * Marks the failure of a step that timed out: its function may have done any part of its work. Such a step is undone like an
- * interrupted one.
+ * Marks the failure of a step that timed out, whose function may have done any part of its work. Such a step is undone like
+ * an interrupted one.
  */
 export function markUnsure(failure: Failure): Failure {
   return { ...failure, metadata: [...(failure.metadata ?? []), [UNSURE, "true"]] };
@@ -189,7 +192,7 @@ export function markRetried(failure: Failure): Failure {
   return { ...failure, metadata: [...(failure.metadata ?? []), ["holdfast.retried", "true"]] };
 }
 
-/** True if the step failed without effect, so that there is nothing to undo. */
+/** Returns true if the step failed without any effect, so there is nothing to undo. */
 export function didNothing(outcome: NotificationResult | undefined): boolean {
   return outcome?.kind === "failure" && outcome.failure.metadata?.some(([key]) => key === UNSURE) !== true;
 }
@@ -208,12 +211,12 @@ export function withNotUndone(failure: Failure, notUndone: readonly string[]): F
 export const USER_ERROR = 500;
 const PROTOCOL_VIOLATION = 571;
 
-/** Thrown by the SDK right after it has ended the attempt, to leave the code under way. Handlers never see it. */
+/** Thrown by the SDK right after it ends the attempt, to unwind the running code. Handlers never see it. */
 export class AttemptOver extends Error {
   override readonly name = "AttemptOver";
 }
 
-/** The handler threw an error that is no TerminalError. */
+/** Returns the message for a handler that threw an error that is not a TerminalError. */
 export function handlerError(error: unknown, nextRetryDelayMs: number | undefined): ErrorMessage {
   return {
     type: MessageType.Error,
@@ -239,7 +242,10 @@ export function protocolViolation(what: string): ErrorMessage {
   };
 }
 
-/** The value fits into a message, but not together with its other fields. A retry would not help, so the invocation pauses. */
+/**
+ * Returns the message for a value that is within the size limit but exceeds it together with the other message fields. A
+ * retry would not help, so the invocation pauses.
+ */
 export function messageTooLarge(cause: unknown): ErrorMessage {
   return {
     type: MessageType.Error,
@@ -252,7 +258,7 @@ export function messageTooLarge(cause: unknown): ErrorMessage {
 
 // -- the log: failures that will be retried are reported nowhere else --------------------------------------------------
 
-/** Characters of an error message that are logged. Some messages contain whole documents. */
+/** The maximum logged length of an error message, in characters. Some messages contain whole documents. */
 const SHOWN_MAX = 1_000;
 
 export type Logged = { readonly start: StartMessage; readonly environment: Environment };
@@ -269,7 +275,7 @@ export function logFailedStep(logged: Logged, name: string, failures: number, er
   );
 }
 
-/** Logs a rejection that nothing has handled so far. If the handler never does, this is its only trace. */
+/** Logs a rejection that has not been handled. If the handler never handles it, this is the only record of it. */
 export function logUnhandled(logged: Logged, reason: unknown): void {
   log(logged, `a promise was rejected that nothing awaits: ${shown(messageOf(reason), stackOf(reason))}`);
 }
@@ -283,7 +289,7 @@ export function logCancelledFailure(logged: Logged, { message, stacktrace }: Err
   log(logged, `cancelled, so this failure is not retried: ${shown(message, stacktrace)}`, "warn");
 }
 
-/** Logs a call of `ctx` after the handler's end. It is ignored, and what awaits it waits forever. */
+/** Logs a `ctx` call made after the handler has finished. The call is ignored, and its promise never settles. */
 export function logLateCall(logged: Logged, what: string): void {
   const message = `${what} was called after the handler had ended, so nothing comes of it. Await all that the handler starts.`;
   log(logged, shown(message, stackOf(new Error(message))), "warn");
@@ -293,14 +299,14 @@ export function logWarning(logged: Logged, message: string): void {
   log(logged, message, "warn");
 }
 
-/** The message in one line, and the user's place in the stack. */
+/** Formats the message on one line, followed by the first user frame of the stack. */
 function shown(message: string, stack: string): string {
   const line = message.slice(0, SHOWN_MAX).replace(/\s+/g, " ");
   const frame = userFrameOf(stack);
   return frame === undefined ? line : `${line} ${frame}`;
 }
 
-/** The first place in the stack that is neither in this package, as it is installed, nor in Node. */
+/** Returns the first stack frame that is neither in the installed SDK package nor in Node. */
 export function userFrameOf(stack: string): string | undefined {
   return stack
     .split("\n")
@@ -328,7 +334,7 @@ function log({ start, environment }: Logged, message: string, level: LogEntry["l
   }
 }
 
-/** Warning for a step that starts while an earlier execution is still running. */
+/** Returns the warning for a step that starts while an earlier execution is still running. */
 export function besideEarlier(name: string): string {
   return (
     `step ${JSON.stringify(name)} starts again although the function of an earlier execution ignored its signal and is still running. ` +

@@ -1,10 +1,10 @@
-/** Finds an operation that a handler has begun and never awaited. */
+/** Finds an operation that a handler started but never awaited. */
 import { UnawaitedOperationError } from "../errors.ts";
 import { describeOperation, type Operation, type OperationKind } from "./operations.ts";
 
 /**
- * Operations that must not be left unfinished without having been awaited: their outcome would be lost, and most likely an
- * `await` is missing.
+ * Operations that must either finish or be awaited before the handler returns. Otherwise their outcome would be lost, and an
+ * `await` is probably missing.
  */
 const MUST_BE_AWAITED: ReadonlySet<OperationKind> = new Set([
   "run",

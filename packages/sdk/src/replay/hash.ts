@@ -1,9 +1,9 @@
-/** A fast hash for values that the journal stores in place of their text. It is not cryptographic. */
+/** A fast, non-cryptographic hash for values that the journal stores only as a hash. */
 
 const OFFSET_BASIS = 0x811c9dc5;
 const PRIME = 0x01000193;
 
-/** FNV-1a over the bytes, 32 bits. */
+/** Returns the 32-bit FNV-1a hash of the bytes. */
 export function hash32(bytes: Uint8Array): number {
   let hash = OFFSET_BASIS;
   // Iterating with `of` takes fourteen times as long.

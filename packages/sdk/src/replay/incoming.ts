@@ -1,4 +1,4 @@
-/** The messages of the engine that a session delivers to its handler. */
+/** The engine messages that a session delivers to its handler. */
 import {
   CANCEL_SIGNAL,
   MessageType,
@@ -8,8 +8,8 @@ import {
 } from "@holdfast/protocol";
 
 /**
- * Messages that are delivered in order. The acknowledgement of a step's result takes the place that the step's completion has in
- * a replay.
+ * Messages that are delivered in order. The acknowledgement of a step's result is delivered at the position that the step's
+ * completion has in a replay.
  */
 export type Incoming = Notification | RunAckMessage;
 
@@ -19,7 +19,7 @@ export function isIncoming(message: EngineMessage): message is Incoming {
   return message.type === MessageType.RunAck || message.type >= FIRST_NOTIFICATION;
 }
 
-/** True if delivering the message can make the session send something at once. */
+/** Returns true if delivering the message can cause the session to send a message synchronously. */
 export function mayAnswer(message: Incoming): boolean {
   return isCancel(message) || message.type === MessageType.CallInvocationIdCompletion;
 }

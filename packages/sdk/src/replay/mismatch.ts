@@ -1,4 +1,7 @@
-/** Explains a journal mismatch to the operator: the code no longer issues the commands that the journal holds. */
+/**
+ * Explains a journal mismatch to the operator. A mismatch means that the code no longer issues the commands that the journal
+ * contains.
+ */
 import {
   ErrorBehavior,
   JOURNAL_MISMATCH,
@@ -12,21 +15,21 @@ import {
 
 /** How the code differs from the `Positions` of a recorded command. */
 export interface Shift {
-  /** Completes "the new code …". It holds no value of the invocation. */
+  /** Completes the sentence "the new code …". It contains no data from the invocation. */
   readonly change: string;
   readonly detail: string;
-  /** True if only the order differs, which `ctx.since` around one call does not repair. */
+  /** True if only the order differs. Guarding one call with `ctx.since` does not fix that. */
   readonly isReordered: boolean;
 }
 
 export interface Mismatch {
   readonly start: StartMessage;
-  /** Position among the commands; the input is 0. */
+  /** The position among the commands. The input is at position 0. */
   readonly commandIndex: number;
   readonly recorded: Command;
-  /** The recorded commands after it. */
+  /** The recorded commands that follow `recorded`. */
   readonly later: readonly Command[];
-  /** What the code does now. */
+  /** What the current code does at this position. */
   readonly now:
     | {
         readonly command: Command;
@@ -34,7 +37,7 @@ export interface Mismatch {
         readonly shift?: Shift | undefined;
       }
     | { readonly waitsFor: string };
-  /** Line of code that issues the new command, if the runtime can tell. */
+  /** The line of code that issues the new command, if the runtime provides it. */
   readonly callSite: string | undefined;
 }
 
@@ -52,7 +55,7 @@ export function mismatchError(mismatch: Mismatch): ErrorMessage {
   };
 }
 
-/** E.g. `run "migrate" (deploy.ts:14:9)`. */
+/** Describes a command, e.g. `run "migrate" (deploy.ts:14:9)`. */
 function describeCommand(command: Command, callSite: string | undefined = command.callSite): string {
   const place = callSite === undefined ? "" : ` (${callSite})`;
   return `${verb(command)}${subject(command)}${place}`;
@@ -96,7 +99,10 @@ function likelyCause({ recorded, later, now }: Mismatch): string {
   return `the code has changed: ${is} was inserted before ${was}, or has taken its place.`;
 }
 
-/** The code of a deployment can change without a new id, so this is never the first guess. */
+/**
+ * Suggests nondeterminism as a cause. A deployment's code can change without a new id, so this is never the first
+ * suggestion.
+ */
 function otherCause({ recordedOn, deployment }: StartMessage): readonly string[] {
   if (recordedOn !== "" && recordedOn !== deployment) return [];
   return [

@@ -10,7 +10,7 @@ import { signal } from "../testing/messages.ts";
 
 const newest = (name: string, value?: unknown) => signal(name, value, { toNewest: true });
 
-/** What a handler makes of signals, whether they come while it waits, all before that, or on a replay. */
+/** Returns the handler's results when the signals arrive while it waits, when they all arrive earlier, and on replay. */
 async function outcomes(
   run: (ctx: Context) => unknown,
   signals: readonly Notification[],
@@ -38,7 +38,7 @@ async function told(ctx: Context, name: string): Promise<string> {
   return name;
 }
 
-test("a loop over races sees every signal, in the order in which they came", async () => {
+test("a loop over races sees every signal, in arrival order", async () => {
   const names = ["pause", "resume", "pause", "pause", "resume"];
   const watch = async (ctx: Context): Promise<readonly string[]> => {
     const seen: string[] = [];
@@ -55,7 +55,7 @@ test("a loop over races sees every signal, in the order in which they came", asy
   );
 });
 
-test("waits that begin together get signals in their order, and one that is awaited goes first", async () => {
+test("waits that start together receive signals in creation order, and an awaited one goes first", async () => {
   const votes = [newest("vote", 1), newest("vote", 2), newest("vote", 3)];
   const together = (ctx: Context): unknown =>
     Promise.all([ctx.signal("vote"), ctx.signal("vote"), ctx.signal("vote")]);
@@ -72,13 +72,13 @@ test("waits that begin together get signals in their order, and one that is awai
   assert.deepEqual(valueOf(await engine.run()), [1, 2]);
 });
 
-/** Signals only when nothing else can come. */
+/** Chooses a signal only when no other notification is ready. */
 function indexOfAnswer(ready: readonly Notification[]): number {
   const answer = ready.findIndex(({ type }) => type !== MessageType.Signal);
   return Math.max(0, answer);
 }
 
-test("a signal that an older engine recorded goes to the oldest wait, as it did then", async () => {
+test("a signal recorded by an older engine goes to the oldest wait, as it originally did", async () => {
   const twice = async (ctx: Context): Promise<unknown> => {
     const first = ctx.signal("tick").then((value) => ["first", value]);
     await ctx.run("a", () => 1);

@@ -1,4 +1,4 @@
-/** What a handler can wait for: an operation is created by a call of `ctx`, and settled by a notification. */
+/** Operations are the things that a handler can wait for. A `ctx` call creates an operation, and a notification settles it. */
 import {
   CANCEL_SIGNAL,
   type AwaitingSet,
@@ -17,18 +17,18 @@ interface Receipts {
 }
 
 /**
- * A native promise that knows whether anything awaits it. A plain promise cannot tell the two cases apart: "suspend until this is
- * done" and "started and forgotten".
+ * A native promise that tracks whether it is being awaited. A plain promise cannot distinguish "suspend until this
+ * completes" from "started and forgotten".
  */
 export class DurablePromise<Value> extends Promise<Value> {
-  /** Whether `then` was called: by await, by a combinator, or by hand. */
+  /** True if `then` was called, whether by `await`, by a combinator, or directly. */
   awaited = false;
   onAwaited: (() => void) | undefined = undefined;
-  /** The outcomes that the handler has received, and their number when this promise was last awaited. */
+  /** The counter of outcomes that the handler has received, and its value when this promise was last awaited. */
   receipts: Receipts | undefined = undefined;
   receiptsBefore = 0;
 
-  /** `then` and the combinators return plain promises, which need no such flag. */
+  /** `then` and the combinators return plain promises, which need no tracking. */
   static override get [Symbol.species](): PromiseConstructor {
     return Promise;
   }
@@ -45,7 +45,7 @@ export class DurablePromise<Value> extends Promise<Value> {
   }
 }
 
-/** Keeps the runtime from reporting a rejection that the handler may still await. It does not set `awaited`. */
+/** Prevents the runtime from reporting a rejection that the handler may still await. It does not set `awaited`. */
 function excuseRejection(promise: Promise<unknown>): void {
   void Promise.prototype.then.call(promise, undefined, ignore);
 }
@@ -54,7 +54,7 @@ function ignore(): void {
   // A later `await` of the promise still throws the rejection.
 }
 
-/** Result of every call of `ctx` after the attempt has ended. The handler never continues, and is garbage-collected. */
+/** Returns the result of every `ctx` call after the attempt has ended. The handler never resumes, and is garbage-collected. */
 export function neverSettles(): Promise<never> {
   return new DurablePromise<never>(ignore);
 }
@@ -76,12 +76,12 @@ export type OperationKind =
   | "reschedule";
 
 /**
- * Converts the result in a notification to the value of the promise. What it throws rejects the promise. One that returns a promise
- * has to pass it through `Session.inTurn`.
+ * Converts the result in a notification to the value of the promise. If the reader throws, the promise is rejected. A reader
+ * that returns a promise must pass it through `Session.inTurn`.
  */
 export type Reader<Value> = (result: NotificationResult) => Value | Promise<Value>;
 
-/** What an operation waits for, in the form that a suspension lists. */
+/** What an operation waits for, in the form used in a suspension message. */
 export type Awaited =
   | { readonly kind: "completion"; readonly id: number }
   | { readonly kind: "signal"; readonly index: number }
@@ -89,22 +89,22 @@ export type Awaited =
 
 export class Operation<Value = unknown> {
   readonly kind: OperationKind;
-  /** Name for messages, e.g. that of the step or of the handler called. */
+  /** The name to use in messages, e.g. the name of the step or of the called handler. */
   readonly name: string;
   readonly awaits: Awaited;
   readonly promise: DurablePromise<Value>;
-  /** The promise that the handler holds: `promise`, unless the SDK awaits that one itself. See `wrap`. */
+  /** The promise that the handler holds. This is `promise`, unless the SDK awaits `promise` itself. See `wrap`. */
   exposed: DurablePromise<unknown>;
   isSettled = false;
-  /** Round in which the operation began. Nothing was delivered between operations of the same round. */
+  /** The round in which the operation started. No notification is delivered between operations of the same round. */
   round = 0;
-  /** For a sleep: its end, as `Environment.elapsed` counts. */
+  /** For a sleep, its end time on the `Environment.elapsed` clock. */
   endsAt = 0;
-  /** For a run: its step, which keeps the recorded result even if nothing awaits the operation. */
+  /** For a run, its step. The step keeps the recorded result even if the operation is never awaited. */
   step: { outcome: NotificationResult | undefined } | undefined = undefined;
-  /** Rejected because the invocation was cancelled. */
+  /** True if the operation was rejected because the invocation was cancelled. */
   isCancelled = false;
-  /** For the id of a called invocation: the operation of the call. */
+  /** For a callee's invocation id, the operation of the call itself. */
   call: Operation | undefined = undefined;
   readonly #read: Reader<Value>;
   #resolve!: (value: Value) => void;
@@ -122,7 +122,7 @@ export class Operation<Value = unknown> {
     this.exposed = this.promise;
   }
 
-  /** Like `promise.then`, but the operation receives a cancellation for the handler only if the handler awaits the result. */
+  /** Like `promise.then`, except that the handler counts as having received a cancellation only if it awaits the result. */
   wrap<Wrapped>(convert: (value: Value) => Wrapped | Promise<Wrapped>): Promise<Wrapped> {
     const { onAwaited, receipts } = this.promise;
     this.promise.onAwaited = undefined;
@@ -142,7 +142,7 @@ export class Operation<Value = unknown> {
     return wrapped;
   }
 
-  /** Settles with the result in a notification. Later ones are ignored. */
+  /** Settles the operation with the result of a notification. Later results are ignored. */
   settle(result: NotificationResult): void {
     if (this.isSettled) return;
     let value: Value | Promise<Value>;
@@ -161,7 +161,7 @@ export class Operation<Value = unknown> {
   }
 
   #readFailed(error: unknown): void {
-    // The attempt has ended, or a cancel will settle the promise.
+    // The attempt has ended, or a cancellation will settle the promise.
     if (!(error instanceof AttemptOver)) this.reject(error);
   }
 
@@ -172,7 +172,10 @@ export class Operation<Value = unknown> {
     this.#countReceipt();
   }
 
-  /** Nothing needs the result any more: the promise never settles, and does not keep the attempt from suspending. */
+  /**
+   * Withdraws an operation whose result is no longer needed. Its promise never settles, and it does not prevent the attempt
+   * from suspending.
+   */
   withdraw(): void {
     this.isSettled = true;
   }
@@ -190,32 +193,33 @@ export class Operation<Value = unknown> {
     const { receipts, awaited } = this.exposed;
     if (receipts === undefined) return;
     if (awaited) receipts.count += 1;
-    // Each later await receives the outcome too. Deferred, so that the other promises of the same `Promise.race` are awaited first.
+    // Each later await also receives the outcome. Counting is deferred, so that the other promises of the same
+    // `Promise.race` are awaited first.
     this.exposed.onAwaited = () => queueMicrotask(() => void (receipts.count += 1));
   }
 }
 
-/** E.g. `ctx.run("pay")`. */
+/** Describes an operation, e.g. `ctx.run("pay")`. */
 export function describeOperation({ kind, name }: Operation): string {
   return `ctx.${kind}(${name === "" ? "" : JSON.stringify(name)})`;
 }
 
 const PRUNE_AT_MIN = 64;
 
-/** All operations of an attempt, and the lookup from a notification to the operation that it settles. */
+/** Holds all operations of an attempt, and maps each notification to the operation that it settles. */
 export class OperationTable {
   readonly #byCompletion: Array<Operation | undefined> = [];
   readonly #bySignal = new Map<number, Operation>();
   readonly named = new NamedSignals();
-  /** Number of the present round. Every delivery starts a new one. */
+  /** The number of the current round. Every delivery starts a new round. */
   round = 0;
   readonly receipts: Receipts = { count: 0 };
-  /** Number of signal waits and awakeables that the handler has begun. The journal has no commands for them. */
+  /** The number of signal waits and awakeables that the handler has started. The journal has no commands for them. */
   waitsWithoutCommand = 0;
   /** Results that arrived before the code issued their operation. */
   readonly #earlyCompletions = new Map<number, NotificationResult>();
   readonly #earlySignals = new Map<number, Result>();
-  /** Unsettled operations in the order of creation, and settled ones until the next pruning. */
+  /** Unsettled operations in creation order. Settled operations remain until the next pruning. */
   #live: Operation[] = [];
   #pruneAt = PRUNE_AT_MIN;
 
@@ -223,7 +227,7 @@ export class OperationTable {
     this.round += 1;
   }
 
-  /** Registers an operation, and settles it at once if its notification has already arrived. */
+  /** Registers an operation, and settles it immediately if its notification has already arrived. */
   add(operation: Operation): void {
     if (this.#live.length >= this.#pruneAt) this.#prune();
     this.#live.push(operation);
@@ -266,17 +270,17 @@ export class OperationTable {
     return operation;
   }
 
-  /** In the order of creation. */
+  /** Returns the unsettled operations in creation order. */
   unsettled(): readonly Operation[] {
     return this.#live.filter((operation) => !operation.isSettled);
   }
 
-  /** Unsettled operations that the handler awaits. */
+  /** Returns the unsettled operations that the handler is awaiting. */
   awaited(): readonly Operation[] {
     return this.#live.filter((operation) => !operation.isSettled && operation.promise.awaited);
   }
 
-  /** What wakes a handler that waits for these operations. A cancel always does. */
+  /** Returns the notifications that wake a handler that is waiting for these operations. A cancellation always wakes it. */
   awaitingSet(operations: readonly Operation[]): AwaitingSet {
     const completions: number[] = [];
     const signals: number[] = [CANCEL_SIGNAL];
@@ -312,34 +316,34 @@ export class OperationTable {
 }
 
 /**
- * Decides which wait gets a named signal.
+ * Decides which wait receives a named signal.
  *
- * A wait that lost a `Promise.race` looks like any other. So a signal goes to the waits of the newest round, and not to those of
- * an earlier one. Waits of the same round get signals in the order in which they were created. A signal that arrives before its
- * wait is delivered like a notification, one at a time: if several waits race for signals that have arrived, only the winner
- * consumes one.
+ * A wait that lost a `Promise.race` is indistinguishable from any other. A signal therefore goes to the waits of the newest
+ * round, not to those of an earlier round. Waits in the same round receive signals in creation order. Signals that arrive
+ * before their wait are delivered one at a time, like notifications. If several waits race for signals that have already
+ * arrived, only the winner consumes one.
  *
- * Signals that older engines recorded without `toNewest` go to the oldest wait, at once, as they did then.
+ * A signal that an older engine recorded without `toNewest` goes immediately to the oldest wait, as it originally did.
  */
 export class NamedSignals {
   readonly #byName = new Map<string, Waits>();
-  /** Signals that have arrived and that no wait has taken. */
+  /** Signals that have arrived but that no wait has consumed. */
   #arrived: Array<{ readonly name: string; readonly result: Result }> = [];
   #receivedNames: Set<string> | undefined = undefined;
 
-  /** Number of signals of this name that the handler has received. */
+  /** Returns the number of signals with this name that the handler has received. */
   consumed(name: string): number {
     return this.#byName.get(name)?.consumed ?? 0;
   }
 
-  /** The names of the signals that the handler has received since the last call. */
+  /** Returns the names of the signals that the handler has received since the last call. */
   takeReceivedNames(): ReadonlySet<string> | undefined {
     const names = this.#receivedNames;
     this.#receivedNames = undefined;
     return names;
   }
 
-  /** True if a wait for this name is open. */
+  /** Returns true if there is a pending wait for this name. */
   isAwaited(name: string): boolean {
     return this.#byName.get(name)?.open.some(({ isSettled }) => !isSettled) === true;
   }
@@ -359,12 +363,12 @@ export class NamedSignals {
     else waits.early.push(result);
   }
 
-  /** True if a wait has been created for a signal that had arrived before it. */
+  /** True if a wait has been created for a signal that arrived earlier. */
   get hasWanted(): boolean {
     return this.#arrived.length > 0 && this.#firstWanted() >= 0;
   }
 
-  /** Delivers the first signal for which there is a wait now. */
+  /** Delivers the first signal that now has a wait. */
   deliverWanted(): void {
     const index = this.#firstWanted();
     const signal = this.#arrived[index];
@@ -393,9 +397,9 @@ export class NamedSignals {
 }
 
 interface Waits {
-  /** In the order of creation. A timeout or a cancel may have settled some. */
+  /** The waits in creation order. A timeout or a cancellation may have settled some of them. */
   open: Operation[];
-  /** Signals of older engines that arrived before their wait. */
+  /** Signals from older engines that arrived before their wait. */
   readonly early: Result[];
   consumed: number;
 }
@@ -406,7 +410,7 @@ function takeOldest(waits: Waits): Operation | undefined {
   return first;
 }
 
-/** The first wait of the newest round, preferably one that the handler awaits. */
+/** Removes and returns the first wait of the newest round, preferring waits that the handler is awaiting. */
 function takeNewest(waits: Waits): Operation | undefined {
   waits.open = waits.open.filter(({ isSettled }) => !isSettled);
   const { open } = waits;

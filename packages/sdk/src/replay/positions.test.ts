@@ -20,7 +20,7 @@ const folder = mkdtempSync(join(tmpdir(), "positions-"));
 after(() => rmSync(folder, { recursive: true }));
 let files = 0;
 
-/** A wrapped handler with this text, in a file of its own. It passes values to `seen`, and then waits forever. */
+/** Creates a wrapped handler with this body, in its own file. The handler passes values to `seen`, and then waits forever. */
 function handlerOf(body: string, seen: object = {}) {
   const file = join(folder, `${(files += 1)}.cts`);
   const text = `
@@ -40,7 +40,7 @@ async function journalOf(body: string, { seen = {}, signals = [] } = {}) {
   return engine.journal;
 }
 
-/** True if an attempt on this code gets through the journal. */
+/** Returns true if an attempt with this code replays the whole journal. */
 async function replays(body: string, journal, seen = {}) {
   const end = await drive(handlerOf(body, seen), { engine: { journal } }).engine.attempt();
   if (end.kind === "failed") assert.equal(end.error.code, JOURNAL_MISMATCH, end.error.message);
@@ -149,7 +149,7 @@ for (const [change, [before, changed]] of Object.entries(SAFE)) {
   });
 }
 
-it("if several calls have new names, an attempt continues and a check cannot vouch for their order", async () => {
+it("if several calls are renamed, an attempt continues but a check cannot verify their order", async () => {
   const journal = await journalOf(`const approval = ctx.awakeable(), withdrawal = ctx.awakeable(); ${STEP}`);
   const renamed = `const links = { withdraw: ctx.awakeable(), approve: ctx.awakeable() }; ${STEP}`;
   assert.equal(await replays(renamed, journal), true);
@@ -167,7 +167,7 @@ it("names in minified code are not trusted", async () => {
   assert.equal((await verdictOf(single, await journalOf(single))).kind, "goes-on");
 });
 
-it("a check does not call the removal of a started step's undo compatible", async () => {
+it("a check does not report removing the undo of a started step as compatible", async () => {
   const undoable = 'await ctx.run("step", () => 1, { undo: () => {} });';
   const { kind, cause } = await verdictOf(STEP, await journalOf(undoable));
   assert.deepEqual([kind, cause], ["cannot-tell", "undo-removed"]);
@@ -179,7 +179,7 @@ it("calls after the last command may change, because their values have not left 
   assert.equal(await replays(`ctx.uuid(); ${STEP} ctx.random(); ctx.uuid();`, journal), true);
 });
 
-it("the signal of a removed wait is not handed to the next wait with that name", async () => {
+it("the signal of a removed wait is not delivered to the next wait with that name", async () => {
   const signals = [signal("approve", "manager", { toNewest: true })];
   const journal = await journalOf(SIGNAL + STEP + SIGNAL, { signals });
   assert.equal(await replays(SIGNAL + STEP + SIGNAL, journal), true);
@@ -193,7 +193,7 @@ it("a loop that collects signals may lag behind its first execution", async () =
   assert.equal(await replays(`${loop} void ctx.signal("go"); ${STEP}`, journal), true);
 });
 
-it("a journal of an older SDK keeps its values, and a check cannot vouch for them", async () => {
+it("a journal from an older SDK keeps its values, but a check cannot verify them", async () => {
   const body = `seen.values = [ctx.uuid(), ctx.random()]; ${STEP}`;
   const old = (await journalOf(body)).map((entry) => ({
     ...entry,
@@ -202,20 +202,20 @@ it("a journal of an older SDK keeps its values, and a check cannot vouch for the
   }));
   const seen = {};
   assert.equal(await replays(body, old, seen), true);
-  // What release 3af7f183 generates for this seed.
+  // These are the values that release 3af7f183 generates for this seed.
   assert.deepEqual(seen.values, ["05fed810-a9da-4ebf-b16f-ceb490b5ef7f", 0.6793265443687186]);
   const { kind, cause } = await verdictOf(body, old);
   assert.deepEqual([kind, cause], ["cannot-tell", "other-values"]);
   assert.equal((await verdictOf(STEP, old)).kind, "goes-on");
 
-  // Its next command records the positions.
+  // The invocation's next command records the positions.
   const { engine } = drive(handlerOf(body + STEP), { engine: { journal: old } });
   await engine.attempt();
   assert.equal((await verdictOf(body + STEP, engine.journal)).kind, "goes-on");
   assert.equal(await replays(`ctx.random(); ${body}${STEP}`, engine.journal), false);
 });
 
-it("after calls were added, removed or moved, a replay fails or every used variable has its value", async () => {
+it("after calls are added, removed or moved, a replay either fails or preserves every used value", async () => {
   const method = fc.constantFrom("uuid()", "random()", "awakeable().id");
   const line = fc.oneof(method, method, fc.constant(undefined));
   const edit = fc.tuple(fc.constantFrom("add", "remove", "move"), fc.nat(), fc.nat(), method);

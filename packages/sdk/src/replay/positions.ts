@@ -1,18 +1,20 @@
 /**
- * Detects code changes that would give a handler other values than it has already used.
+ * Detects code changes that would give a handler different values from those it has already used.
  *
- * `ctx.uuid`, `ctx.random`, `ctx.awakeable` and `ctx.signal` record no command. Their n-th call gets the n-th value, id or signal, so
- * an added or removed call shifts all later ones. A value can leave the handler only through a later command. So each command
- * records the positions that the handler has reached (`CommandMeta.positions`), and a replay compares them:
+ * `ctx.uuid`, `ctx.random`, `ctx.awakeable` and `ctx.signal` record no command. Their n-th call gets the n-th value, id or
+ * signal, so an added or removed call shifts all later ones. A value can leave the handler only through a later command.
+ * Each command therefore records the positions that the handler has reached (`CommandMeta.positions`), and a replay compares
+ * them:
  *
- * | key                           | value                                                   | recorded                          |
- * | ----------------------------- | ------------------------------------------------------- | --------------------------------- |
- * | `uuid`, `random`, `awakeable` | number of calls                                         | with every command, unless zero   |
- * | `order`                       | hash of the order of the calls of `uuid` and `random`   | likewise, if both were called     |
- * | `labels METHOD`               | the labels of the calls since the last such entry       | from the second call on           |
- * | `signal NAME`                 | number of signals of that name that waits have received | if changed                        |
+ * | key | value | recorded |
+ * | ----------------------------- | ------------------------------------------------------- |
+ * --------------------------------- |
+ * | `uuid`, `random`, `awakeable` | number of calls | with every command, unless zero |
+ * | `order` | hash of the order of the calls of `uuid` and `random` | likewise, if both were called |
+ * | `labels METHOD` | the labels of the calls since the last such entry | from the second call on |
+ * | `signal NAME` | number of signals of that name that waits have received | if changed |
  *
- * A sequence that the command does not mention is not compared: the invocation had used none of its values.
+ * A sequence that the command does not mention is not compared, because the invocation had not used any of its values.
  */
 import type { Command, Header } from "@holdfast/protocol";
 
@@ -24,9 +26,9 @@ import type { NamedSignals } from "./operations.ts";
 /** The methods of `ctx` whose result depends on the number of earlier calls. */
 type Method = "uuid" | "random" | "awakeable";
 
-/** A difference that an attempt accepts, but that keeps a check from calling the code compatible. */
+/** A difference that an attempt accepts, but that prevents a check from reporting the code as compatible. */
 export type Doubt =
-  /** Values were generated before a command of an SDK that did not record positions, and no later command has covered them. */
+  /** Values were generated before a command from an SDK that did not record positions, and no later command covers them. */
   | { readonly kind: "older-sdk" }
   | { readonly kind: "renamed" | "no-source"; readonly method: Method }
   | { readonly kind: "undo-removed"; readonly step: string };
@@ -57,11 +59,11 @@ export class Positions {
     const methods = (this.#methods ??= new Map<Method, CallOrder>());
     if (!methods.has(method)) methods.set(method, new CallOrder(method, this.#labels));
     methods.get(method)?.count(entry);
-    // The lengths of the two names differ.
+    // The name length identifies the method, because "uuid" and "random" differ in length.
     if (method !== "awakeable") this.#order = Math.imul(this.#order ^ method.length, FNV_PRIME) >>> 0;
   }
 
-  /** The positions for a new command, if there are any. */
+  /** Returns the positions for a new command, if there are any. */
   record(): readonly Header[] | undefined {
     const received = this.#signals.takeReceivedNames();
     if (this.#methods === undefined && received === undefined) return undefined;
@@ -77,7 +79,7 @@ export class Positions {
     return positions;
   }
 
-  /** Compares the code with the recorded command that it has just issued again. */
+  /** Compares the current positions with those of the recorded command that the code has just reissued. */
   compare(recorded: Command, command: Command, beganOnOlderSdk: boolean): Shift | undefined {
     const { positions, hasNoUndo, name = "" } = recorded;
     this.#signals.takeReceivedNames();
@@ -135,8 +137,9 @@ export class Positions {
   }
 
   /**
-   * A wait that is still open will take the signal. It can lag behind the first execution if another branch of the handler awaits
-   * something that is not from `ctx`.
+   * Reports a signal that the code no longer consumes. A pending wait does not count, because it will consume the signal.
+   * Such a wait can lag behind the first execution if another branch of the handler awaits a promise that does not come from
+   * `ctx`.
    */
   #signalLeft(name: string, before: number): Shift | undefined {
     const now = this.#signals.consumed(name);

@@ -1,4 +1,4 @@
-/** Fixed programs, and random trees of steps, waits and combinators, replayed from every point of their journals. */
+/** Replays fixed programs, and random trees of steps, waits and combinators, from every point in their journals. */
 import { describe, test } from "node:test";
 
 import fc from "fast-check";
@@ -44,7 +44,7 @@ const tree: fc.Arbitrary<Tree> = fc.letrec<{ tree: Tree }>((tie) => ({
   ),
 })).tree;
 
-/** Runs a tree. The text tells what happened in which order, so that any difference shows. */
+/** Runs a tree. The returned string records the order of events, so that any difference is visible. */
 async function run(ctx: Context, node: Tree, path: string): Promise<string> {
   switch (node.kind) {
     case "step":
@@ -114,7 +114,7 @@ function awakeables(node: Tree): number {
   return node.children.reduce((sum, child) => sum + awakeables(child), 0);
 }
 
-test("random programs end like the first time from any point of their journals", async () => {
+test("random programs reach the same outcome when replayed from any point in their journals", async () => {
   await fc.assert(
     fc.asyncProperty(
       tree,

@@ -4,7 +4,7 @@ import { test } from "node:test";
 
 const TIMEOUT_MS = 300_000;
 
-/** Runs a handler that is cancelled while a combination of its promises is out of sight, then `after`. */
+/** Returns a program that cancels a handler while a combination of its promises is not being awaited, and then runs `after`. */
 function program(after: string): string {
   return `
     import { drive } from ${JSON.stringify(new URL("../testing/drive.ts", import.meta.url).href)};
@@ -31,13 +31,13 @@ function runNode(code: string): {
   });
 }
 
-test("a cancelled handler does not end the process with an unhandled rejection", () => {
+test("a cancelled handler does not crash the process with an unhandled rejection", () => {
   const { status, stdout, stderr } = runNode(program(""));
   assert.equal(stdout, "completed Cancelled\n", stderr);
   assert.equal(status, 0);
 });
 
-test("nor with an error that the handler has made of the cancel, which is logged", () => {
+test("an unhandled error that the handler derived from the cancellation is logged and does not crash the process", () => {
   const { status, stdout, stderr } = runNode(`
     import { drive } from ${JSON.stringify(new URL("../testing/drive.ts", import.meta.url).href)};
     const { engine, logged } = drive(async (ctx) => {
@@ -59,7 +59,7 @@ test("nor with an error that the handler has made of the cancel, which is logged
   assert.equal(status, 0);
 });
 
-test("every other unhandled rejection still does", () => {
+test("any other unhandled rejection still crashes the process", () => {
   const { status, stderr } = runNode(program(`Promise.reject(new RangeError("somebody else's"));`));
   assert.equal(status, 1);
   assert.match(stderr, /RangeError: somebody else's/);

@@ -1,9 +1,10 @@
 /**
- * The notes of a journal on what schemas made of values. A note has to be recorded before anything that follows from the value, so
- * the session calls `flush` before it sends a message.
+ * Manages a journal's schema notes, which record the result of validating a value. A note must be recorded before anything
+ * that depends on the value, so the session calls `flush` before it sends a message.
  *
- * A new note waits until the handler sends something or comes to rest, so a handler that returns at once records none. It also
- * waits until the replay has matched: a note from code that does not fit the journal would outlast that code.
+ * A new note is not sent until the handler sends a message or becomes idle, so a handler that returns immediately records
+ * none. It is also not sent until the replay has matched the journal, because a note from incompatible code would outlive
+ * that code.
  */
 import {
   JOURNAL_MISMATCH,
@@ -27,15 +28,15 @@ import { handlerError } from "./failure.ts";
 export interface Noted {
   readonly note: SchemaNote;
   readonly result: Result;
-  /** Position that the next command had when the first note of this subject was recorded. */
+  /** The position of the next command when the first note for this subject was recorded. */
   readonly beforeCommand: number;
-  /** Fingerprint in the first note of this subject. */
+  /** The fingerprint in the first note for this subject. */
   readonly firstSchema: string;
 }
 
-/** A stored value that the schema of the present code does not accept. */
+/** A stored value that the schema in the current code does not accept. */
 export interface Misfit {
-  /** E.g. `signal "paid"`. */
+  /** A description of the value, e.g. `signal "paid"`. */
   readonly what: string;
   /** The schema's issues, or its error. */
   readonly detail: string;
@@ -43,11 +44,11 @@ export interface Misfit {
   readonly message: string;
 }
 
-/** How long an asynchronous schema may take, and how often it is looked after meanwhile, ms. */
+/** How long an asynchronous schema may take, and how often it is polled in the meantime, in milliseconds. */
 const ANSWER_MS_MAX = 60_000;
 const LOOK_MS = 250;
 
-/** An asynchronous schema is no longer waited for. */
+/** Thrown when the SDK stops waiting for an asynchronous schema. */
 export class NoAnswer extends Error {
   readonly isForCancel: boolean;
 
@@ -68,7 +69,7 @@ export function isNote(message: EngineMessage): message is NoteSignal {
 export class SchemaNotes {
   /** True if a schema has run in this attempt. */
   hasJudged = false;
-  /** What a schema did in this attempt that it may not have done in earlier ones. It explains a mismatch. */
+  /** A change that a schema made in this attempt and may not have made in earlier ones. It is used to explain a mismatch. */
   suspicion: Misfit | undefined = undefined;
   /** Set if a schema has failed the attempt. */
   misfit: Misfit | undefined = undefined;
@@ -89,29 +90,35 @@ export class SchemaNotes {
     this.#commands = commands;
   }
 
-  /** True if the next command is the recorded end of the invocation. */
+  /** True if the next recorded command is the invocation's output. */
   get isOutputNext(): boolean {
     return this.#commands.peek()?.type === MessageType.Output;
   }
 
-  /** True if earlier attempts went on from here and recorded more than their end. */
+  /** True if earlier attempts continued past this point and recorded more than the output. */
   get isReplaying(): boolean {
     return this.#commands.remaining > 0 && !this.isOutputNext;
   }
 
-  /** Tells this endpoint from the one before a restart, without a random number: the fence of its first attempt with a schema. */
+  /**
+   * Identifies this endpoint across restarts without using a random number. It is the fence of the endpoint's first attempt
+   * that used a schema.
+   */
   get process(): number {
     return (this.#environment.process.firstFence ??= this.#start.fence ?? 0);
   }
 
-  /** Runs a schema. It may read the clock or chance as a step may, so for a test that watches for that it counts as one. */
+  /**
+   * Runs a schema. Like a step, a schema may use the clock or random numbers, so it counts as a step when a test watches for
+   * such use.
+   */
   validate(schema: StandardSchema, value: unknown): ReturnType<typeof validate> {
     const { isWatched, contexts } = this.#environment;
     if (isWatched !== true || contexts === undefined) return validate(schema, value);
     return contexts.runStep(this, () => validate(schema, value), undefined);
   }
 
-  /** Rejects with NoAnswer if the schema takes too long, or when `yieldsToCancel` says that it keeps a cancel waiting. */
+  /** Rejects with NoAnswer if the schema takes too long, or when `yieldsToCancel` reports that it is delaying a cancellation. */
   inTime<Value>(answer: Promise<Value>, what: string, yieldsToCancel?: () => boolean): Promise<Value> {
     const { timers, elapsed, awaitedSchemas } = this.#environment;
     const end = elapsed() + ANSWER_MS_MAX;
@@ -135,7 +142,10 @@ export class SchemaNotes {
     });
   }
 
-  /** True while a note is not durable whose schema may answer differently after a crash. No step may act on that value. */
+  /**
+   * True while a note is not yet durable and its schema might return a different result after a crash. No step may act on
+   * that value.
+   */
   get holdsSteps(): boolean {
     return this.#holdsSteps;
   }
@@ -144,13 +154,13 @@ export class SchemaNotes {
     return this.#bySubject?.get(subject);
   }
 
-  /** True if the next command is a recorded one, and was recorded without a note of this subject before it. */
+  /** Returns true if the next command is already recorded, and no note for this subject was recorded before it. */
   isBehindReplay(subject: string): boolean {
     const beforeCommand = this.get(subject)?.beforeCommand ?? Number.POSITIVE_INFINITY;
     return this.isReplaying && beforeCommand > this.#commands.nextIndex;
   }
 
-  /** Adds a note of the stored journal. */
+  /** Adds a note from the stored journal. */
   load({ note, result }: NoteSignal): void {
     this.#keep(note, result, this.#commands.remaining + 1);
   }
@@ -170,11 +180,11 @@ export class SchemaNotes {
     this.#bySubject.set(note.subject, { ...first, note, result });
   }
 
-  /** Call when a note of this attempt is durable. Calls `resume` when steps no longer have to wait for notes. */
+  /** Call when a note from this attempt is durable. Calls `resume` once steps no longer have to wait for notes. */
   acknowledged(resume: () => void): void {
     this.#unrecorded -= 1;
     if (this.#unrecorded > 0 || !this.#holdsSteps) return;
-    // Not at once: a step that the handler starts now would overtake those that are held.
+    // Defer this, because a step that the handler starts now would overtake the held steps.
     this.#environment.turns.whenQuiet(() => {
       if (this.#unrecorded > 0) return;
       this.#holdsSteps = false;
@@ -187,7 +197,10 @@ export class SchemaNotes {
     for (const message of this.#unsent.splice(0)) this.#engine.receive(message);
   }
 
-  /** The error that ends the attempt. After a mismatch nothing is noted, and a schema that may be its cause is named instead. */
+  /**
+   * Returns the error that ends the attempt. After a mismatch, unsent notes are discarded. If a schema may have caused the
+   * mismatch, the error reports that schema instead.
+   */
   explain(error: ErrorMessage): ErrorMessage {
     if (error.code !== JOURNAL_MISMATCH) return error;
     this.#unsent = [];
