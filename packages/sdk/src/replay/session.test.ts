@@ -21,8 +21,8 @@ function ran(completionId: number, value: unknown): Notification {
   };
 }
 
-describe("what a handler is told", () => {
-  test("logs are written once: silent while it replays", async () => {
+describe("handler logging", () => {
+  test("logs are written once, and suppressed during replay", async () => {
     const journal = [INPUT, run(1, "a"), ran(1, 1)];
     const { engine, logged } = drive(
       async (ctx) => {
@@ -43,7 +43,7 @@ describe("what a handler is told", () => {
 describe("a journal that the code does not match", () => {
   const deployments = { recordedOn: "dp_old", deployment: "dp_new" };
 
-  test("another step: names both, both places, both deployments, the cause and the ways out", async () => {
+  test("a different step: reports both steps, locations and deployments, the cause and suggested fixes", async () => {
     const journal = [
       INPUT,
       run(1, "build", "deploy.ts:3:9"),
@@ -79,7 +79,7 @@ describe("a journal that the code does not match", () => {
     );
   });
 
-  test("a step that was removed, and one that was inserted", async () => {
+  test("a removed step and an inserted step", async () => {
     const journal = [INPUT, run(1, "a"), ran(1, 1), run(2, "b"), ran(2, 2)];
     const removed = drive(async (ctx) => ctx.run("b", () => 1), { engine: { journal, deployments } });
     const other = errorIn(await removed.engine.attempt());
@@ -109,7 +109,7 @@ describe("a journal that the code does not match", () => {
     assert.match(message, /1\. bring back the code .*\n.*2\. .*resume inv_1\w+\n.*3\. .*restart/);
   });
 
-  test("another payload: shows the field that differs", async () => {
+  test("a different payload: shows the field that differs", async () => {
     const call: Command = {
       type: MessageType.Call,
       service: "echo",
@@ -128,7 +128,7 @@ describe("a journal that the code does not match", () => {
     assert.match(message, /Likely cause: its arguments are computed differently now/);
   });
 
-  test("returning while steps are recorded, and waiting for something that the journal does not hold", async () => {
+  test("returning before a recorded step, and waiting for something that is not in the journal", async () => {
     const journal = [INPUT, run(1, "a"), ran(1, 1), run(2, "b")];
     const returned = drive(async (ctx) => ctx.run("a", () => 1), { engine: { journal } });
     assert.match(errorIn(await returned.engine.attempt()).message, /recorded: run "b"\n {2}now: {6}return/);
@@ -146,7 +146,7 @@ describe("a journal that the code does not match", () => {
     );
   });
 
-  test("awaiting something of its own between two steps is no mismatch", async () => {
+  test("awaiting a non-ctx promise between two steps is not a mismatch", async () => {
     const journal = [INPUT, run(1, "a"), ran(1, 1), run(2, "b"), ran(2, 2)];
     const { engine } = drive(
       async (ctx) => {
@@ -160,7 +160,7 @@ describe("a journal that the code does not match", () => {
   });
 });
 
-describe("the end of a handler", () => {
+describe("handler completion", () => {
   test("an operation that the handler never awaited is an error that names it", async () => {
     const { engine } = drive(async (ctx) => {
       void ctx.run("forgotten", () => new Promise(() => {}));
@@ -180,7 +180,7 @@ describe("the end of a handler", () => {
     );
   });
 
-  test("a loser of a race is none, and neither is a send", async () => {
+  test("the loser of a race and an unawaited send are not errors", async () => {
     const signals: AbortSignal[] = [];
     const { engine } = drive(async (ctx) => {
       void ctx.send(echo.back, "x");
@@ -194,7 +194,7 @@ describe("the end of a handler", () => {
     assert.equal(signals[0]?.aborted, true);
   });
 
-  test("an attempt that died between output and end records the same output again", async () => {
+  test("an attempt that crashed between its output and its end replays the same output", async () => {
     const output: Command = { type: MessageType.Output, result: { kind: "value", value: encodeValue(1) } };
     const { engine } = drive(() => 1, { engine: { journal: [INPUT, output] } });
     assert.equal(valueOf(await engine.run()), 1);
@@ -210,7 +210,7 @@ describe("the end of a handler", () => {
 });
 
 describe("undo", () => {
-  test("takes back what was done, last first, and leaves out what recorded that it did nothing", async () => {
+  test("undoes steps in reverse order, and skips steps that failed without effect", async () => {
     const undone: unknown[] = [];
     const undo = (result: unknown): void => void undone.push(result);
     const { engine } = drive(async (ctx) => {
@@ -227,7 +227,7 @@ describe("undo", () => {
     );
   });
 
-  test("does not happen on an attempt that is tried again, nor after success", async () => {
+  test("does not run when an attempt is retried, or after success", async () => {
     const undone: string[] = [];
     const { engine } = drive(async (ctx) => {
       await ctx.run("a", () => "A", { undo: () => undone.push("a") });
@@ -238,7 +238,7 @@ describe("undo", () => {
     assert.deepEqual(undone, []);
   });
 
-  test("tells in the failure what could not be undone, and goes on with the rest", async () => {
+  test("lists the steps that could not be undone in the failure, and undoes the rest", async () => {
     const { engine, logged } = drive(async (ctx) => {
       await ctx.run("a", () => 1, { undo: () => undefined });
       await ctx.run("b", () => 1, { undo: () => Promise.reject(new TerminalError("gone")) });
@@ -253,7 +253,7 @@ describe("undo", () => {
     );
   });
 
-  test("leaves out what is recorded to have done nothing while it is being undone", async () => {
+  test("skips a step whose failure without effect is recorded while it is being undone", async () => {
     const undo = (): Promise<never> => Promise.reject(new Error("not yet"));
     const { engine } = drive(
       async (ctx) => {
@@ -261,11 +261,11 @@ describe("undo", () => {
           undo: { run: undo, retry: { initial: "1ms" } },
         });
         step.catch(() => {});
-        // The closure has ended then. A timer would be another in each attempt.
+        // The step function has finished after these microtasks. A timer would behave differently in each attempt.
         for (let turn = 0; turn < 10; turn++) await Promise.resolve();
         throw new TerminalError("over");
       },
-      // What the step came to is recorded once its undo has failed.
+      // Record the step's outcome only after its undo has failed.
       { engine: { choose: (_ready, { stepFailures }) => (stepFailures.size > 0 ? 0 : -1) } },
     );
     const failure = failureIn(await engine.run());
@@ -273,7 +273,7 @@ describe("undo", () => {
     assert.equal(new Map(failure.metadata).get("holdfast.not-undone"), undefined);
   });
 
-  test("a step that a cancel interrupted is undone without a result", async () => {
+  test("undoes a step that a cancellation interrupted, without a result", async () => {
     const undone: unknown[] = [];
     const { engine } = drive(
       (ctx) =>
@@ -291,8 +291,8 @@ describe("undo", () => {
   });
 });
 
-describe("cancelling", () => {
-  test("throws from everything under way, aborts steps, and afterwards work goes on as usual", async () => {
+describe("cancellation", () => {
+  test("rejects all in-flight operations and aborts steps, and later work runs normally", async () => {
     const reasons: unknown[] = [];
     const { engine } = drive(
       async (ctx) => {
@@ -318,7 +318,7 @@ describe("cancelling", () => {
     assert.ok(reasons[0] instanceof CancelledError);
   });
 
-  test("that finds nothing under way is thrown by the next wait, once", async () => {
+  test("is thrown once, by the next wait, if no operation is in flight", async () => {
     const { engine } = drive(
       async (ctx) => {
         await rounds();
@@ -330,7 +330,7 @@ describe("cancelling", () => {
     assert.deepEqual(valueOf(await engine.run()), ["CancelledError", 2]);
   });
 
-  test("a callee that became known only afterwards is cancelled", async () => {
+  test("cancels a callee whose id arrives after the cancellation", async () => {
     const { engine } = drive((ctx) => ctx.call(echo.back, "x"), {
       engine: { signals: [CANCEL], choose: (ready) => Math.max(0, ready.indexOf(CANCEL)) },
     });
@@ -351,7 +351,7 @@ describe("cancelling", () => {
     );
   });
 
-  test("a second cancel does not interrupt the undoing", async () => {
+  test("does not interrupt undo steps when it is repeated", async () => {
     const { engine } = drive(
       async (ctx) => {
         await ctx.run("a", () => 1, { undo: () => rounds() });

@@ -1,20 +1,20 @@
 /**
- * The SDK's end of one attempt: replays the journal, then continues live. It does no I/O and reads no clock or random numbers
- * itself: what it sends depends only on the messages it gets, on the handler, and on its environment.
+ * The SDK side of one attempt. A session replays the journal and then continues live. It performs no I/O and reads no clock
+ * or random numbers itself, so its output depends only on the messages it receives, the handler, and its environment.
  *
- * Why a replay has the same outcome as the first run: the handler gets its notifications one at a time, in the order of the
- * journal, each after all code that the one before has started has run. Notifications of the stored journal ("known") and live
- * ones pass through the same queue by the same rule. So the handler's commands are a function of the notifications before them,
- * whatever combination of promises it awaits.
+ * A replay has the same outcome as the first run because the handler receives its notifications one at a time, in journal
+ * order. Each is delivered only after all code triggered by the previous one has run. Notifications from the stored journal
+ * ("known") and live notifications pass through the same queue under the same rule. The handler's commands are therefore a
+ * function of the preceding notifications, whatever combination of promises it awaits.
  *
- * The sections follow an attempt, and each begins with its own state:
+ * The sections follow the lifecycle of an attempt, and each starts with its own state:
  *
- * 1. Messages of the engine: the journal is loaded, and the handler is called.
+ * 1. Engine messages arrive: the journal is loaded, and the handler is called.
  * 2. Notifications are delivered.
  * 3. The handler issues commands, which are compared with the journal or sent.
- * 4. A cancellation rejects what the handler waits for, and makes a failure outside a step final.
- * 5. The handler ends: its result is recorded, or its steps are undone.
- * 6. The attempt ends before the handler, which only waits.
+ * 4. A cancellation rejects the pending operations, and makes a failure outside a step final.
+ * 5. The handler finishes: its result is recorded, or its steps are undone.
+ * 6. The attempt ends early, because the handler is only waiting.
  * 7. The attempt fails, and the session is closed.
  */
 import {
@@ -92,9 +92,9 @@ import { undoAll, type Undoable } from "./undo.ts";
 export interface Program {
   readonly callSites: CallSites;
   readonly output: StandardSchema | undefined;
-  /** True for exclusive handlers of an object: only one runs for each key. */
+  /** True for the exclusive handlers of an object, of which only one runs at a time per key. */
   readonly isExclusive: boolean;
-  /** Calls the handler, and then `session.handlerStarted` at once. May throw, or return a promise. */
+  /** Calls the handler, and then immediately calls `session.handlerStarted`. May throw, or return a promise. */
   invoke(session: Session, input: InputCommand): unknown;
 }
 
@@ -110,7 +110,7 @@ export class Session implements SdkEnd {
   readonly environment: Environment;
   readonly values: StoredValues;
   readonly notes: SchemaNotes;
-  /** Set by who wants to know what `ctx.since` answers in this attempt, by name. */
+  /** If set, collects the results of `ctx.since` in this attempt, by name. */
   sinceAnswers: Map<string, boolean> | undefined = undefined;
   readonly #engine: EngineEnd;
   readonly #program: Program;
@@ -162,7 +162,7 @@ export class Session implements SdkEnd {
     logUnhandled(this, reason);
   }
 
-  // -- 1. messages of the engine ----------------------------------------------------------------------------------------
+  // -- 1. messages from the engine ------------------------------------------------------------------------------------
 
   #entriesMissing: number;
   #input: InputCommand | undefined = undefined;
@@ -234,23 +234,23 @@ export class Session implements SdkEnd {
 
   // -- 2. notifications -------------------------------------------------------------------------------------------------
 
-  /** Delivered entries are cleared at once, because a journal can hold a million. */
+  /** Delivered entries are cleared immediately, because a journal can contain a million of them. */
   readonly #queue: Array<Incoming | undefined> = [];
   #next = 0;
-  /** Number of known notifications that have not been delivered. */
+  /** The number of known notifications that have not been delivered. */
   #known = 0;
-  /** Number of notifications that have been delivered, and the places of the known ones in the journal, from 1. */
+  /** The number of notifications that have been delivered, and the 1-based journal positions of the known ones. */
   #delivered = 0;
   #places: number[] | undefined = undefined;
   #hasHandlerStarted = false;
   #isDeliveryScheduled = false;
-  /** Round of `Turns` in which the handler last got something. */
+  /** The round of `Turns` in which the handler last received something. */
   #turn = 0;
-  /** Number of promises of `inTurn` that have not had their turn, and the turn of the last one. */
+  /** The number of promises passed to `inTurn` that are still waiting for their round, and the wait of the last one. */
   #holds = 0;
   #lastHold: Promise<unknown> | undefined = undefined;
 
-  /** Call when the handler has been called: from now on it gets notifications. */
+  /** Call after the handler has been invoked. From then on it receives notifications. */
   handlerStarted(): void {
     this.#hasHandlerStarted = true;
     this.#turn = this.environment.turns.touch();
@@ -262,7 +262,7 @@ export class Session implements SdkEnd {
     return this.#next < this.#queue.length || this.#operations.named.hasWanted;
   }
 
-  /** True while code that the last delivery started may still have to run. */
+  /** True while code triggered by the last delivery may still be waiting to run. */
   get #isInMotion(): boolean {
     return !this.environment.turns.isOver(this.#turn);
   }
@@ -274,13 +274,13 @@ export class Session implements SdkEnd {
       (this.#places ??= []).push(this.start.knownEntries - this.#entriesMissing);
   }
 
-  /** True if the handler has got no notification but those among this number of first entries of the journal. */
+  /** Returns true if all notifications that the handler has received are among the first `entries` entries of the journal. */
   isWithin(entries = 0): boolean {
     const place = this.#delivered === 0 ? 1 : this.#places?.[this.#delivered - 1];
     return place !== undefined && place <= entries;
   }
 
-  /** Appends a live notification. The engine calls this, so it must not be called back from here. */
+  /** Appends a live notification. The engine is the caller, so this must not call back into the engine. */
   #push(message: Incoming): void {
     this.#enqueue(message);
     if (!this.#hasHandlerStarted || this.#isDeliveryScheduled || this.#holds > 0) return;
@@ -293,7 +293,7 @@ export class Session implements SdkEnd {
     if (isCancel(message)) this.#cancels.enqueue();
   }
 
-  /** Call when a hold has ended, or when a new wait may want a signal that was delivered early. */
+  /** Call when a hold ends, or when a new wait may match a signal that was delivered early. */
   #continueDeliveries(): void {
     if (this.#hasHandlerStarted && !this.#isOver && !this.#isDeliveryScheduled && this.#hasUndelivered)
       this.#deliverWhenQuiet();
@@ -366,8 +366,8 @@ export class Session implements SdkEnd {
   }
 
   /**
-   * Delivers nothing until `work` has ended, and lets the handler go on with its outcome in a round of its own. So the time that an
-   * asynchronous schema takes decides no race.
+   * Pauses deliveries until `work` has settled, and then lets the handler continue with its outcome in a separate round.
+   * This way, the duration of an asynchronous schema never decides a race.
    */
   async inTurn<Value>(work: Promise<Value>): Promise<Value> {
     this.#holds += 1;
@@ -381,14 +381,14 @@ export class Session implements SdkEnd {
     return await work;
   }
 
-  /** Goes on after a schema has held up deliveries, or its note has held up steps. */
+  /** Resumes after a schema has blocked deliveries, or its note has blocked steps. */
   #resume(): void {
-    // At once: a suspension in between would wait for a step that no attempt is executing.
+    // Release immediately. A suspension in between would wait for a step that no attempt is executing.
     if (this.#steps.mayStart) this.#steps.release();
     this.#checkReplayWhenQuiet();
   }
 
-  /** Resolves when all code that can run now has run. */
+  /** Resolves once all currently runnable code has run. */
   #whenQuiet(): Promise<void> {
     return new Promise((resolve) => this.environment.turns.whenQuiet(resolve));
   }
@@ -396,16 +396,16 @@ export class Session implements SdkEnd {
   // -- 3. commands ------------------------------------------------------------------------------------------------------
 
   #lastCompletionId = 0;
-  /** A command or the result of a step was sent. */
+  /** True if this attempt has sent a command or a step result. */
   #hasAddedEntries = false;
   #stopGrace: (() => void) | undefined = undefined;
 
-  /** True while the handler only repeats what earlier attempts did. */
+  /** True while the handler is only repeating what earlier attempts did. */
   get isReplaying(): boolean {
     return this.#commands.remaining > 0 || this.#known > 0;
   }
 
-  /** Throws a NestedOperationError if `ctx` is used inside a step. Reports the first use after the end of the handler. */
+  /** Throws a NestedOperationError if `ctx` is used inside a step. Also logs the first use after the handler has finished. */
   assertOutsideStep(what: string): void {
     if (this.#steps.isInside)
       throw new NestedOperationError(
@@ -417,12 +417,12 @@ export class Session implements SdkEnd {
     logLateCall(this, what);
   }
 
-  /** The next recorded command, for operations whose form depends on it. */
+  /** Returns the next recorded command, for operations whose form depends on it. */
   peekRecorded(): Command | undefined {
     return this.#commands.peek();
   }
 
-  /** A completion id for a command that has two. This one comes first. */
+  /** Allocates the first completion id of a command that has two. */
   nextCompletionId(entry: Entry): number {
     return this.#ignores(entry) ? 0 : this.#takeCompletionId();
   }
@@ -437,10 +437,10 @@ export class Session implements SdkEnd {
   }
 
   /**
-   * Adds a command to the journal. Returns the recorded command on a replay, the given one if it is new, and `undefined` after
-   * the attempt has ended.
+   * Adds a command to the journal. Returns the recorded command on replay, the given command if it is new, and `undefined`
+   * after the attempt has ended.
    *
-   * @param entry The SDK's function that the user called; undefined for commands that the SDK issues by itself.
+   * @param entry The SDK function that the user called, or undefined for commands that the SDK issues itself.
    */
   issue(command: IssuedCommand, entry?: Entry): Command | undefined {
     if (this.#ignores(entry)) return undefined;
@@ -459,7 +459,7 @@ export class Session implements SdkEnd {
   }
 
   /**
-   * Starts an operation with a command of its own. It is rejected immediately if a cancellation is pending, and
+   * Starts an operation that has its own command. The operation is rejected immediately if a cancellation is pending, and it
    * never settles if the attempt has ended.
    */
   request<Value>(
@@ -484,7 +484,7 @@ export class Session implements SdkEnd {
     return operation;
   }
 
-  /** Starts an operation without a command: another party settles it. */
+  /** Starts an operation that has no command. Another party settles it. */
   expect<Value>(kind: OperationKind, name: string, awaits: Awaited, read: Reader<Value>): Operation<Value> {
     const operation = new Operation(kind, name, awaits, read);
     if (!this.#isOver && this.#cancellations?.rejects(operation as Operation) !== true) {
@@ -495,7 +495,7 @@ export class Session implements SdkEnd {
     return operation;
   }
 
-  /** Runs a step, or takes its recorded result. */
+  /** Runs a step, or returns its recorded result. */
   run(
     name: string,
     run: (step: StepContext) => unknown,
@@ -517,7 +517,8 @@ export class Session implements SdkEnd {
       keptKey: this.#steps.keyOf(name, completionId),
       commandIndex: this.#commands.nextIndex,
       failures: valueFor(this.start.stepFailures, completionId),
-      // Where results arrive within the attempt, few attempts begin before the back-off is over. There the step is executed at once.
+      // If the engine acknowledges results within the attempt, attempts rarely start before the backoff is over, so the step
+      // runs immediately.
       delayMs: this.environment.acknowledges ? 0 : valueFor(this.start.stepDelays ?? [], completionId),
       context: undoes?.context ?? (mayStartLater ? this.environment.contexts?.capture() : undefined),
       undoes,
@@ -562,8 +563,9 @@ export class Session implements SdkEnd {
   }
 
   /**
-   * Every known notification has been delivered. If the code has also issued all recorded commands, steps without a result start
-   * now. If not, it may still be awaiting something of its own, so it gets `replayGraceMs` before this counts as a mismatch.
+   * Runs after every known notification has been delivered. If the code has also issued all recorded commands, steps without
+   * a result start now. Otherwise the code may still be awaiting a promise of its own, so it gets `replayGraceMs` before
+   * this counts as a mismatch.
    */
   #checkReplay(): void {
     if (this.#isOver || this.#holds > 0) return;
@@ -594,7 +596,7 @@ export class Session implements SdkEnd {
     this.#stopGrace = undefined;
   }
 
-  // -- 4. cancel --------------------------------------------------------------------------------------------------------
+  // -- 4. cancellation ------------------------------------------------------------------------------------------------
 
   #cancellations: Cancellations | undefined = undefined;
 
@@ -603,12 +605,12 @@ export class Session implements SdkEnd {
     return this.#cancellations;
   }
 
-  /** True if the handler will get a cancel. */
+  /** True if a cancellation is queued for the handler. */
   get isCancelAhead(): boolean {
     return this.#cancellations?.isQueued === true;
   }
 
-  /** True if the handler has got a cancel. */
+  /** True if a cancellation has been delivered to the handler. */
   get isCancelBehind(): boolean {
     return this.#cancellations?.isDelivered === true;
   }
@@ -621,7 +623,7 @@ export class Session implements SdkEnd {
     return this.#cancels.signal;
   }
 
-  /** True if the next cancellation has to wait. Code that never repeats the commands before it fails as a mismatch. */
+  /** Returns true if the next cancellation must wait. Code that never reissues the preceding commands fails with a mismatch. */
   #holdCancel(): boolean {
     this.#endGrace();
     if (this.#cancels.hold()) this.#beginGrace();
@@ -656,13 +658,16 @@ export class Session implements SdkEnd {
 
   // -- 5. the end of the handler ----------------------------------------------------------------------------------------
 
-  /** Waits for cleaning up that has to come before the output, because no replay follows that could make up for it. */
+  /** Waits for cleanup that must finish before the output is recorded, because no later replay could complete it. */
   beforeOutput: (() => Promise<void>) | undefined = undefined;
   /** Steps with an undo function, in the order in which they started. */
   readonly #undoables: Array<Undoable<RunStep>> = [];
-  /** The handler has returned, and its result is being recorded. Abandoned branches of the handler can issue nothing any more. */
+  /**
+   * True once the handler has returned and its result is being recorded. Abandoned branches of the handler can no longer
+   * issue commands.
+   */
   #isFinishing = false;
-  /** The handler has ended for good, and no later call of `ctx` has been reported yet. */
+  /** True if the handler has finished and will not be retried, and no later `ctx` call has been logged yet. */
   #reportsLateCall = false;
 
   #finish(result: Outcome): void {
@@ -672,14 +677,15 @@ export class Session implements SdkEnd {
     const terminal = outcome.kind === "threw" ? terminalErrorOf(outcome.error) : undefined;
     this.#reportsLateCall = outcome.kind === "returned" || terminal !== undefined;
     if (terminal !== undefined) this.#steps.drop(terminal);
-    // It reports its own errors.
+    // `#conclude` reports its own errors.
     void this.#conclude(terminal === undefined ? outcome : { kind: "failed", error: terminal });
   }
 
   async #conclude(outcome: Outcome): Promise<void> {
     const { output } = this.#program;
     try {
-      // An attempt was lost between its output and its end. Schemas may answer differently now, and the output stays.
+      // An attempt may have been lost between its output and its End message. Schemas may give different results now, so
+      // keep the recorded output.
       const recorded = output !== undefined || this.notes.hasJudged ? this.peekRecorded() : undefined;
       if (recorded?.type === MessageType.Output && outcome.kind !== "threw") {
         this.issue(recorded);
@@ -692,10 +698,13 @@ export class Session implements SdkEnd {
     }
   }
 
-  /** The handler has no wait left at which a cancel could reach it. So if its result cannot be recorded, the cancel takes effect here. */
+  /**
+   * The handler has no remaining wait at which it could receive a cancellation. If its result cannot be recorded, the
+   * cancellation therefore takes effect here.
+   */
   async #succeedOrCancel(value: unknown): Promise<void> {
     try {
-      // An undo that has begun continues, even if the result is valid now.
+      // An undo that has started continues, even if the result is now valid.
       if (!this.#isCancelled || !this.#cancels.isUndoNext) return await this.#succeed(value);
     } catch (error) {
       if (!this.#isCancelled) throw error;
@@ -730,7 +739,7 @@ export class Session implements SdkEnd {
     this.#output({ kind: "failure", failure: withNotUndone(failure, notUndone) });
   }
 
-  /** Drops all waits: the handler has returned, so nothing continues when they end. */
+  /** Withdraws all waits. The handler has returned, so no code should resume when they complete. */
   #forgetWaits(): void {
     for (const operation of this.#operations.unsettled()) operation.withdraw();
   }
@@ -750,7 +759,7 @@ export class Session implements SdkEnd {
     }
   }
 
-  /** Ends the attempt, and the invocation with its recorded output. */
+  /** Ends the attempt, and completes the invocation with its recorded output. */
   #complete(): void {
     if (this.#isOver) return;
     this.#engine.receive({ type: MessageType.End });
@@ -758,16 +767,19 @@ export class Session implements SdkEnd {
     if (!this.#program.isExclusive) this.environment.left.forget(this.#steps.group);
   }
 
-  // -- 6. the early end of the attempt ----------------------------------------------------------------------------------
+  // -- 6. ending the attempt early ------------------------------------------------------------------------------------
 
-  /** The engine has asked for a suspension. */
+  /** True if the engine has requested a suspension. */
   #isSuspendRequested = false;
-  /** There is a reason to end the attempt without a request of the engine: a long wait, or a failed step. */
+  /** True if a long wait or a failed step is a reason to end the attempt without a request from the engine. */
   #hasReasonToEnd = false;
   #isDecisionScheduled = false;
   #stopPatience: (() => void) | undefined = undefined;
 
-  /** Call when a wait begins that ends at `until`, as `Environment.elapsed` counts. A long one is a reason to end the attempt. */
+  /**
+   * Call when a wait starts. `until` is its end time on the `Environment.elapsed` clock. A long wait is a reason to end the
+   * attempt.
+   */
   #noteWait(until: number): void {
     const { elapsed, suspendSleepMs } = this.environment;
     if (until - elapsed() >= suspendSleepMs) this.#noteReasonToEnd();
@@ -778,7 +790,7 @@ export class Session implements SdkEnd {
     this.#decideWhenQuiet();
   }
 
-  /** Call when something has changed that the decision depends on. */
+  /** Call when an input to the decision to end the attempt has changed. */
   #reconsiderEnd(): void {
     if (this.#isSuspendRequested || this.#hasReasonToEnd) this.#decideWhenQuiet();
   }
@@ -789,13 +801,16 @@ export class Session implements SdkEnd {
     this.environment.turns.whenQuiet(() => {
       this.#isDecisionScheduled = false;
       if (this.#isOver) return;
-      // An earlier callback of the same quiet moment may have delivered a notification.
+      // An earlier `whenQuiet` callback in the same round may have delivered a notification.
       if (this.#isInMotion) this.#decideWhenQuiet();
       else if (this.#isUpToDate) this.#decide();
     });
   }
 
-  /** The replay is over, all notifications were delivered, no schema is running, and no step waits for an acknowledgement to come. */
+  /**
+   * True if the replay is over, all notifications have been delivered, no schema is running, and no step is waiting for a
+   * note to be acknowledged.
+   */
   get #isUpToDate(): boolean {
     if (!this.#steps.mayStart || this.#hasUndelivered || this.#holds > 0) return false;
     return !(this.notes.holdsSteps && this.environment.acknowledges);
@@ -817,7 +832,7 @@ export class Session implements SdkEnd {
     else if (decision.kind === "end") this.#endForStep(decision);
     else if (decision.lookAgainMs !== undefined) this.#decideIn(decision.lookAgainMs);
     else if (awaited.length === 0) {
-      // The handler is busy with a promise of its own, and nothing else tells when it waits for us again.
+      // The handler is awaiting a promise of its own. This hook is the only way to learn when it awaits an operation again.
       for (const { promise } of this.#operations.unsettled()) promise.onAwaited = () => this.#reconsiderEnd();
     }
   }
@@ -830,7 +845,7 @@ export class Session implements SdkEnd {
   }
 
   #suspend(awaiting: AwaitingSet, awaited: readonly Operation[]): void {
-    // Where no acknowledgement arrives, the steps that wait for a note start in the next attempt.
+    // If the engine sends no acknowledgements, steps that are waiting for a note start in the next attempt.
     const wakes = this.notes.holdsSteps && awaited.some(({ kind }) => kind === "run");
     const signals = wakes ? [...awaiting.signals, SCHEMA_SIGNAL] : awaiting.signals;
     this.#send({ type: MessageType.Suspension, ...awaiting, signals });
@@ -838,8 +853,9 @@ export class Session implements SdkEnd {
   }
 
   /**
-   * Ends an attempt without a failure, so that the next one begins at once. Engines of every version do that after a suspension on
-   * a completion id that is not open. They refuse it if the attempt has added nothing to the journal; such an attempt is given back.
+   * Ends an attempt without a failure, so that the next attempt starts immediately. Every engine version does that after a
+   * suspension on a completion id that is not pending. Engines reject such a suspension if the attempt added nothing to the
+   * journal, so in that case the session is closed instead.
    */
   #handOver(awaited: readonly Operation[]): void {
     if (this.#hasAddedEntries) {
@@ -856,11 +872,11 @@ export class Session implements SdkEnd {
     if (isNews) logFailedAttempt(this, error);
   }
 
-  // -- 7. failure, and the close ----------------------------------------------------------------------------------------
+  // -- 7. failure and closing -----------------------------------------------------------------------------------------
 
-  /** What the handler threw, while steps that it left behind are still running. */
+  /** The error that the handler threw, held while the steps that it left behind are still running. */
   #failure: ErrorMessage | undefined = undefined;
-  /** Made when the handler asks for its signal, because most handlers never do. */
+  /** Created when the handler first reads its signal, because most handlers never do. */
   #abortController: AbortController | undefined = undefined;
   #abortReason: Error | undefined = undefined;
 
@@ -880,7 +896,7 @@ export class Session implements SdkEnd {
     this.#fail(handlerError(error, delayMs));
   }
 
-  /** A failure outside of the steps. */
+  /** Handles a failure outside a step. */
   #fail(error: ErrorMessage): void {
     if (this.#isOver || this.#cancellations?.waitingOutcome !== undefined) return;
     const verdict = this.#cancellations?.judge(error);
@@ -894,15 +910,15 @@ export class Session implements SdkEnd {
     logFailedAttempt(this, explained);
   }
 
-  /** The process may stop soon, so no running step is left to the next attempt. */
+  /** Returns true if the process may stop soon, in which case running steps cannot be left to the next attempt. */
   #mustWaitForSteps(): boolean {
     const isRunning = ({ state }: RunStep): boolean => state === "running" || state === "waiting";
     return (this.#steps.isDraining || !this.environment.acknowledges) && this.#steps.active.some(isRunning);
   }
 
   #end(error: ErrorMessage): void {
-    // The next attempt takes the results of running functions, unless it runs other code. They are handed over before the engine
-    // learns of the end, because it then asks which invocations still have functions here.
+    // The next attempt uses the results of running functions, unless it runs different code. Hand them over before sending
+    // the error, because the engine then asks which invocations still have functions running here.
     if (error.code === USER_ERROR) this.#steps.leave();
     this.notes.flush();
     this.#engine.receive(this.#isCancelled ? { ...error, sawCancel: true } : error);
@@ -910,16 +926,16 @@ export class Session implements SdkEnd {
   }
 
   /**
-   * Fails the attempt because the engine broke the protocol. Deferred, because the engine is the caller and must not be called
-   * back from here.
+   * Fails the attempt because the engine violated the protocol. The failure is deferred, because the engine is the caller
+   * and must not be called back from here.
    */
   #refuse(what: string): void {
     queueMicrotask(() => this.#fail(protocolViolation(what)));
   }
 
   /**
-   * Ends the session: nothing more is sent, and what the handler still awaits never settles. If `blocks` is true, the next
-   * attempt waits until the functions of this one have ended.
+   * Ends the session. No more messages are sent, and the promises that the handler is awaiting never settle. If `blocks` is
+   * true, the next attempt waits until this attempt's functions have finished.
    */
   #close(abortReason: Error | undefined, blocks = abortReason !== undefined): void {
     this.#isOver = true;
@@ -934,7 +950,7 @@ export class Session implements SdkEnd {
   }
 }
 
-// Created once, because recording a stack would cost more than the rest of an attempt.
+// Created once, because capturing a stack would cost more than the rest of an attempt.
 const SUSPENDED = new Error("the attempt was suspended");
 const RETURNED = new Error("the handler has returned");
 
@@ -944,7 +960,7 @@ function runCommand(completionId: number, name: string, options: StepOptions | u
     : { type: MessageType.Run, completionId, name };
 }
 
-/** The number that a list of the Start has for a step; 0 if it has none. */
+/** Returns a step's value from a list in the Start message, or 0 if it has none. */
 function valueFor(values: ReadonlyArray<readonly [number, number]>, completionId: number): number {
   for (const [id, value] of values) if (id === completionId) return value;
   return 0;

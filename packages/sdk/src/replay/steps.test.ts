@@ -7,7 +7,7 @@ import { TerminalError } from "../errors.ts";
 import { drive, errorIn, failureIn, proposals, valueOf } from "../testing/drive.ts";
 import { INPUT, INVOCATION_ID } from "../testing/messages.ts";
 
-test("a step runs once, and its value is what a replay will see: the stored form, revived", async () => {
+test("a step runs once and returns the decoded stored value, as a replay would", async () => {
   const given = { at: new Date(5), dropped: undefined, list: [1n, new Map([["a", new Set([2])]])] };
   const { engine } = drive(async (ctx) => {
     const value = await ctx.run("rich", () => given);
@@ -21,7 +21,7 @@ test("a step runs once, and its value is what a replay will see: the stored form
   });
 });
 
-test("a step is given a stable idempotency key, its execution's number and a signal", async () => {
+test("a step receives a stable idempotency key, its execution number and a signal", async () => {
   const seen: unknown[] = [];
   const { engine } = drive(async (ctx) => {
     await ctx.run("first", () => 1);
@@ -41,7 +41,7 @@ test("a step is given a stable idempotency key, its execution's number and a sig
   ]);
 });
 
-test("without a retry option, a throw ends the attempt and names the step", async () => {
+test("without a retry option, a thrown error ends the attempt and names the step", async () => {
   const { engine } = drive(async (ctx) => {
     await ctx.run("fine", () => 1);
     await ctx.run("broken", () => Promise.reject(new Error("disk full")));
@@ -62,7 +62,7 @@ test("without a retry option, a throw ends the attempt and names the step", asyn
   assert.equal(error.nextRetryDelayMs, undefined);
 });
 
-test("with a retry option it is tried again with growing waits, each failure told to the engine", async () => {
+test("with a retry option, a step is retried with increasing delays, and each failure is reported to the engine", async () => {
   let executions = 0;
   const { engine, delays } = drive(
     (ctx) =>
@@ -153,7 +153,7 @@ test("a result that is too large for a message pauses the invocation", async () 
   );
 });
 
-test("a recorded result is not computed again; a step without one is, once the replay is through", async () => {
+test("a step with a recorded result does not run again, and one without a result runs after the replay", async () => {
   const executed: string[] = [];
   const step = (name: string) => (): string => {
     executed.push(name);
@@ -173,7 +173,7 @@ test("a recorded result is not computed again; a step without one is, once the r
   assert.deepEqual(executed, ["b"]);
 });
 
-test("the context cannot be used inside a step, neither at once nor after an await", async () => {
+test("the context cannot be used inside a step, either synchronously or after an await", async () => {
   for (const wait of [undefined, new Promise((resolve) => setImmediate(resolve))]) {
     const { engine } = drive(async (ctx) => {
       await ctx.run("outer", async () => {
@@ -197,13 +197,13 @@ test("a step may call code that runs another handler in the same process", async
   assert.equal(valueOf(await outer.engine.run()), 1);
 });
 
-test("a malformed duration is refused before the step is recorded", async () => {
+test("a malformed duration is rejected before the step is recorded", async () => {
   const { engine } = drive((ctx) => ctx.run("a", () => 1, { timeout: "soon" as "1s" }));
   assert.match(errorIn(await engine.attempt()).message, /UsageError: timeout: "soon" is not a duration/);
   assert.equal(engine.commands.length, 1);
 });
 
-test("the clock is read as a step, and random numbers need none", async () => {
+test("reading the clock is recorded as a step, and random numbers need no step", async () => {
   const { engine } = drive(async (ctx) => [await ctx.date.now(), ctx.random(), ctx.random(), ctx.uuid()]);
   const first = valueOf(await engine.run());
   const again = drive(async (ctx) => [await ctx.date.now(), ctx.random(), ctx.random(), ctx.uuid()]);

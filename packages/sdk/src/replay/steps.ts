@@ -1,4 +1,4 @@
-/** Steps (`ctx.run`): when their functions start, how they are retried, and how their results are proposed. */
+/** Implements steps (`ctx.run`): when their functions start, how they are retried, and how their results are proposed. */
 import {
   ErrorBehavior,
   formatDuration,
@@ -44,27 +44,27 @@ import type { SchemaNotes } from "./schema-notes.ts";
 import type { StoredValues } from "./stored-values.ts";
 import type { StepUndo } from "./undo.ts";
 
-/** The steps of an attempt that have no recorded result, and what they share. */
+/** The steps of an attempt that have no recorded result, and their shared state. */
 export class Steps {
   readonly start: StartMessage;
   readonly environment: Environment;
-  /** Group whose executions must not run at the same time, see `LeftExecutions`. */
+  /** The group whose executions must not run concurrently. See `LeftExecutions`. */
   readonly group: string;
   readonly values: StoredValues;
   readonly fencingTokens: FencingTokens;
   readonly send: (message: SdkMessage) => void;
-  /** Called when the state of a step has changed, because the end of the attempt can depend on it. */
+  /** Called when the state of a step changes, because that can affect when the attempt ends. */
   readonly changed: (step: RunStep) => void;
-  /** Ends the attempt as soon as the running functions have ended. */
+  /** Ends the attempt as soon as the running functions have finished. */
   readonly drain: () => void;
-  /** No function begins any more in this attempt. */
+  /** True if no more step functions may start in this attempt. */
   isDraining = false;
   hasBegunUndo = false;
   /** The reason of `ctx.cancelSignal`, once the handler has read that signal and it has aborted. */
   cancelReason: TerminalError | undefined = undefined;
   /** Called when a later attempt cancels a function that this one started. */
   cancelledLater: ((reason: TerminalError) => void) | undefined = undefined;
-  /** While the notes hold steps, these wait after the replay too. `release` starts them. */
+  /** While the notes hold steps, the steps keep waiting even after the replay. `release` starts them. */
   readonly #notes: SchemaNotes;
   /** Steps that have started and are neither settled nor dropped. */
   readonly #active = new Set<RunStep>();
@@ -97,7 +97,7 @@ export class Steps {
     logFailedListener(this, error);
   }
 
-  /** True once the attempt has ended or only waits for its output. */
+  /** True once the attempt has ended or is only waiting for its output. */
   get isClosed(): boolean {
     return this.#isClosed;
   }
@@ -106,18 +106,18 @@ export class Steps {
     return [...this.#active];
   }
 
-  /** True if the replay is over. Steps then start at once. */
+  /** True if the replay is over. Steps then start immediately. */
   get mayStart(): boolean {
     return this.#mayStart;
   }
 
-  /** Starts a step, but not before the replay is over: a later entry of the journal may hold its result. */
+  /** Starts a step once the replay is over. Until then, a later journal entry may contain its result. */
   add(step: RunStep): void {
     if (this.#mayStart && !this.#notes.holdsSteps) this.#start(step);
     else this.#held.push(step);
   }
 
-  /** Call when the replay is over: starts the steps that were held back. */
+  /** Call when the replay is over. Starts the held steps. */
   release(): void {
     this.#mayStart = true;
     if (this.#notes.holdsSteps) return;
@@ -129,7 +129,7 @@ export class Steps {
     }
   }
 
-  /** Adds the steps that wait for a note. They count as awaited, because they would be running by now. */
+  /** Adds the steps that are waiting for a note. They count as awaited, because they would otherwise be running by now. */
   withHeld(awaited: readonly Operation[]): readonly Operation[] {
     if (!this.#notes.holdsSteps) return awaited;
     const held = this.#held.map(({ operation }) => operation).filter(({ isSettled }) => !isSettled);
@@ -142,7 +142,7 @@ export class Steps {
     if (step.state !== "proposed") step.drop(RECORDED);
   }
 
-  /** Drops all steps. If `blocks` is true, later executions wait until the functions of these have ended. */
+  /** Drops all steps. If `blocks` is true, later executions wait until these steps' functions have finished. */
   drop(reason: unknown, blocks = true): void {
     for (const step of this.#active) step.drop(reason, blocks);
     for (const step of this.#held) step.drop(reason, blocks);
@@ -150,13 +150,13 @@ export class Steps {
     this.#held = [];
   }
 
-  /** Drops all steps, and starts no further ones. */
+  /** Drops all steps, and starts no more. */
   close(reason: unknown, blocks: boolean): void {
     this.#isClosed = true;
     this.drop(reason, blocks);
   }
 
-  /** Starts no further steps. Running functions continue, and the next attempt takes their results. */
+  /** Starts no more steps. Running functions continue, and the next attempt uses their results. */
   leave(): void {
     this.#isClosed = true;
     for (const step of this.#active) step.leave();
@@ -164,7 +164,7 @@ export class Steps {
     this.#held = [];
   }
 
-  /** Call once for each step. Undefined if its idempotency key follows from the invocation's id. */
+  /** Call once for each step. Returns its idempotency key, or undefined if the key is derived from the invocation id. */
   keyOf(name: string, completionId: number): string | undefined {
     const { invocationId, keptKeys } = this.start;
     if (keptKeys === undefined || completionId === 0) return undefined;
@@ -172,7 +172,7 @@ export class Steps {
     return this.#keys.next(name, completionId);
   }
 
-  /** Calls the function of a step, so that uses of `ctx` in it are noticed. */
+  /** Calls a step function in a way that detects any use of `ctx` inside it. */
   call(run: (step: StepContext) => unknown, step: StepContext): unknown {
     const { contexts } = this.environment;
     this.#callDepth += 1;
@@ -197,11 +197,11 @@ export class Steps {
 const RECORDED = new Error("the result of this step has been recorded already");
 
 /**
- * - held: the replay is not over.
- * - waiting: an earlier execution has to end first.
- * - put off: the attempt drains, so the next one executes the step.
- * - failed: its error ends the attempt, after other running steps have had time to finish.
- * - proposed: the result is on its way to the journal.
+ * - held: The replay is not over.
+ * - waiting: An earlier execution must finish first.
+ * - put off: The attempt is draining, so the next attempt executes the step.
+ * - failed: The step's error ends the attempt, after other running steps have had time to finish.
+ * - proposed: The result has been sent but not yet recorded.
  */
 type StepState =
   | "held"
@@ -215,14 +215,23 @@ type StepState =
 
 export type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout"> & {
   readonly undo?: StepUndo;
-  /** A timeout of the last of its `attempts` is no outcome. The function is called once more, without a timeout, to find that out. */
+  /**
+   * If true, a timeout of the last of the step's `attempts` is not its outcome. The function is called once more, without a
+   * timeout, to determine the outcome.
+   */
   readonly asksAfterTimeout?: boolean;
 };
 
-/** Key on an error that ends the attempt whatever the step's `retry` says, because the step must not be given up yet. */
+/**
+ * A property that marks an error as ending the attempt regardless of the step's `retry` policy, because the step must not
+ * fail permanently yet.
+ */
 export const ENDS_ATTEMPT = Symbol.for("holdfast.ends-attempt");
 
-/** Default of `stopTimeout`, ms. It is longer before an undo, because an undo that cannot start needs an operator. */
+/**
+ * The defaults for `stopTimeout`, in milliseconds. It is longer for a step with an undo, because an undo that cannot start
+ * needs an operator.
+ */
 const STOP_TIMEOUT_MS = 10_000;
 const STOP_TIMEOUT_BEFORE_UNDO_MS = 30_000;
 
@@ -231,38 +240,41 @@ interface StepDefinition {
   readonly options: StepOptions | undefined;
   readonly place: ValuePlace;
   readonly completionId: number;
-  /** Its idempotency key, if that does not follow from the invocation's id. */
+  /** The step's idempotency key, if it is not derived from the invocation id. */
   readonly keptKey: string | undefined;
   readonly commandIndex: number;
   readonly failures: number;
-  /** Rest of a back-off that began in an earlier attempt. */
+  /** The remainder of a backoff that started in an earlier attempt. */
   readonly delayMs: number;
-  /** Asynchronous context of the caller, if the function may be called later than `ctx.run`. */
+  /** The caller's asynchronous context, if the function may be called after `ctx.run` returns. */
   readonly context: CapturedContext | undefined;
-  /** For an undo: the step that it undoes, whose functions have to end first. */
+  /** For an undo, the step that it undoes. That step's executions must finish first. */
   readonly undoes: RunStep | undefined;
 }
 
-/** One `ctx.run`: executes the function, retries it, and proposes its result for the journal. */
+/** One `ctx.run` call. It executes the function, retries it, and proposes its result for the journal. */
 export class RunStep {
   readonly name: string;
   readonly operation: Operation;
   readonly completionId: number;
-  /** Place of its result. */
+  /** The location of the step's result. */
   readonly place: ValuePlace;
-  /** Position of its command; the input is 0. */
+  /** The position of the step's command. The input is at position 0. */
   readonly commandIndex: number;
   readonly context: CapturedContext | undefined;
   state: StepState = "held";
   /** The recorded result, once it has been delivered. */
   outcome: NotificationResult | undefined = undefined;
-  /** While backing off: start of the next execution, as `Environment.elapsed` counts. */
+  /** While backing off, the start time of the next execution on the `Environment.elapsed` clock. */
   retryAt = 0;
-  /** While backing off: why the last execution failed. */
+  /** While backing off, the error of the last execution. */
   lastError: unknown = undefined;
-  /** While failed: the message that will end the attempt, and when the step failed, as `Environment.elapsed` counts. */
+  /**
+   * In the "failed" state, the message that will end the attempt, and the time of the failure on the `Environment.elapsed`
+   * clock.
+   */
   failure: { readonly error: ErrorMessage; readonly since: number } | undefined = undefined;
-  /** Number of failed executions, in all attempts. */
+  /** The number of failed executions across all attempts. */
   failures: number;
   readonly #steps: Steps;
   readonly #function: (step: StepContext) => unknown;
@@ -294,7 +306,7 @@ export class RunStep {
       options?.timeout === undefined
         ? undefined
         : waitMs(options.timeout, "timeout", steps.environment.now());
-    // How the executions of earlier attempts failed is not known here, so any of them may have timed out.
+    // It is not known here why the executions of earlier attempts failed, so any of them may have timed out.
     this.#hasTimedOut = this.#timeoutMs !== undefined && step.failures > 0;
     this.#stopTimeoutMs =
       intervalMs(options?.stopTimeout, "stopTimeout") ??
@@ -339,7 +351,10 @@ export class RunStep {
     else this.#startAfter(blocking, undone);
   }
 
-  /** Executions that have to end first: earlier ones of this step, and those of earlier calls for the same object key. */
+  /**
+   * Returns the executions that must finish first: earlier executions of this step, and those of earlier calls for the same
+   * object key.
+   */
   #blocking(): readonly Execution[] {
     const { environment, group, invocationId } = this.#steps;
     const now = environment.elapsed();
@@ -350,8 +365,8 @@ export class RunStep {
   }
 
   /**
-   * Takes over an execution of an earlier attempt, which ended for another reason. The result of the function is that of this
-   * step.
+   * Adopts an execution from an earlier attempt that ended for an unrelated reason. The function's result becomes this
+   * step's result.
    */
   #adopt(execution: Execution): void {
     const { left, elapsed } = this.#steps.environment;
@@ -364,8 +379,8 @@ export class RunStep {
   }
 
   /**
-   * Executes the step when earlier executions, and those of the step to undo, have ended. A function that ignores its signal
-   * delays the next execution until its `blocksUntil`, and an undo until an operator has resumed the invocation.
+   * Executes the step once earlier executions, and those of the step to undo, have finished. A function that ignores its
+   * signal delays the next execution until its `blocksUntil`, and delays an undo until an operator resumes the invocation.
    */
   #startAfter(blocking: readonly Execution[], undone: readonly Execution[]): void {
     this.state = "waiting";
@@ -421,8 +436,8 @@ export class RunStep {
   }
 
   /**
-   * Drops the step: its signal aborts, and its result is ignored. If `blocks` is true, later executions wait until its function
-   * has ended.
+   * Drops the step, which aborts its signal and discards its result. If `blocks` is true, later executions wait until its
+   * function has finished.
    */
   drop(reason: unknown, blocks = true): void {
     if (this.state === "dropped") return;
@@ -437,7 +452,7 @@ export class RunStep {
     this.#endExecution(reason, blocks);
   }
 
-  /** Call when the attempt ends for another reason: the function continues, and the next attempt takes its result. */
+  /** Call when the attempt ends for an unrelated reason. The function keeps running, and the next attempt uses its result. */
   leave(): void {
     const execution = this.#execution;
     this.#execution = undefined;
@@ -525,7 +540,10 @@ export class RunStep {
     this.#steps.changed(this);
   }
 
-  /** Does not end the attempt at once: other steps may be about to finish, and the handler may not need this one any more. */
+  /**
+   * Marks the step as failed without ending the attempt immediately. Other steps may be about to finish, and the handler may
+   * no longer need this one.
+   */
   #endAttempt(error: unknown, behavior: ErrorBehavior, nextRetryDelayMs?: number): void {
     this.state = "failed";
     const since = this.#steps.environment.elapsed();
@@ -533,7 +551,7 @@ export class RunStep {
     this.#steps.changed(this);
   }
 
-  /** The message that ends the attempt because of this step. */
+  /** Returns the message that ends the attempt because of this step. */
   errorMessage(error: unknown, behavior: ErrorBehavior, nextRetryDelayMs?: number): ErrorMessage {
     return {
       type: MessageType.Error,
@@ -561,8 +579,8 @@ export class RunStep {
   }
 
   /**
-   * Ends the present execution: its result is ignored from here on. While its function is running, the step is neither repeated
-   * nor undone.
+   * Ends the current execution and discards its result. While its function is still running, the step is neither retried nor
+   * undone.
    */
   #endExecution(abortReason: unknown, blocks = true): void {
     this.#stopTimer?.();
@@ -576,8 +594,9 @@ export class RunStep {
   }
 
   /**
-   * How long the next execution waits for the end of an aborted one, ms. After a timeout of the step that is its `timeout` once
-   * more, because the option says when an execution may be replaced. In all other cases it is `stopTimeout`.
+   * Returns how long the next execution waits for an aborted one to finish, in milliseconds. After a step timeout, it waits
+   * at most one more `timeout`, because that option specifies when an execution may be replaced. In all other cases it waits
+   * for `stopTimeout`.
    */
   #blockMs(abortReason: unknown): number {
     if (!(abortReason instanceof TimeoutError)) return this.#stopTimeoutMs;

@@ -1,4 +1,4 @@
-/** Encodes and decodes the values of one session, each with its place. */
+/** Encodes and decodes the values of one session, passing each value's location to the codec. */
 import {
   ValueDecodeError,
   type CallCommand,
@@ -13,8 +13,8 @@ import { AttemptOver, errorOf } from "./failure.ts";
 import type { Reader } from "./operations.ts";
 
 /**
- * Values that others sent. One that cannot be decoded now never will be, and is not sent again. State, in contrast, can be
- * corrected.
+ * The kinds of values that other parties send. If such a value cannot be decoded now, it never can be, and it is not resent.
+ * State, in contrast, can be corrected.
  */
 const COMES_FROM_OTHERS: ReadonlySet<ValuePlace["kind"]> = new Set([
   "awakeable",
@@ -27,7 +27,7 @@ export class StoredValues {
   readonly #start: StartMessage;
   readonly #environment: Environment;
   readonly #endAttempt: (error: PauseError) => void;
-  /** The seed as text: the same for an invocation and for restarts that keep part of its journal. */
+  /** The seed as a string. It is the same for an invocation and for restarts that keep part of its journal. */
   #journal: string | undefined = undefined;
 
   constructor(start: StartMessage, environment: Environment, endAttempt: (error: PauseError) => void) {
@@ -36,7 +36,7 @@ export class StoredValues {
     this.#endAttempt = endAttempt;
   }
 
-  /** Throws UnstorableValueError or MessageTooLargeError, whose messages begin with `root`. */
+  /** Throws UnstorableValueError or MessageTooLargeError, with a message that starts with `root`. */
   encode(value: unknown, root: string, place: ValuePlace): Uint8Array {
     const { codec, messageBytesMax } = this.#environment;
     const bytes = codec.encode(value, root, place);
@@ -48,8 +48,8 @@ export class StoredValues {
   }
 
   /**
-   * Decodes a value. If the codec says that it cannot be read now (a key is missing), this ends the attempt and throws
-   * AttemptOver, so that a handler that catches errors does not take it for the failure of a step.
+   * Decodes a value. If the codec reports that the value is temporarily unreadable (e.g. a key is missing), this ends the
+   * attempt and throws AttemptOver, so that a handler that catches errors does not mistake it for a step failure.
    */
   decode(bytes: Uint8Array, place: ValuePlace): unknown {
     try {
@@ -67,7 +67,7 @@ export class StoredValues {
     }
   }
 
-  /** Reader for results that hold a user's value at this place. */
+  /** Returns a reader for results that contain a user value at this location. */
   reader(place: ValuePlace): Reader<unknown> {
     return (result) =>
       result.kind === "value" ? this.decode(result.value, place) : readWithoutValue(result);
@@ -94,12 +94,12 @@ export class StoredValues {
   }
 }
 
-/** The scope, in the form that places have. */
+/** Returns the scope in the form that `ValuePlace` uses. */
 export function scopeOf({ scope }: FlowControl): { readonly scope?: string } {
   return scope === undefined ? {} : { scope };
 }
 
-/** The place of a call's input. */
+/** Returns the location of a call's input. */
 export function inputOf(
   { service, handler, key }: Pick<CallCommand, "service" | "handler" | "key">,
   flow: FlowControl,
@@ -107,7 +107,7 @@ export function inputOf(
   return { kind: "input", service, handler, key, ...scopeOf(flow) };
 }
 
-/** Reader for results that hold no user's value. */
+/** The reader for results that contain no user value. */
 export const readWithoutValue: Reader<unknown> = (result: NotificationResult) => {
   switch (result.kind) {
     case "failure":

@@ -10,7 +10,7 @@ import { rounds, type AttemptEnd } from "../testing/fake-engine.ts";
 import { INPUT, signal } from "../testing/messages.ts";
 import { echo } from "../testing/replay-programs.ts";
 
-/** Delivers nothing by itself. */
+/** An engine that delivers nothing automatically. */
 const silent = { choose: () => undefined };
 
 function suspensionIn(end: AttemptEnd): Extract<AttemptEnd, { readonly kind: "suspended" }>["suspension"] {
@@ -18,11 +18,11 @@ function suspensionIn(end: AttemptEnd): Extract<AttemptEnd, { readonly kind: "su
   return end.kind === "suspended" ? end.suspension : assert.fail();
 }
 
-test("asked to suspend, a waiting handler lists everything it awaits, and always the cancel", async () => {
+test("a suspension lists everything that the handler awaits, and always includes the cancel signal", async () => {
   const { engine } = drive(
     async (ctx) => {
       const { promise } = ctx.awakeable();
-      ctx.awakeable(); // Nobody awaits this one.
+      ctx.awakeable(); // This one is never awaited.
       const first = ctx.signal("go");
       return Promise.race([promise, first, ctx.signal("other"), ctx.call(echo.back, "x"), ctx.sleep("2s")]);
     },
@@ -49,7 +49,7 @@ const LATE_WAITS = {
   },
 };
 for (const [what, handler] of Object.entries(LATE_WAITS)) {
-  test(`asked to suspend while busy with a promise of its own, a handler does so when it waits for ${what}`, async () => {
+  test(`a handler that is asked to suspend while awaiting its own promise suspends when it waits for ${what}`, async () => {
     const own = Promise.withResolvers();
     const { engine } = drive((ctx) => handler(ctx, own.promise), { engine: silent });
     engine.begin().receive({ type: MessageType.SuspendRequest });
@@ -60,7 +60,7 @@ for (const [what, handler] of Object.entries(LATE_WAITS)) {
   });
 }
 
-test("a named signal is listed with how many of its name were consumed", async () => {
+test("a named signal is listed with the number of consumed signals of that name", async () => {
   const go = signal("go", 1);
   const { engine } = drive(
     async (ctx) => [await ctx.signal("go"), await ctx.signal("go"), await ctx.signal("go")],
@@ -71,7 +71,7 @@ test("a named signal is listed with how many of its name were consumed", async (
   assert.deepEqual(suspensionIn(await engine.attempt()).namedSignals, [["go", 2]]);
 });
 
-test("a step that runs is finished and acknowledged first", async () => {
+test("a running step is finished and acknowledged before the suspension", async () => {
   let finish = (): void => {};
   const { engine } = drive(async (ctx) => {
     const value = await ctx.run(
@@ -94,7 +94,7 @@ test("a step that runs is finished and acknowledged first", async () => {
   assert.deepEqual(suspensionIn(engine.end ?? assert.fail()).signals, [1, 17]);
 });
 
-test("a handler that does not wait for anything durable is left alone", async () => {
+test("a handler that awaits no durable operation is not suspended", async () => {
   const { engine } = drive(async () => {
     await rounds(20);
     return "done";
@@ -102,7 +102,7 @@ test("a handler that does not wait for anything durable is left alone", async ()
   assert.equal(valueOf(await engine.attempt()), "done");
 });
 
-// Engines that do not know the duration record the message as it came. The time is always 1,000,000 here.
+// Engines that do not support `afterMs` record the message unchanged. The clock always reads 1,000,000 here.
 const NEARLY_OVER = {
   type: MessageType.Sleep,
   wakeUpAt: 1_000_100,
@@ -140,7 +140,7 @@ test("a long sleep that lost a race does not suspend the handler, which may awai
   assert.equal(valueOf(await engine.attempt()), "done");
 });
 
-test("a long sleep beside a step that has ended suspends when asked", async () => {
+test("a long sleep concurrent with a finished step suspends on request", async () => {
   const { engine } = drive((ctx) => Promise.all([ctx.sleep("3d"), ctx.run("a", () => 1)]), {
     engine: silent,
   });
@@ -154,7 +154,7 @@ test("a long sleep beside a step that has ended suspends when asked", async () =
   assert.deepEqual(suspensionIn(engine.end ?? assert.fail()).completions, [1]);
 });
 
-test("a step that only waits for its next execution leaves that waiting to the engine, at once when it is long", async () => {
+test("a step that is only backing off leaves the wait to the engine, immediately if the backoff is long", async () => {
   const never = { environment: { timers: { set: () => () => {} } } };
   const flaky = (ctx: Context, initial: "10m" | "1s"): Promise<never> =>
     ctx.run("flaky", () => Promise.reject(new Error("no")), { retry: { initial, max: "1h" } });
@@ -187,7 +187,7 @@ test("a step that only waits for its next execution leaves that waiting to the e
   assert.deepEqual(awaiting, { completions: [2], signals: [1, 17], namedSignals: [] });
 });
 
-test("what the engine must not send is answered with a protocol violation", async () => {
+test("an invalid message from the engine causes a protocol violation", async () => {
   const { engine } = drive((ctx) => ctx.awakeable().promise, { engine: silent });
   const session = engine.begin();
   await rounds(2);
@@ -200,7 +200,7 @@ test("what the engine must not send is answered with a protocol violation", asyn
   );
 });
 
-test("a suspension waits for what the last notification leads to, also where the handler waits for something that has lost a race", async () => {
+test("a suspension waits for the effects of the last notification, even if an awaited operation has lost a race", async () => {
   const arrives = (name: string) => signal(name, name, { toNewest: true });
   const { engine } = drive(
     async (ctx) => {

@@ -1,6 +1,6 @@
 /**
- * Decides whether an attempt ends before its handler returns, because the handler only waits, or because a step has to be
- * retried.
+ * Decides whether an attempt ends before its handler returns, either because the handler is only waiting or because a step
+ * must be retried.
  */
 import { ErrorBehavior, type ErrorMessage } from "@holdfast/protocol";
 
@@ -14,22 +14,22 @@ interface Waiting {
   readonly awaited: readonly Operation[];
   /** Steps that have started and are not settled. */
   readonly active: readonly RunStep[];
-  /** The present round: its operations began after the last delivery. */
+  /** The current round. Its operations started after the last delivery. */
   readonly round: number;
-  /** The engine has asked for a suspension. */
+  /** True if the engine has requested a suspension. */
   readonly isRequested: boolean;
-  /** No further step begins, and the results of running ones must be recorded in this attempt. */
+  /** True if no more steps may start, and the results of running steps must be recorded in this attempt. */
   readonly isDraining: boolean;
 }
 
 export type EndDecision =
-  /** `lookAgainMs`: time after which the decision can change without any event. */
+  /** `lookAgainMs` is the delay after which the decision can change without any event. */
   | { readonly kind: "stay"; readonly lookAgainMs?: number }
   | { readonly kind: "suspend" }
-  /** A step was put off: the next attempt is due at once. */
+  /** A step was deferred, so the next attempt is due immediately. */
   | { readonly kind: "hand over" }
   | {
-      /** A step is to be executed again in a later attempt. */
+      /** A step must be retried in a later attempt. */
       readonly kind: "end";
       readonly error: ErrorMessage;
       /** Other operations that the handler awaits. They also wake it. */
@@ -38,7 +38,7 @@ export type EndDecision =
       readonly isNews: boolean;
     };
 
-/** Call when all code that can run has run. */
+/** Call when all runnable code has run. */
 export function decideEnd(waiting: Waiting): EndDecision {
   const { awaited, active, environment } = waiting;
   const failed = decisiveFailure(active);
@@ -51,24 +51,24 @@ export function decideEnd(waiting: Waiting): EndDecision {
   if (active.some(({ state }) => state === "put off")) return { kind: "hand over" };
   if (awaited.length === 0 || isBusy) return STAY;
   if (waiting.isRequested) return whenRequested(waiting);
-  // If the last delivery led to no new wait, the handler may be busy with something of its own, and all awaited operations may
-  // have lost a race. Then the attempt stays.
+  // If the last delivery started no new wait, the handler may be busy with work of its own, and all awaited operations may
+  // have lost a race. In that case the attempt continues.
   return awaited.some(({ round }) => round === waiting.round) ? whenWorthwhile(waiting) : STAY;
 }
 
 const STAY: EndDecision = { kind: "stay" };
 
 /**
- * How long running steps delay the end of an attempt in which another step failed, ms. Results that arrive in that time are
- * recorded.
+ * How long running steps may delay the end of an attempt in which another step failed, in milliseconds. Results that arrive
+ * during that time are recorded.
  */
 const FAILURE_DELAY_MS = 1_000;
-/** The same before a pause, ms. It is longer, because an operator has to act anyway. */
+/** Like `FAILURE_DELAY_MS`, but before a pause. It is longer, because an operator has to act anyway. */
 const PAUSE_DELAY_MS = 60_000;
 
 type FailedStep = RunStep & { readonly failure: NonNullable<RunStep["failure"]> };
 
-/** The first failure that pauses the invocation, or else the first failure. */
+/** Returns the first failure that pauses the invocation, or otherwise the first failure. */
 function decisiveFailure(active: readonly RunStep[]): FailedStep | undefined {
   const failed = active.filter((step): step is FailedStep => step.failure !== undefined);
   failed.sort((a, b) => a.failure.since - b.failure.since);
@@ -83,9 +83,9 @@ function whenFailed(
   const { error, since } = failure;
   const { nextRetryDelayMs } = error;
   const others = awaited.filter(({ step }) => step === undefined);
-  // The process may stop with the response, so no running step is left to the next attempt.
+  // The process may stop once it has responded, so running steps cannot be left to the next attempt.
   if (isBusy && !environment.acknowledges) return STAY;
-  // The handler has continued since the step began, so the step may have lost a race.
+  // The handler has moved on since the step started, so the step may have lost a race.
   const mayBeNeedless = !isRequested && others.some(({ round }) => round > operation.round);
   const waitedMs = environment.elapsed() - since;
   const delayMs = !isBusy
@@ -105,8 +105,8 @@ function whenFailed(
 }
 
 /**
- * Suspends without a request if the handler only waits for long sleeps or for steps with a long back-off. Everything else may end
- * at any moment.
+ * Suspends without a request if the handler is waiting only for long sleeps or for steps with a long backoff. Any other wait
+ * may complete at any moment.
  */
 function whenWorthwhile({ awaited, active, environment }: Waiting): EndDecision {
   const isLong = (until: number): boolean => until - environment.elapsed() >= environment.suspendSleepMs;
@@ -127,10 +127,11 @@ function whenWorthwhile({ awaited, active, environment }: Waiting): EndDecision 
   };
 }
 
-/** The engine asked for a suspension. The only thing that can still be going on here is the back-off of a step. */
+/** Handles a suspension request from the engine. At this point, the only possible activity is a step's backoff. */
 function whenRequested({ awaited, active, environment, isDraining }: Waiting): EndDecision {
   const first = earliest(active.filter(({ state }) => state === "backing off"));
-  // A result was sent, and its acknowledgement cannot arrive in this attempt. The handler continues with it in the next one.
+  // A result was sent, but its acknowledgement cannot arrive in this attempt. The handler receives the result in the next
+  // attempt.
   const hasNews = awaited.some(({ step }) => (step as RunStep | undefined)?.state === "proposed");
   if (first === undefined || hasNews) return { kind: "suspend" };
   const backOffMs = first.retryAt - environment.elapsed();

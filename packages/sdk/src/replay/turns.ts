@@ -1,26 +1,25 @@
-/** Finds the moments at which the microtask queue has been empty. */
+/** Detects when the microtask queue has drained. */
 
-/** The runtime's own, also in a test that has replaced the global by a fake one, as Jest does. */
+/** The runtime's original function, even in a test that replaces the global with a fake, as Jest does. */
 export const { queueMicrotask } = globalThis;
 
 /**
- * Tells when all code that a delivered notification has started has run: when the microtask queue has been empty since. Sessions
- * deliver the next notification only then, live and on replay. That makes the native promise combinators deterministic.
+ * Reports when all code triggered by a delivered notification has run, which is when the microtask queue has drained.
+ * Sessions deliver the next notification only then, both live and on replay. This makes the native promise combinators
+ * deterministic.
  *
- * One object serves all sessions of a thread, so the cost arises once per round and not once per session.
+ * One instance serves all sessions of a thread, so the cost is paid once per round rather than once per session.
  */
 export interface Turns {
-  /** Notes that microtasks have been queued, and returns the number of the present round. */
+  /** Records that microtasks have been queued, and returns the number of the current round. */
   touch(): number;
-  /** True if all microtasks that were queued in `round` have run. */
+  /** Returns true if all microtasks that were queued in `round` have run. */
   isOver(round: number): boolean;
-  /** Calls back when all microtasks that are queued now have run. Callbacks keep their order. */
+  /** Calls `callback` once all currently queued microtasks have run. Callbacks run in order. */
   whenQuiet(callback: () => void): void;
 }
 
-/**
- * @param defer Calls a function after the microtask queue has been empty. It is called from a microtask itself.
- */
+/** @param defer Calls a function after the microtask queue has drained. `defer` itself is called from a microtask. */
 export function createTurns(defer: (callback: () => void) => void): Turns {
   let open = 1;
   let over = 0;
@@ -35,7 +34,7 @@ export function createTurns(defer: (callback: () => void) => void): Turns {
     queueMicrotask(close);
   }
 
-  // Microtasks that are queued between here and `finish` belong to the next round: they may not have run by then.
+  // Microtasks queued between here and `finish` belong to the next round, because they may not have run by then.
   function close(): void {
     open += 1;
     closing = waiting;
@@ -67,10 +66,10 @@ export function createTurns(defer: (callback: () => void) => void): Turns {
   };
 }
 
-/** The cheapest way to wait for an empty microtask queue in this runtime. */
+/** Returns the cheapest way to wait for an empty microtask queue in this runtime. */
 export function systemDefer(): (callback: () => void) => void {
   const { process, Bun, Deno, navigator, setImmediate } = globalThis as RuntimeGlobals;
-  // Node runs its nextTick queue each time that the microtask queue is empty. Other runtimes interleave the two differently.
+  // Node runs its nextTick queue each time the microtask queue drains. Other runtimes interleave the two differently.
   const isNode = Bun === undefined && Deno === undefined && navigator?.userAgent !== "Cloudflare-Workers";
   const nextTick = isNode ? process?.nextTick : undefined;
   if (process !== undefined && nextTick !== undefined) return (callback) => nextTick.call(process, callback);
@@ -79,7 +78,7 @@ export function systemDefer(): (callback: () => void) => void {
   return deferByMessage();
 }
 
-/** Returns a function whose promises resolve in order, each in its own iteration of the event loop. I/O is served between them. */
+/** Returns a function whose promises resolve in order, each in its own event-loop iteration. I/O is processed between them. */
 export function createLoopQueue(): () => Promise<void> {
   const { setImmediate = (callback): void => void setTimeout(callback, 0) } = globalThis as RuntimeGlobals;
   let last = Promise.resolve();
@@ -97,7 +96,7 @@ interface RuntimeGlobals {
 function deferByMessage(): (callback: () => void) => void {
   const queue: Array<() => void> = [];
   return (callback) => {
-    // A new channel for each round, because an open port keeps some runtimes from ending.
+    // Use a new channel for each round, because an open port keeps some runtimes from exiting.
     const { port1, port2 } = new MessageChannel();
     queue.push(callback);
     port1.onmessage = () => {
