@@ -1,4 +1,4 @@
-/** Waiting: sleeps, delayed sends and their handles, and what an invocation costs while it waits. */
+/** Tests sleeps, delayed sends and their handles, and the resources that a waiting invocation uses. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -16,7 +16,7 @@ const mail = service("mail", {
 });
 
 describe("a sleep", () => {
-  it("until a moment ends then, also after a crash and when the code names another one", async () => {
+  it("until a fixed time ends at that time, even after a crash and a code change to another time", async () => {
     let endsAt: Date | string = new Date(Date.parse("2030-01-02T00:00:00Z"));
     const sleeper = service("sleeper", { nap: async (ctx) => ctx.sleepUntil(endsAt) });
     const first = await createTestEngine({ services: [sleeper] });
@@ -30,7 +30,7 @@ describe("a sleep", () => {
     assert.equal(statusOf(engine, invocationId), "completed");
   });
 
-  it("until a moment that has passed is over without the clock moving", async () => {
+  it("until a past time ends without the clock advancing", async () => {
     const sleeper = service("sleeper", { nap: async (ctx) => ctx.sleepUntil("2029-12-31T00:00:00Z") });
     await using engine = await createTestEngine({ services: [sleeper] });
     const { invocationId } = await engine.send(sleeper.nap);
@@ -50,7 +50,7 @@ describe("a sleep", () => {
     assert.equal(statusOf(engine, invocationId), "completed");
   });
 
-  it("that ended while the engine was down ends when it is back", async () => {
+  it("that expired while the engine was down ends when the engine restarts", async () => {
     const sleeper = service("sleeper", { nap: async (ctx) => ctx.sleep("1h") });
     const first = await createTestEngine({ services: [sleeper] });
     const { invocationId } = await first.send(sleeper.nap);
@@ -91,7 +91,7 @@ describe("a send", () => {
     },
   });
 
-  it("with a delay starts then, and is seen as scheduled until then", async () => {
+  it("with a delay is scheduled until the delay has passed, and then starts", async () => {
     await using engine = await createTestEngine({ services: [mail, caller] });
     const id = await engine.call(caller.later);
     const due = engine.clock.now() + 3 * 86_400_000;
@@ -104,7 +104,7 @@ describe("a send", () => {
     assert.equal(rowOf(engine, id).startedAt, due);
   });
 
-  it("that is cancelled before its time never starts", async () => {
+  it("that is cancelled before it is due never starts", async () => {
     await using engine = await createTestEngine({ services: [mail, caller] });
     const id = await engine.call(caller.cancelled);
     await engine.settle();
@@ -120,7 +120,7 @@ describe("a send", () => {
     ["10d", false],
     ["0s", true],
   ] as const) {
-    it(`that is moved to ${delay} starts then, once`, async () => {
+    it(`that is rescheduled to ${delay} starts once, at the new time`, async () => {
       await using engine = await createTestEngine({ services: [mail, caller] });
       const begun = engine.clock.now();
       const { id, moved } = await engine.call(caller.moved, delay);
@@ -134,19 +134,19 @@ describe("a send", () => {
     });
   }
 
-  it("that has started cannot be moved any more, and its sender is told so", async () => {
+  it("that has started can no longer be rescheduled, and its sender gets false", async () => {
     await using engine = await createTestEngine({ services: [mail, caller] });
     assert.equal(await engine.call(caller.tooLate), false);
   });
 
-  it("with an id is one invocation, however often it is sent", async () => {
+  it("with an ID is one invocation, however often it is sent", async () => {
     await using engine = await createTestEngine({ services: [mail, caller] });
     const [first, second] = await engine.call(caller.twice);
     assert.equal(first, second);
     assert.equal(statusOf(engine, first ?? ""), "scheduled");
   });
 
-  it("with a delay that is none, or that no date can hold, is refused; a part of a millisecond is a whole one", async () => {
+  it("with an invalid or out-of-range delay is rejected, and fractional milliseconds are rounded up", async () => {
     await using engine = await createTestEngine({ services: [mail] });
     for (const delay of ["soon", -1, Number.NaN, Number.MAX_SAFE_INTEGER, Number.POSITIVE_INFINITY])
       await assert.rejects(engine.send(mail.send, "kim", { delay }), { code: "delay-invalid" });
@@ -158,7 +158,7 @@ describe("a send", () => {
 });
 
 describe("a call", () => {
-  it("waits as long as it takes, costs no session meanwhile, and passes the outcome on", async () => {
+  it("waits indefinitely without holding a session, and returns the outcome", async () => {
     const slow = service("slow", {
       work: async (ctx) => {
         await ctx.sleep("2d");
@@ -178,14 +178,14 @@ describe("a call", () => {
   });
 });
 
-describe("a handler that waits for something that may come at any time", () => {
+describe("a handler that waits for an external event", () => {
   const waiter = workflow("waiter", { promises: {}, inactivityTimeout: "1m" }, async (ctx) => {
     const { id, promise } = ctx.awakeable<string>();
     await ctx.run("tell", () => id);
     return promise;
   });
 
-  /** Of the waiter's awakeable. */
+  /** The signal that resolves the waiter's awakeable. */
   const outcome = {
     kind: "signal",
     index: FIRST_AWAKEABLE_SIGNAL,
@@ -194,7 +194,7 @@ describe("a handler that waits for something that may come at any time", () => {
     cause: "test",
   } as const;
 
-  it("is suspended after the inactivity timeout, and wakes for what it waits for", async () => {
+  it("is suspended after the inactivity timeout, and resumes when the event arrives", async () => {
     await using engine = await createTestEngine({ services: [waiter] });
     const handle = await engine.send(waiter, "w");
     await engine.advance("59s");
@@ -222,13 +222,13 @@ describe("a handler that waits for something that may come at any time", () => {
     },
   ];
   for (const { what, target, settle } of crossings) {
-    it(`is not lost when what it waits for arrives while it is being suspended: ${what}`, async () => {
+    it(`does not miss an event that arrives while it is being suspended: ${what}`, async () => {
       await using engine = await createTestEngine({ services: [waiter, keeper] });
       const seen = new Set<string>();
       for (let wait = 0; wait < 12; wait++) {
         const handle = await engine.send(target, `w${wait}`);
         await engine.advance("59s");
-        // The timeout is noticed now, and the suspension is under way. The outcome follows so many turns behind it.
+        // Trigger the timeout, which starts the suspension. The outcome arrives `wait` ticks later.
         const noticed = engine.clock.now() + 2_000;
         while (engine.clock.step(noticed));
         for (let turn = 0; turn < wait; turn++) await new Promise((resolve) => void setImmediate(resolve));
@@ -241,7 +241,7 @@ describe("a handler that waits for something that may come at any time", () => {
     });
   }
 
-  it("waits for a step's next try without a session, and keeps the count of its failures", async () => {
+  it("waits for a step's next retry without holding a session, and keeps its failure count", async () => {
     const attempts: number[] = [];
     const worker = service("worker", {
       go: handler({ inactivityTimeout: "10s" }, async (ctx: Context) =>

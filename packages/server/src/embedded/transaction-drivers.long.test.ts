@@ -1,4 +1,4 @@
-/** What is specific to `pg` and `mysql2`. */
+/** Tests the transaction behavior that is specific to `pg` and `mysql2`. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { after, before, describe, it } from "node:test";
@@ -89,7 +89,7 @@ for (const kind of [POSTGRES, MARIADB])
       assert.deepEqual(await ledger(), [9, 9, 9]);
     });
 
-    it("finds its committed ticket although the session has switched to a schema with another table of tickets", async (t) => {
+    it("finds its committed ticket even if the session has switched to a schema with another ticket table", async (t) => {
       const { pool, run, outcome, dialect } = await open(t);
       const [{ home }] = await run(
         `SELECT ${dialect === "mysql" ? "DATABASE()" : "current_schema()"} AS home`,
@@ -157,7 +157,7 @@ for (const kind of [POSTGRES, MARIADB])
         assert.deepEqual(await ledger(), [1]);
       });
 
-      it("fails with the function's error although a COPY still blocks the connection", async (t) => {
+      it("fails with the function's error even if a COPY still blocks the connection", async (t) => {
         const { db, book, ledger, outcome } = await open(t);
         const started = Promise.withResolvers();
         const copy = {
@@ -175,7 +175,7 @@ for (const kind of [POSTGRES, MARIADB])
         assert.deepEqual(await ledger(), []);
       });
 
-      it("lets an adapter roll back only when a statement that has timed out in the client has ended", async (t) => {
+      it("lets an adapter roll back only after a statement that timed out in the client has finished", async (t) => {
         const { url, run, ledger, outcome } = await open(t);
         const client = new (await import("pg")).default.Client({ connectionString: url });
         await client.connect();
@@ -313,7 +313,7 @@ for (const kind of [POSTGRES, MARIADB])
       const { db, run, outcome } = await open(t);
       const [{ home }] = await run("SELECT DATABASE() AS home");
       await server.administer(`GRANT LOCK TABLES ON ${home}.* TO ${home}@'127.0.0.1'`);
-      // The session reads its privileges again.
+      // USE makes the session reload its privileges.
       await run(`USE ${home}`);
       const before = await run("SELECT CONNECTION_ID() AS id");
       const work = async (tx) => {
@@ -334,7 +334,7 @@ for (const kind of [POSTGRES, MARIADB])
       assert.deepEqual((await db.query("SELECT DATABASE() AS name"))[0], [{ name: null }]);
     });
 
-    it("commits after SET ROLE, and leaves the session as it was", async (t) => {
+    it("commits after SET ROLE, and leaves the session unchanged", async (t) => {
       const { db, run, ledger, outcome } = await open(t);
       const [{ home }] = await run("SELECT DATABASE() AS home");
       await server.administer("CREATE ROLE `a tenant`");

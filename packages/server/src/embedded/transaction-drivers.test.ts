@@ -1,4 +1,4 @@
-/** What is specific to `node:sqlite` and to adapters. */
+/** Tests the transaction behavior that is specific to `node:sqlite` and to adapters. */
 import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { after, before, it } from "node:test";
@@ -16,7 +16,7 @@ let server;
 before(async () => (server = await SQLITE.start()));
 after(() => server.stop());
 
-/** An adapter whose library is `handle`. */
+/** Returns an adapter that passes `handle` to the transaction function. */
 function adapterWith(db, run, handle) {
   const transaction = async (work) => {
     db.exec("BEGIN");
@@ -30,7 +30,7 @@ function adapterWith(db, run, handle) {
   return { dialect: "sqlite", query: (text) => run(text), transaction };
 }
 
-it("SQLite: prepared statements, iterators and tag stores die with the transaction", async (t) => {
+it("SQLite: prepared statements, iterators and tag stores are closed with the transaction", async (t) => {
   const { db, ledger, outcome } = await openShop(t, server);
   let late;
   const work = (tx) => {
@@ -47,7 +47,7 @@ it("SQLite: prepared statements, iterators and tag stores die with the transacti
   assert.deepEqual(await ledger(), [1, 2]);
 });
 
-it("SQLite: an unfinished iterator blocks no commit", async (t) => {
+it("SQLite: an unfinished iterator does not block the commit", async (t) => {
   const { db, ledger, outcome } = await openShop(t, server);
   const work = (tx) =>
     tx.prepare("INSERT INTO ledger VALUES (1), (2) RETURNING cents").iterate().next().value.cents;
@@ -55,7 +55,7 @@ it("SQLite: an unfinished iterator blocks no commit", async (t) => {
   assert.deepEqual(await ledger(), [1, 2]);
 });
 
-it("SQLite: a conflict that rolls back is retried whole, even if the function ignores it", async (t) => {
+it("SQLite: a conflict that rolls back retries the whole transaction, even if the function ignores it", async (t) => {
   const { db, run, book, ledger, outcome } = await openShop(t, server);
   await run("CREATE TABLE names (name text NOT NULL)");
   let calls = 0;
@@ -71,7 +71,7 @@ it("SQLite: a conflict that rolls back is retried whole, even if the function ig
   assert.deepEqual([calls, await ledger()], [2, [1, 2]]);
 });
 
-it("SQLite: no other code of the process finds the database locked unless the function awaits I/O", async (t) => {
+it("SQLite: other code in the process never finds the database locked, unless the function awaits I/O", async (t) => {
   const { db, url, book, ledger, outcome } = await openShop(t, server);
   using application = new DatabaseSync(url.slice("sqlite:".length), { timeout: 0 });
   const work = async (tx) => {
@@ -121,7 +121,7 @@ it("an adapter's handle also guards builders that are plain objects, and stateme
   assert.deepEqual(await ledger(), []);
 });
 
-it("an adapter's statements are sent one at a time, also with Kysely's error factory", async (t) => {
+it("an adapter's statements are sent one at a time, even with Kysely's error factory", async (t) => {
   const { db, run, outcome } = await openShop(t, server);
   const events = [];
   const send = async () => (events.push("start"), await setImmediate(), events.push("end"));
@@ -133,7 +133,7 @@ it("an adapter's statements are sent one at a time, also with Kysely's error fac
   assert.deepEqual(events, ["start", "end", "start", "end", "start", "end"]);
 });
 
-it("an adapter's queued statement keeps its arguments, and a change of its builder pauses the invocation", async (t) => {
+it("an adapter's queued statement keeps its arguments, and mutating its builder pauses the invocation", async (t) => {
   const { db, run, ledger, outcome } = await openShop(t, server);
   const builder = { where: () => builder, execute: ({ n }) => run(`INSERT INTO ledger VALUES (${n})`) };
   const adapter = adapterWith(db, run, builder);

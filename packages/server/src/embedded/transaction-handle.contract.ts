@@ -1,4 +1,7 @@
-/** The lifetime of a transaction's handle, its commit, and tenants' settings: for every driver and query builder. */
+/**
+ * Contract tests for every driver and query builder: the lifetime of a transaction's handle, its commit, and tenant
+ * settings.
+ */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
@@ -20,7 +23,7 @@ export function handleContract(kind, connect = openPool, library = "its driver")
     before(async () => (server = await kind.start()));
     after(() => server.stop());
 
-    /** With one connection, a statement that leaks is sent before any later one, and session settings are visible. */
+    /** With one connection, a leaked statement is sent before any later one, and session settings are visible. */
     async function open(t, connections = 1) {
       const shop = await openShop(t, server, (url) => connect(url, connections));
       const result = (work, options = ONCE) =>
@@ -113,7 +116,7 @@ export function handleContract(kind, connect = openPool, library = "its driver")
 
     if (kind.name !== "SQLite")
       for (const isSwallowed of [false, true])
-        it(`retries the victim of a deadlock whole, ${isSwallowed ? "even if it ignores the error" : "with the statements queued after it"}`, async (t) => {
+        it(`retries a deadlock victim from the start, ${isSwallowed ? "even if it ignores the error" : "with the statements queued after it"}`, async (t) => {
           const { db, run, book, ledger, outcome } = await open(t, 3);
           await run("CREATE TABLE accounts (id int PRIMARY KEY, n int)");
           await run("INSERT INTO accounts VALUES (0, 0), (1, 0)");
@@ -137,7 +140,7 @@ export function handleContract(kind, connect = openPool, library = "its driver")
         });
 
     if (kind.name === "MariaDB" && library !== "Prisma")
-      it("retries whole if a stream loses a deadlock while another statement is waiting", async (t) => {
+      it("retries from the start if a stream loses a deadlock while another statement is waiting", async (t) => {
         const { db, url, run, book, ledger, start, stream } = await open(t, 2);
         await run("CREATE TABLE accounts (id int PRIMARY KEY, n int)");
         await run("CREATE TABLE weight (n int)");
@@ -185,14 +188,14 @@ export function handleContract(kind, connect = openPool, library = "its driver")
   });
 }
 
-/** Some libraries wrap the error. */
+/** Returns true for a `transaction-closed` error. Some libraries wrap it in another error. */
 export function isClosed(error) {
   return (error?.cause ?? error)?.code === "transaction-closed";
 }
 
 function postgresTenants(open) {
   const SESSION = "SELECT current_user::text AS role, current_setting('search_path') AS path";
-  it("does not give a session the settings that an earlier session had", async (t) => {
+  it("does not apply the settings of an earlier session to a later one", async (t) => {
     const { run, result } = await open(t);
     await run("SET search_path = public, tenant");
     await result(() => {});
@@ -202,7 +205,7 @@ function postgresTenants(open) {
     assert.deepEqual(await run(SESSION), session);
   });
 
-  it("fails permanently if a deferred trigger raises an error code of its own", async (t) => {
+  it("fails permanently if a deferred trigger raises a custom error code", async (t) => {
     const { run, book, result } = await open(t);
     await run(
       "CREATE FUNCTION veto() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''unbalanced'' USING ERRCODE = ''45000''; END'",
@@ -217,13 +220,13 @@ function postgresTenants(open) {
   });
 
   for (const set of ["SET LOCAL ROLE", "SET ROLE", "SET LOCAL SESSION AUTHORIZATION"])
-    it(`commits and undoes after ${set}, and leaves the session as it was`, async (t) => {
+    it(`commits and undoes after ${set}, and leaves the session unchanged`, async (t) => {
       const { db, run, outcome, cleaned } = await open(t);
       const tenant = `"o'neil ${crypto.randomUUID()}"`;
       for (const text of [
         `CREATE ROLE ${tenant}`,
         `CREATE SCHEMA AUTHORIZATION ${tenant} CREATE TABLE orders (n int) CREATE TABLE audit (who text)`,
-        // A deferred trigger runs during COMMIT, and needs the tenant's role and path there.
+        // A deferred trigger runs during COMMIT, and still needs the tenant's role and search path.
         "CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO audit VALUES (current_user); RETURN NULL; END'",
         `CREATE CONSTRAINT TRIGGER note AFTER INSERT ON ${tenant}.orders INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note()`,
       ])
@@ -249,7 +252,7 @@ function postgresTenants(open) {
 }
 
 function mysqlTenants(open) {
-  it("commits after USE, and leaves the session as it was", async (t) => {
+  it("commits after USE, and leaves the session unchanged", async (t) => {
     const { run, result, cleaned } = await open(t);
     const session = await run("SELECT DATABASE() AS name");
     const work = (error) => async (tx) => {

@@ -1,4 +1,4 @@
-/** Kills the process before and behind every statement of a transaction with its undo, and of taking rows from an outbox. */
+/** Kills the process before and after every statement of a transaction, its undo, and outbox processing. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -17,7 +17,7 @@ for (const kind of [SQLITE, POSTGRES, MARIADB]) {
     before(async () => (server = await kind.start()));
     after(() => server.stop().then(() => cache[Symbol.dispose]()));
 
-    /** Resolves with the bookings of each order, once a process has survived. */
+    /** Kills the program at each point in turn until it survives, and resolves with the bookings of each order. */
     async function killEverywhere(t, what) {
       using folder = new TemporaryDirectory();
       const url = await server.create();

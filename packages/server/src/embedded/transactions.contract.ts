@@ -1,4 +1,4 @@
-/** What `transaction` promises, on every kind of database. */
+/** Contract tests for the guarantees of `transaction`, on every kind of database. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { createServer } from "node:http";
@@ -17,7 +17,7 @@ import { intercepted, openShop } from "./testing/shop-database.ts";
 const ignore = () => {};
 const AT_ONCE = { initial: "1ms", max: "1ms" };
 
-/** Runs `then` when the answer is there, be it at once or later. */
+/** Calls `then` with the result, whether it is synchronous or a promise. */
 const behind = (answer, then) => (answer instanceof Promise ? answer.then(then) : then(answer));
 
 export function transactionContract(kind) {
@@ -41,7 +41,7 @@ export function transactionContract(kind) {
       await cleaned();
     });
 
-    it("rolls back what throws, and what returns a value that cannot be stored", async (t) => {
+    it("rolls back if the function throws or returns a value that cannot be stored", async (t) => {
       const { db, book, ledger, cleaned, outcome } = await open(t);
       const refuse = (tx) => book(tx, 1).then(() => Promise.reject(new TerminalError("no")));
       assert.equal(await outcome((ctx) => transaction(ctx, db, "book", refuse)), "failed: no");
@@ -54,7 +54,7 @@ export function transactionContract(kind) {
       assert.deepEqual(await ledger(), []);
     });
 
-    it("has no outcome while the answer to its commit is lost and the database is away, whatever its attempts", async (t) => {
+    it("has no outcome while its commit response is lost and the database is down, regardless of its attempt limit", async (t) => {
       const { pool, book, ledger, cleaned, outcome } = await open(t);
       let refusals = 0;
       const db = intercepted(pool, (text, send) => {
@@ -75,14 +75,14 @@ export function transactionContract(kind) {
       await cleaned();
     });
 
-    it("an old attempt changes nothing, beside the new one or after the row is deleted; the row is encrypted", async (t) => {
+    it("a stale attempt changes nothing, during the new one or after the row is deleted, and the row is encrypted", async (t) => {
       const { pool, book, ledger, cleaned, tickets } = await open(t);
       let calls = 0;
       const work = (tx) => book(tx, 7).then(() => `card ${++calls}`);
       const shop = service("shop", { pay: (ctx) => transaction(ctx, pool.db, "book", work) });
       const codec = aesGcmCodec({ keys: { k: randomBytes(32) }, current: "k", acceptPlain: ["input"] });
       const handle = fetchHandler([shop], { codec, log: () => {} });
-      // An attempt is one request here, so a copy of the request is an attempt that nobody can abort.
+      // Each attempt is one request here, so a copy of the request acts as an attempt that the server cannot abort.
       const attempts = [];
       let row;
       const listener = toNodeHandler(async (request) => {
@@ -137,7 +137,7 @@ export function transactionContract(kind) {
       assert.deepEqual(await ledger(), [-1, 1]);
       await cleaned();
 
-      // The cancel comes between the commit and its record.
+      // The cancel arrives between the commit and its record.
       const committed = Promise.withResolvers();
       const late = intercepted(pool, (text, send) => {
         if (text === "COMMIT") return behind(send(), () => (committed.resolve(), failOnce()));
@@ -164,7 +164,7 @@ export function transactionContract(kind) {
       await cleaned();
     });
 
-    it("a restart from the failed step does what was refused or undone, and commits nothing twice", async (t) => {
+    it("a restart from the failed step repeats rejected and undone transactions, and commits nothing twice", async (t) => {
       const { db, book, ledger, start } = await open(t);
       let stage = 0;
       const { engine, id, ended } = await start(async (ctx) => {
@@ -202,7 +202,7 @@ export function transactionContract(kind) {
       );
     });
 
-    it("transactions side by side replay, and each is undone with its own result", async (t) => {
+    it("concurrent transactions replay, and each is undone with its own result", async (t) => {
       const { db, book, ledger, cleaned, start } = await open(t);
       const undo = (tx, cents) => book(tx, -cents);
       const { ended } = await start(
@@ -218,7 +218,7 @@ export function transactionContract(kind) {
       await cleaned();
     });
 
-    it("a check of the journal sends no statement", async (t) => {
+    it("a replay check sends no statement", async (t) => {
       const { pool, cleaned, start } = await open(t);
       const sent = [];
       const db = intercepted(pool, (text, send) => (sent.push(text), send()));
@@ -236,7 +236,7 @@ export function transactionContract(kind) {
       assert.deepEqual(sent, []);
     });
 
-    it("with readOnly, the database refuses changes", async (t) => {
+    it("with readOnly, the database rejects writes", async (t) => {
       const { db, run, book, ledger, outcome } = await open(t);
       const options = { readOnly: true, retry: { attempts: 1 } };
       assert.deepEqual(
@@ -251,7 +251,7 @@ export function transactionContract(kind) {
       assert.deepEqual(await ledger(), [2]);
     });
 
-    it("pauses if its function ends the transaction, or if it is used wrongly", async (t) => {
+    it("pauses if its function ends the transaction, or if it is misused", async (t) => {
       const { db, dialect, run, book, ledger, outcome } = await open(t);
       for (const text of ["ROLLBACK", "/* app */ -- now\n commit", "BEGIN"]) {
         const swallows = (tx) => book(tx, 1).then(() => run(text, tx).then(ignore, ignore));
@@ -296,7 +296,7 @@ export function transactionContract(kind) {
         assert.match(await outcome(handler), words);
     });
 
-    it("deletes open tickets that are a month old, and no committed one", async (t) => {
+    it("deletes open tickets that are a month old, but never committed ones", async (t) => {
       const { db, run, tickets, cleaned, outcome } = await open(t);
       const handler = (ctx) => transaction(ctx, db, "t", () => {});
       await outcome(handler);
@@ -341,7 +341,7 @@ export function transactionContract(kind) {
         await cleaned();
       });
 
-    it("an invocation ends behind the deletion of its row, but waits for that only a second", async (t) => {
+    it("an invocation completes after its row is deleted, but waits at most a second for the deletion", async (t) => {
       const { pool, start } = await open(t);
       const sent = Promise.withResolvers();
       const db = intercepted(pool, (text, send) =>
@@ -354,7 +354,7 @@ export function transactionContract(kind) {
       assert.equal(await ended(), 1);
     });
 
-    it("a long transaction holds up no deletion of other rows", async (t) => {
+    it("a long transaction does not delay the deletion of other rows", async (t) => {
       const { db, book, tickets, start } = await open(t);
       const [inside, goOn] = [Promise.withResolvers(), Promise.withResolvers()];
       const slow = await start((ctx) => transaction(ctx, db, "slow", () => (inside.resolve(), goOn.promise)));
@@ -374,7 +374,7 @@ export function transactionContract(kind) {
     });
 
     for (const isolationLevel of ["read committed", "serializable"])
-      it(`repeats the victim of a deadlock by its retry, at ${isolationLevel}`, async (t) => {
+      it(`retries a deadlock victim under its retry policy, at ${isolationLevel}`, async (t) => {
         const { db, run, ledger, outcome, dialect } = await open(t);
         await run("CREATE TABLE accounts (id int PRIMARY KEY, n int)");
         await run("INSERT INTO accounts VALUES (0, 0), (1, 0)");
@@ -399,7 +399,7 @@ export function transactionContract(kind) {
         assert.deepEqual([await run("SELECT n FROM accounts"), await ledger()], [[{ n: 2 }, { n: 2 }], []]);
       });
 
-    it("serializable transactions that have nothing in common do not make each other fail", async (t) => {
+    it("unrelated serializable transactions do not make each other fail", async (t) => {
       const { db, run, book, ledger, outcome, dialect } = await open(t);
       await outcome((ctx) => transaction(ctx, db, "first", () => {}));
       if (dialect === "postgres") {
@@ -419,7 +419,7 @@ export function transactionContract(kind) {
       assert.deepEqual(await ledger(), [1, 2, 3, 4]);
     });
 
-    it("goes on after a crash of the database in its middle", async (t) => {
+    it("recovers from a database crash in the middle of the transaction", async (t) => {
       const { db, book, ledger, outcome } = await open(t);
       let calls = 0;
       const work = async (tx) => {

@@ -1,4 +1,7 @@
-/** An embedded engine has no old code: what the new code does not fit waits for code that does. */
+/**
+ * An embedded engine cannot keep old code running, so invocations that are incompatible with the new code wait for
+ * compatible code.
+ */
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -55,7 +58,7 @@ const changes = {
 };
 
 for (const [name, [before, after, reason]] of Object.entries(changes)) {
-  test(`after ${name} a run is listed while it sleeps, waits when it wakes, and goes on with fitting code`, async () => {
+  test(`after ${name}, a run is listed while it sleeps, waits when it wakes, and resumes with compatible code`, async () => {
     const id = await asleep(name, before, { sum: "12" });
     {
       warnings.length = 0;
@@ -85,7 +88,7 @@ for (const [name, [before, after, reason]] of Object.entries(changes)) {
   });
 }
 
-test("a run that began with this very code follows its policy at a mismatch", async () => {
+test("a run that started on the current code follows its retry policy after a mismatch", async () => {
   let replays = 0;
   const unsteady = workflow(
     "order",
@@ -115,7 +118,7 @@ test("a run whose handler is gone is listed, and one that an operator paused sta
   assert.equal(rowOf(engine, id).status, "paused");
 });
 
-test("a name of ctx.since is needed until the last run that was past it has ended", async () => {
+test("a ctx.since name is needed until the last run that was already past it has completed", async () => {
   const id = await asleep("since", order("pay"));
   const guarded = order((ctx) => (ctx.since("rename") ? "charge" : "pay"));
   await using engine = await open("since", guarded);

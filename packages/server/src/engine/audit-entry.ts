@@ -1,6 +1,6 @@
 /**
- * Entries of the record of who did what, as the engine keeps them: documents whose keys say when it was. The newest one has the first key,
- * because tables are read in the order of their keys.
+ * The storage format of audit log entries. Each entry is a document whose key encodes its time. The newest entry sorts
+ * first, because tables are read in key order.
  */
 
 import { documentKey, type DocumentChange } from "@holdfast/engine";
@@ -10,7 +10,7 @@ import { iso } from "../base/shown-time.ts";
 import { shape, StoredDocument, type Shape } from "../base/stored-document.ts";
 
 const PREFIX = "audit/";
-/** Begins the keys of all entries in the engine's table. */
+/** The key prefix of all audit entries in the engine's table. */
 export const AUDIT_ROWS: string = documentKey(PREFIX);
 const TIME_DIGITS = 16;
 const LAST_TIME = 999_999_999_999_999;
@@ -36,14 +36,14 @@ const STORED_FIELDS = {
 };
 const ENTRY = new StoredDocument({ name: "audit entry", shape: shape.object<Stored>(STORED_FIELDS) });
 
-/** For documents that contain an entry. */
+/** The shape of an entry that is embedded in another document. */
 export const AUDIT_ENTRY_SHAPE: Shape<AuditEntry> = shape.object<AuditEntry>({
   id: shape.string,
   at: shape.string,
   ...STORED_FIELDS,
 });
 
-/** `count`: of the entries of this process, which `epoch` tells from all others. */
+/** Builds an entry ID. `count` numbers the entries of this process, and `epoch` distinguishes this process from all others. */
 export function auditId(at: number, count: number, epoch: number): string {
   return `${placeOfTime(at)}-${String(LAST_COUNT - count).padStart(COUNT_DIGITS, "0")}-${epoch}`;
 }
@@ -52,12 +52,12 @@ export function isAuditId(text: string): boolean {
   return ID.test(text);
 }
 
-/** Sorts behind the ids of later times, and before those of this one. */
+/** Returns a key that sorts after the IDs of later times, and before the IDs of this time. */
 export function placeOfTime(at: number): string {
   return String(LAST_TIME - at).padStart(TIME_DIGITS, "0");
 }
 
-/** Keeps the entry in place of the one with the same id. */
+/** Returns a change that stores the entry, replacing any entry with the same ID. */
 export function auditDocument({ id, at: _at, ...stored }: AuditEntry): DocumentChange {
   return { key: PREFIX + id, text: ENTRY.write(stored) };
 }
@@ -66,7 +66,10 @@ export function auditRemoval(id: string): DocumentChange {
   return { key: PREFIX + id, text: undefined };
 }
 
-/** `rowKey`: in the engine's table. An entry that cannot be read becomes a placeholder, so that it hides neither itself nor others. */
+/**
+ * Decodes an entry. `rowKey` is its key in the engine's table. An unreadable entry becomes a placeholder, so that it stays
+ * visible and does not hide other entries.
+ */
 export function auditEntryIn(rowKey: string, text: string): AuditEntry {
   const id = rowKey.slice(AUDIT_ROWS.length);
   const at = LAST_TIME - Number(id.slice(0, TIME_DIGITS));

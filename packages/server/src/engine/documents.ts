@@ -1,4 +1,4 @@
-/** Reads and keeps documents: texts by key, which the log stores for the parts of the server beside the fold. */
+/** Reads and writes documents: keyed strings that the log stores for server components outside the state machine. */
 
 import { documentKey, type DocumentChange, type Tables } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
@@ -9,7 +9,7 @@ export function documentText({ documents }: Tables, key: string): string | undef
   return documents.get(documentKey(key))?.text;
 }
 
-/** Those whose keys begin with `prefix`, in the order of their keys. */
+/** Returns the documents whose keys start with `prefix`, in key order. */
 export function documentsUnder(
   { documents }: Tables,
   prefix: string,
@@ -22,7 +22,7 @@ export function documentsUnder(
     .map(([key, { text }]) => ({ key: key.slice(start), text }));
 }
 
-/** Does not wait. If the engine accepts nothing now, its health says why. */
+/** Writes documents without waiting. If the engine rejects the write, its health reports the reason. */
 export function keepDocuments(
   engine: Pick<EngineAccess, "submit">,
   changes: readonly DocumentChange[],

@@ -1,4 +1,7 @@
-/** A bank that honours idempotency keys, and an operator who restarts, for tests of what is done twice. */
+/**
+ * A fake bank that honors idempotency keys, and helpers that restart invocations, for tests that detect duplicate side
+ * effects.
+ */
 import { TerminalError, type Context, type RunOptions } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
@@ -13,12 +16,12 @@ import { rowOf } from "./semantics-harness.ts";
 export const FROM_FAILED: ActionRequest = { action: "restart", fromCommand: "failed" };
 
 export class Bank {
-  /** Accounts in the order of their charges. */
+  /** The charged accounts, in order. */
   readonly charged: string[] = [];
-  /** Accounts of all requests, repetitions too. */
+  /** The account of every request, including repeated requests. */
   readonly asked: string[] = [];
   readonly refused = new Set<string>();
-  /** Accounts that are charged without an answer. */
+  /** Accounts whose charges succeed, but whose responses are lost. */
   readonly silent = new Set<string>();
   readonly #wasRefused = new Map<string, boolean>();
 
@@ -51,14 +54,14 @@ export class Bank {
   }
 }
 
-/** Restarts an invocation, lets a minute pass, and returns the id of the restart. */
+/** Restarts an invocation, advances the clock by a minute, and returns the ID of the new invocation. */
 export async function restart(engine: TestEngine, id: string, request = FROM_FAILED): Promise<string> {
   const { newInvocationId = "" } = await performAction(engine.engine, rowOf(engine, id), request);
   await engine.advance("1m");
   return newInvocationId;
 }
 
-/** Restarts all that has failed from its failed step, and lets a minute pass. */
+/** Restarts every failed invocation from its failed step, and advances the clock by a minute. */
 export async function restartFailures(engine: TestEngine, more: Partial<BulkOrder> = {}) {
   const audit = new AuditLog(engine.engine, { keptMs: 1_000, entriesMax: 10 });
   const bulk = new BulkActions({ engine: engine.engine, audit, onDefect: rethrow, onAction: () => {} });

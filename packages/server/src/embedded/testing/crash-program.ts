@@ -1,6 +1,6 @@
 /**
- * The program that `holdfast.long.test.ts` kills. It opens a data directory in its own process, keeps it busy, and records in a
- * ledger what it did and which answers it got. The ledger survives the kill, because each line is one write to the system.
+ * The program that `holdfast.long.test.ts` kills. It runs an embedded engine under load, and records its actions and the
+ * responses it got in a ledger. The ledger survives the kill, because each line is written with a single system call.
  *
  * Arguments: directory, ledger, and "load", "finish" or "nap".
  */
@@ -20,7 +20,7 @@ function note(...words: ReadonlyArray<string | number>): void {
 }
 
 const KEYS = ["red", "green", "blue"];
-/** Flows under way at a time. */
+/** The number of concurrent flows. */
 const FLOWS_AT_ONCE = 8;
 const SLEEP_MS = 20;
 const STEPS = 3;
@@ -69,7 +69,7 @@ note("opening", process.pid);
 const engine = await Holdfast.open({
   dir,
   services: [counter, later, flow, napper],
-  // The test kills the process many times in a row. No invocation must be suspected of it.
+  // The test kills the process many times in a row. No invocation should be suspected of causing those crashes.
   limits: { crashesMax: 1_000_000 },
 });
 note("opened", process.pid);
@@ -99,7 +99,7 @@ async function load(): Promise<void> {
   await Promise.all(Array.from({ length: FLOWS_AT_ONCE }, keepBusy));
 }
 
-/** Waits until all started flows have ended, and prints a summary. */
+/** Waits until all started flows have completed, and prints a summary. */
 async function finish(): Promise<void> {
   const { tables } = engine.engine;
   const isOver = (): boolean => {

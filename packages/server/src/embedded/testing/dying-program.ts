@@ -1,7 +1,9 @@
 /**
- * An engine with a transaction, its undo and an outbox, in a process that kills itself at a point: before or behind a statement that the
- * driver sends. Arguments: address of the database, data directory, "step" or "outbox", number of the point. It first finishes what
- * its predecessor has left. If it gets past the last point, it prints their number.
+ * Runs an engine with a transaction, its undo and an outbox, and kills its own process at a given kill point. There is a
+ * kill point before and after each statement that the driver sends. The program first finishes the work left by its
+ * predecessor. If it gets past the last kill point, it prints the number of points.
+ *
+ * Arguments: database URL, data directory, "step" or "outbox", and the number of the kill point.
  */
 import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
@@ -15,7 +17,10 @@ import { openPool } from "./user-pool.ts";
 const [url, dir, what, point] = process.argv.slice(2);
 const { dialect, db, run, end } = await openPool(url);
 
-/** Polls of an empty outbox are no points, and the engine's own SQLite is another connection. */
+/**
+ * Polls of an empty outbox are not kill points. Neither are statements of the engine's own SQLite store, which uses another
+ * connection.
+ */
 const OF_OUTBOX = /(UPDATE|DELETE|SELECT id FROM|SELECT CAST.*, delay,).*holdfast_outbox/;
 let passed: number | undefined;
 function pass(text: string, isUsers: boolean): void {
@@ -72,7 +77,7 @@ const pay = workflow("pay", async (ctx) => {
   await transaction(ctx, db, "debit", debit, { undo: (tx, cents) => book(tx, ctx.key, -cents) });
   throw new TerminalError("out of stock");
 });
-// Nothing of a call is kept, so no idempotency key could prevent a second one.
+// Completed calls are not retained, so an idempotency key cannot mask a duplicate.
 const mail = service("mail", {
   send: (ctx, order: string) => transaction(ctx, db, "note", async (tx) => void (await book(tx, order, 1))),
 });

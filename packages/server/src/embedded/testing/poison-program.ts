@@ -1,6 +1,7 @@
 /**
- * The program that `poison.security.long.test.ts` starts repeatedly. One of its invocations kills the process shortly after it
- * begins. The others need more time than that for their step. Exits with 0 when all invocations have ended.
+ * The program that `poison.security.long.test.ts` starts repeatedly. One of its invocations kills the process shortly after
+ * it starts. The other invocations need longer than that for their step. Exits with 0 once all invocations have completed or
+ * paused.
  *
  * Arguments: directory, and the number of other invocations.
  */
@@ -12,9 +13,12 @@ import { service } from "@holdfast/sdk";
 import { Holdfast } from "../holdfast.ts";
 
 const [dir = "", others = "0"] = process.argv.slice(2);
-/** Time until the marked invocation kills the process, ms. */
+/** The time until the poison invocation kills the process, in ms. */
 const FUSE_MS = 30;
-/** Duration of the others' step, ms. Longer than the fuse, so that none finishes while the marked invocation runs, too. */
+/**
+ * The duration of the other invocations' step, in ms. It exceeds `FUSE_MS`, so none of them finishes while the poison
+ * invocation is also running.
+ */
 const STEP_MS = 200;
 const HOLD_MS = 500;
 

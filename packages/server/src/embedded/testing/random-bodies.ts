@@ -1,14 +1,14 @@
-/** Random bodies of transactions, as trees. The same seed and order give the same body in every process. */
+/** Generates random transaction bodies as trees. The same seed and order produce the same body in every process. */
 import { seededRandom } from "@holdfast/testkit";
 
 export const ACCOUNTS = 3;
 
 export type Body =
-  /** Inserts the ledger row `item`. "late" does that from a timer, during or after the end of the transaction. */
+  /** Inserts the ledger row `item`. "late" inserts it from a timer, while the transaction is ending or after it has ended. */
   | { kind: "insert" | "late"; item: number }
   /** Adds 1 to an account. Concurrent orders lock the accounts in different orders, so they deadlock. */
   | { kind: "lock"; account: number; isIgnored: boolean }
-  /** Faults that strike only in some executions. They change nothing. */
+  /** Faults that occur only in some executions. They change no data. */
   | { kind: "fail"; isIgnored: boolean }
   | { kind: "throw" | "wait" | "reject" }
   /** Both kinds of unawaited chains continue in the background. "unawaited" ignores its failure, and "forgotten" does not handle it. */
@@ -18,8 +18,8 @@ export function bodyOf(seed: number, order: number): Body {
   const random = seededRandom(seed * 100_003 + order);
   const below = (limit: number) => Math.floor(random() * limit);
   let items = 0;
-  // A background chain waits for nothing but statements. One that ignores its failure has no faults, because the program itself
-  // would then drop the rest of the chain.
+  // A background chain only waits for statements. A chain that ignores its failure gets no faults, because the program
+  // itself would then drop the rest of the chain.
   const draw = (depth: number, chain?: string): Body => {
     const groups = [
       "sequence",

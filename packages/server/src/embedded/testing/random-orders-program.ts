@@ -1,6 +1,6 @@
 /**
- * Runs one workflow with a random transaction for each order, a few at a time, and kills itself at a random point. It resumes what its
- * predecessors have left. A process that finishes all orders prints their results as JSON.
+ * Runs one workflow with a random transaction for each order, a few at a time, and kills itself at a random point. It
+ * resumes the work left by its predecessors. A process that finishes all orders prints their results as JSON.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -18,7 +18,10 @@ const random = seededRandom(seed * 1009 + life);
 const ignore = () => {};
 
 let pointsLeft = isKilled ? 1 + Math.floor(random() * 300) : Infinity;
-/** The delay lets the kill land in the SDK's statements, in the commit, or between the commit and its record. */
+/**
+ * Passes a kill point. At the end of a body, a random delay lets the kill land in the SDK's statements, in the commit, or
+ * between the commit and its record.
+ */
 function pass(isAtEnd = false): void {
   pointsLeft -= 1;
   if (pointsLeft > 0 || (!isAtEnd && life % 2 === 0)) return;
@@ -28,7 +31,7 @@ function pass(isAtEnd = false): void {
 }
 
 function execute(root: Body, tx: unknown, order: number, execution: number): Promise<unknown> {
-  // Half of the executions have faults, so each order ends.
+  // Only half of the executions have faults, so every order eventually completes.
   const isFaulty = random() < 0.5;
   const strikes = () => isFaulty && random() < 0.4;
   const send = (text: string) => (pass(), run(text, tx));

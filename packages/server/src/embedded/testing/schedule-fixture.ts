@@ -1,4 +1,4 @@
-/** A scheduled handler on a test engine, and outages of that engine. */
+/** Fixtures for a scheduled handler on a test engine, and for outages of that engine. */
 import assert from "node:assert/strict";
 
 import { checkTables } from "@holdfast/engine";
@@ -9,7 +9,10 @@ import { createTestEngine } from "../test-engine.ts";
 
 export const HOUR = 3_600_000;
 
-/** `runs` has the day and hour of each run's time. A run takes as long as its input says, or fails. */
+/**
+ * Defines the `jobs` service. `runs` collects the day and time at which each run was due. A run sleeps for the duration in
+ * its input, or fails if the input is "fail".
+ */
 export function jobs(schedule) {
   const runs: string[] = [];
   const definition = service("jobs", {
@@ -34,7 +37,7 @@ export async function outcomes(engine, name = "job"): Promise<string[]> {
   return times.toReversed().map((time) => scheduleOutcomeText(time).replace(/inv_\w+/, "ID"));
 }
 
-/** The engine dies, and starts again so much later. */
+/** Crashes the engine, and restarts it `ms` later. */
 export async function outage(engine, ms: number, services?) {
   await engine.settle();
   engine.engine.abandon();

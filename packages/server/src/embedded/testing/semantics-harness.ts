@@ -1,4 +1,4 @@
-/** Helpers for tests of semantics: read invocations, send operators' requests, and hold handlers at gates. */
+/** Helpers for the semantics tests. They read invocations, send operator requests, and block handlers at gates. */
 
 import assert from "node:assert/strict";
 
@@ -21,21 +21,21 @@ export function statusOf(engine: TestEngine, id: string): string {
   return engine.engine.tables.invocations.get(id)?.status ?? "gone";
 }
 
-/** The invocation's journal, decoded. */
+/** Returns the invocation's decoded journal. */
 export function journalOf(engine: TestEngine, id: string): Message[] {
   return engine.engine.tables
     .journal(rowOf(engine, id))
     .map((entry) => decodeMessage(entry.type, entry.body));
 }
 
-/** Proposes a record as admin and ingress do, and asserts that it is accepted. */
+/** Proposes a record in the same way as the admin API and the ingress, and asserts that it is accepted. */
 export async function request(engine: TestEngine, body: RecordBody): Promise<OutcomeDetail> {
   const outcome = await engine.engine.propose(body);
   assert.ok(outcome.ok, JSON.stringify(outcome));
   return outcome.detail ?? {};
 }
 
-/** A step waits here until the test opens it. */
+/** Blocks steps until the test opens it. */
 export class Gate {
   readonly #promise: Promise<void>;
   readonly open: () => void;
@@ -47,7 +47,7 @@ export class Gate {
     this.open = resolve;
   }
 
-  /** Waits for the gate, or rejects when `signal` aborts. */
+  /** Waits for the gate to open. Rejects if `signal` aborts. */
   pass(signal?: AbortSignal): Promise<void> {
     this.arrivals += 1;
     if (signal === undefined) return this.#promise;
@@ -67,7 +67,7 @@ export type Started = AsyncDisposable & {
   readonly outcome: () => Promise<unknown>;
 };
 
-/** Starts an invocation with the handler `body`, and runs everything that needs no time. */
+/** Starts an invocation with the handler `body`, and runs everything that does not need the clock to advance. */
 export async function start(
   body: (ctx: Context, clock: VirtualClock) => unknown,
   options: Parameters<typeof handler>[0] = {},
@@ -87,7 +87,7 @@ export async function start(
   };
 }
 
-/** Events of the invocation that are not in its journal: "<kind> <code> x<times>". */
+/** Returns the invocation's events that are not in its journal, as "<kind> <code> x<times>". */
 export function eventsOf({ engine, id }: Started): string[] {
   return rowOf(engine, id).events.map(({ kind, code, count }) => `${kind} ${code} x${count}`);
 }

@@ -1,4 +1,4 @@
-/** An empty database with a ledger, and a test engine for one handler, for the tests of `transaction`. */
+/** A fixture for the tests of `transaction`: an empty database with a ledger, and a test engine for one handler. */
 import { service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
@@ -17,7 +17,10 @@ export async function openShop(t, server, connect = openPool) {
   const ledger = async () => (await run("SELECT cents FROM ledger ORDER BY cents")).map(({ cents }) => cents);
   const tickets = () => run("SELECT result FROM holdfast_transactions");
   const cleaned = () => until(async () => (await tickets()).length === 0);
-  /** Starts the handler. `ended` moves the clock until an invocation has ended or paused, and resolves with its outcome. */
+  /**
+   * Starts the handler. `ended` advances the clock until an invocation has completed or paused, and resolves with its
+   * outcome.
+   */
   const start = async (handler, options = {}) => {
     const shop = service("shop", { pay: handler });
     const logged = [];
@@ -51,7 +54,10 @@ export async function openShop(t, server, connect = openPool) {
   };
 }
 
-/** Lets a test make statements of the SDK fail, or wait: `around` gets the text, a function that sends it, and the connection. */
+/**
+ * Intercepts the SDK's statements, so that a test can fail or delay them. `around` receives the SQL text, a function that
+ * sends it, and the connection.
+ */
 export function intercepted({ dialect, db }, around) {
   const wrap = (target, methods) =>
     new Proxy(target, {

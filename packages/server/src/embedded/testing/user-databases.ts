@@ -1,4 +1,4 @@
-/** Real databases of the three kinds, for the tests of transactions and of the outbox. */
+/** Real SQLite, PostgreSQL and MariaDB databases for the transaction and outbox tests. */
 import { writeFileSync } from "node:fs";
 
 import { postgresPrograms, PostgresServer, TemporaryDirectory } from "@holdfast/testkit";
@@ -6,7 +6,7 @@ import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
 
 export const PASSWORD = "secret-of-the-test";
 
-/** `create` makes an empty database, and returns its address. */
+/** `create` creates an empty database, and returns its URL. */
 export const SQLITE = {
   name: "SQLite",
   skip: false,

@@ -1,4 +1,4 @@
-/** The pool that a user's program would have, for an address as in `outbox.url`. Only that driver is loaded. */
+/** Opens a pool as an application would, for a URL in the format of `outbox.url`. Only the matching driver is loaded. */
 import { DatabaseSync } from "node:sqlite";
 
 export async function openPool(url: string, connections = 10) {
