@@ -1,4 +1,4 @@
-/** The engine's interface for ingress, admin and queries. They never access its log, sessions or timers. */
+/** The engine's interface for the ingress, the admin API and queries. They never access its log, sessions or timers directly. */
 
 import type {
   AwaitingSet,
@@ -19,29 +19,37 @@ import type { Sample } from "../metrics/sample.ts";
 import type { Urgency } from "../partition/batcher.ts";
 import type { InvocationAddress } from "../partition/invocation-ids.ts";
 
-/** Handlers at an address, registered or not. */
+/** The handlers served at an address, whether or not they are registered as a deployment. */
 export type Code = Readonly<Pick<DeploymentRow, "id" | "url" | "headers" | "manifest">>;
 
 export interface EngineAccess {
-  /** Present state, read-only. May be ahead of the log: do not answer a caller from it before `whenDurable`. */
+  /**
+   * The current state, read-only. It may be ahead of the log, so wait for `whenDurable` before responding to a caller from
+   * it.
+   */
   readonly tables: Tables;
   readonly meters: Pick<HandlerMeters, "rejected">;
-  /** Rows of the newest checkpoint, for lists. Rows in `tables.invocations.loaded()` are newer. */
+  /** The rows of the newest checkpoint, for list queries. Rows in `tables.invocations.loaded()` are newer. */
   readonly store: CheckpointStore;
-  /** The partition's time, milliseconds since the epoch: see `EngineClock`. */
+  /** Returns the partition's time, in epoch milliseconds. See `EngineClock`. */
   now(): number;
-  /** For long work that no call waits for: call it between small steps, and wait for the promise if there is one. See `SpareTime`. */
+  /**
+   * Yields to calls during long background work. Call it between small steps, and await the promise if it returns one. See
+   * `SpareTime`.
+   */
   pause(): Promise<void> | undefined;
   /**
-   * Proposes a record and resolves with its outcome once it is durable. Rejects with a HoldfastError if it was not accepted
-   * ("overloaded", "disk-full", "shutting-down", "request-invalid"); the record is then never applied.
+   * Proposes a record, and resolves with its outcome once it is durable. Rejects with a `HoldfastError` ("overloaded",
+   * "disk-full", "shutting-down", "request-invalid") if the record was not accepted. A record that was not accepted is never
+   * applied.
    *
-   * @param documents Kept in the same record, see `LogRecord`.
+   * @param documents Documents to store in the same record. See `LogRecord`.
    */
   propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<Outcome>;
   /**
-   * Like `propose`, without a promise, for the hot path. Throws the refusal. `done` is called once, never synchronously.
-   * `urgency`: a record that only queues an invocation is "deferrable", because its caller waits for later records anyway.
+   * Like `propose`, but without a promise, for the hot path. Throws if the record is not accepted. `done` is called once,
+   * never synchronously. Use the urgency "deferrable" for a record that only queues an invocation, because its caller waits
+   * for later records anyway.
    */
   submit(
     body: RecordBody,
@@ -50,70 +58,71 @@ export interface EngineAccess {
     documents?: readonly DocumentChange[],
   ): void;
   /**
-   * Calls `tell` as soon as everything in `tables` now is durable. Wait for it before you answer from `tables`, because a crash
-   * could undo newer changes. Calls `refuse` instead if this may take for ever ("disk-full", "shutting-down").
+   * Calls `tell` as soon as everything that is currently in `tables` is durable. Wait for it before responding from
+   * `tables`, because a crash could undo newer changes. Calls `refuse` instead if the wait may never end ("disk-full",
+   * "shutting-down").
    */
   whenDurable(tell: () => void, refuse: (error: HoldfastError) => void): void;
-  /** See `PartitionProcessor.whenLeading`. For answers that only another server could make untrue. */
+  /** For responses that only another server could invalidate. See `PartitionProcessor.whenLeading`. */
   whenLeading(act: () => void, refuse: (error: HoldfastError) => void): void;
   /**
-   * Calls `listener` once, when the invocation has completed durably. Register before proposing, or read `tables` right after
-   * registering: earlier completions are not announced again. The returned function removes the listener.
+   * Calls `listener` once, when the invocation has completed durably. Earlier completions are not replayed, so register
+   * before proposing, or read `tables` right after registering. The returned function removes the listener.
    */
   onCompleted(id: string, listener: (result: Result) => void): () => void;
   /**
-   * Id for a new invocation: random, or derived from the idempotency key, which always gives the same id. `runOf` finds the run that
-   * a workflow has.
+   * Returns the ID for a new invocation. The ID is random, or derived deterministically from the idempotency key. Use
+   * `runOf` to find a workflow's existing run.
    */
   invocationIdFor(target: InvocationAddress): string;
-  /** Id for a new deployment. */
+  /** Returns the ID for a new deployment. */
   deploymentId(): string;
-  /** Fetches and checks the manifest of an endpoint. Rejects with a HoldfastError whose status is never 5xx. */
+  /** Fetches and validates the manifest of an endpoint. Rejects with a `HoldfastError` whose status is never 5xx. */
   discover(
     url: string,
     headers: Readonly<Record<string, string>>,
     options?: DiscoveryOptions,
   ): Promise<EndpointManifest>;
   /**
-   * Posts bytes to a path below the URL of a deployment with Restate's SDK. Rejects with `deployment-unreachable` if there is no
-   * answer. The answer comes from an untrusted program.
+   * Posts bytes to a path under the URL of a deployment that uses Restate's SDK. Rejects with `deployment-unreachable` if
+   * there is no response. The response comes from an untrusted program.
    */
   askDeployment(id: string, path: string, body: Uint8Array): Promise<WholeAnswer>;
   /**
-   * Asks the handlers of running invocations what they wait for, for display. Without ids, up to a thousand that have been silent for a
-   * moment. The result lacks handlers that cannot tell, or that do not answer quickly.
+   * Asks the handlers of running invocations what they are waiting for, for display. Without `ids`, asks up to a thousand
+   * handlers that have been idle briefly. The result omits handlers that cannot report this or do not respond quickly.
    */
   askWhatFor(ids?: readonly string[]): Promise<ReadonlyMap<string, AwaitingSet>>;
-  /** Asks the handler of a running invocation to suspend as soon as it only waits. */
+  /** Asks the handler of a running invocation to suspend as soon as it is only waiting. */
   askToSuspend(id: string): void;
-  /** Opens a wire of its own to the code, for verdicts on journals. Close it. */
+  /** Opens a dedicated transport to the code, for replay checks. The caller must close it. */
   trialsOn(code: Code): Trials;
-  /** Makes everything that is applied and durable visible in `store`. For queries that cannot read the tables as well. */
+  /** Makes all applied and durable changes visible in `store`. For queries that cannot also read the in-memory tables. */
   checkpoint(): Promise<void>;
-  /** Tells if proposals are accepted now, and if not, why. */
+  /** Reports whether proposals are currently accepted, and if not, why. */
   health(): EngineHealth;
-  /** Everything that is counted here, for `/metrics`. Takes milliseconds, however many invocations there are. */
+  /** Returns all of the engine's samples for `/metrics`. Takes milliseconds, regardless of the number of invocations. */
   measure(): Promise<Sample[]>;
 }
 
 export type EngineHealth = {
   readonly status: "ok" | "degraded" | "failed";
   readonly reason?: string;
-  /** Why proposals are refused now. Absent if they are accepted. */
+  /** The reason why proposals are currently rejected. Absent if they are accepted. */
   readonly refusal?: string;
   readonly durablePosition: number;
   readonly appliedPosition: number;
   readonly checkpointPosition: number;
   readonly runningAttempts: number;
-  /** Attempts that cannot start because `session.attemptsMax` are running. Absent if that is not known. */
+  /** The number of attempts that cannot start because `session.attemptsMax` has been reached. Absent if unknown. */
   readonly waitingAttempts?: number;
-  /** Invocations that are paused or backing off. Absent if that is not known. */
+  /** The number of invocations that are paused or backing off. Absent if unknown. */
   readonly stopped?: number;
-  /** Callers that wait for the end of an invocation. */
+  /** The number of callers that are waiting for an invocation to complete. */
   readonly waitingCallers: number;
   readonly deploymentsUnreachable: readonly string[];
-  /** By their ids: the reasons of those among them that run, and refuse this engine. */
+  /** For each unreachable deployment that is running but rejects this engine, the reason, by deployment ID. */
   readonly deploymentRefusals?: ReadonlyMap<string, string>;
-  /** How far the engine's clock is ahead of the machine's, ms: see `EngineClock`. */
+  /** How far the engine's clock is ahead of the system clock, in ms. See `EngineClock`. */
   readonly clockAheadMs: number;
 };

@@ -1,19 +1,22 @@
-/** What an engine takes on at most. */
+/** The resource limits of an engine. */
 
 export type EngineLimits = {
-  /** A batch is closed early at this size. */
+  /** The size at which a batch is closed early, in bytes. */
   readonly batchBytesMax: number;
-  /** Most bytes that are accepted and not durable yet. Further proposals are refused as overload. */
+  /** The maximum number of bytes that are accepted but not yet durable. Further proposals are rejected as overload. */
   readonly pendingBytesMax: number;
-  /** Largest message of a session. */
+  /** The maximum size of a session message, in bytes. */
   readonly messageBytesMax: number;
-  /** Attempts under way at a time. */
+  /** The maximum number of concurrent attempts. */
   readonly attemptsMax: number;
-  /** Most bytes of completed invocations on disk. The oldest are removed first. 0: no limit. */
+  /** The maximum disk space for completed invocations, in bytes. The oldest are removed first. 0 means no limit. */
   readonly diskBudgetBytes: number;
-  /** Crashes in a row, without a finished step, after which an invocation that ran in each is suspected of causing them. */
+  /**
+   * An invocation is suspected of causing crashes once it has been running during this many consecutive crashes without
+   * finishing a step.
+   */
   readonly crashesMax: number;
-  /** First delay of the suspects that resume later after a crash, ms. */
+  /** The initial delay before a suspected invocation resumes after a crash, in ms. */
   readonly crashHoldMs: number;
 };
 

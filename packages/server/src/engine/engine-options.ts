@@ -27,47 +27,53 @@ export type EngineOptions = {
   readonly settings?: FoldSettings;
   readonly limits?: Partial<EngineLimits>;
   readonly checkpoints?: Partial<CheckpointThresholds>;
-  /** Handlers in this process, by a name that stays the same over restarts. */
+  /** The in-process handler endpoints, keyed by a name that is stable across restarts. */
   readonly endpoints?: ReadonlyMap<string, HandlerEndpoint>;
-  /** Makes ids derived from keys unguessable, see `InvocationIds`. Default: none, and the data is not asked for its own. */
+  /**
+   * The secret that makes IDs derived from keys unguessable. See `InvocationIds`. Default: no secret, and the engine does
+   * not check whether the data requires one.
+   */
   readonly idSecret?: IdSecret;
-  /** Networks in which deployments may be. Default: all except those that `networkRules` excludes. */
+  /** The networks in which deployments are allowed. Default: all except those that `networkRules` excludes. */
   readonly networks?: NetworkSettings;
-  /** Ed25519 key that requests to handler endpoints are signed with. Default: they are not signed. */
+  /** The Ed25519 key that signs requests to handler endpoints. Default: requests are not signed. */
   readonly identity?: KeyObject;
-  /** Identifies a log that several servers share, for handlers. */
+  /** The ID by which handlers identify a log that several servers share. */
   readonly sharedLogId?: string;
-  /** Callers of this process that already wait for the ends of invocations. Default: none. */
+  /** The callers in this process that are already waiting for invocations to complete. Default: none. */
   readonly completions?: Completions;
-  /** The previous process on this data crashed. Default: it closed its engine. */
+  /** True if the previous process on this data crashed. Default: false, meaning that it closed its engine. */
   readonly wasCrash?: boolean;
-  /** How long `close` waits for running steps, ms. Default: it aborts them immediately. */
+  /** How long `close` waits for running steps, in ms. Default: it aborts them immediately. */
   readonly drainMs?: number;
-  /** Time between two sweeps of retention, ms. */
+  /** The interval between retention sweeps, in ms. */
   readonly retentionIntervalMs?: number;
-  /** An outbox feeds this engine: idempotency keys and workflow runs expire only as far as `releaseKeys` allows. */
+  /** True if an outbox feeds this engine. Idempotency keys and workflow runs then expire only as far as `releaseKeys` allows. */
   readonly hasOutbox?: boolean;
-  /** Called with the recovered tables before anything acts. For checks in tests. */
+  /** Called with the recovered tables before the engine starts. For assertions in tests. */
   readonly onRecovered?: (tables: Tables) => void;
   /** Replacements for the network and for randomness. For simulations. */
   readonly outside?: Partial<EngineOutside>;
   /** Receives a span for every invocation and attempt. Default: no tracing. */
   readonly spans?: SpanSink;
   /**
-   * Receives failures of attempts: those that the handlers' processes do not log, as entries; or all of them. Default: they are not
-   * logged.
+   * Receives attempt failures. Log options receive, as log entries, only the failures that the handlers' processes do not
+   * log themselves. A listener receives all failures. Default: failures are not logged.
    */
   readonly failures?: FailureLogOptions | FailureListener;
-  /** Invocations for which it is true wait if the code does not fit them. Default: their retry policy decides. */
+  /**
+   * If this returns true for an invocation, the invocation waits when the code is incompatible with its journal. Default:
+   * its retry policy applies.
+   */
   readonly hadOtherCode?: HadOtherCode | undefined;
-  /** The engine has failed. The process must end, or the embedding program must drop the engine. */
+  /** Called when the engine has failed. The process must exit, or the embedding program must discard the engine. */
   readonly onFailed: (reason: Error) => void;
   readonly onWarning: (message: string) => void;
 };
 
-/** The external dependencies of an engine besides clock, log and store. */
+/** The external dependencies of an engine, other than its clock, log and store. */
 export type EngineOutside = {
-  /** Creates the wire to a deployment at a URL. */
+  /** Creates the transport to a deployment at a URL. */
   readonly connect: (deployment: Code, whenLeading: WhenLeading | undefined) => Wire;
   readonly discover: (
     url: string,

@@ -7,7 +7,7 @@ import { systemClock } from "../base/clock.ts";
 import { StagedLog } from "../partition/testing/partition-harness.ts";
 import { Engine } from "./engine.ts";
 
-test("an effect that cannot be performed ends the engine, and is told to whoever embeds it", async () => {
+test("an effect that cannot be performed fails the engine, and is reported to the embedding program", async () => {
   const failed = Promise.withResolvers<Error>();
   const engine = await Engine.open({
     clock: systemClock,
@@ -24,7 +24,7 @@ test("an effect that cannot be performed ends the engine, and is told to whoever
   engine.abandon();
 });
 
-test("health tells what is applied from what is durable, so that nobody is told of what a crash could undo", async () => {
+test("health distinguishes the applied position from the durable one, which a crash cannot undo", async () => {
   const log = await StagedLog.open();
   const engine = await Engine.open({
     clock: systemClock,

@@ -1,4 +1,4 @@
-/** An engine: a partition with its invoker and the wires to its deployments. All parts are connected here. */
+/** The engine: a partition, its invoker, and the transports to its deployments. This module connects those parts. */
 
 import { dirname } from "node:path";
 
@@ -62,7 +62,10 @@ import {
 import { SpareTime } from "./spare-time.ts";
 
 export const RETENTION_INTERVAL_MS = 5_000;
-/** How long the leader of a shared log waits for steps that it can hand over, ms. Callers at all servers wait meanwhile. */
+/**
+ * How long the leader of a shared log waits for steps that it can hand over, in ms. Callers on all servers are blocked
+ * during that time.
+ */
 const SHARED_HAND_OVER_MS = 500;
 
 export { defaultEngineLimits, type EngineLimits, type EngineOptions, type EngineOutside };
@@ -80,9 +83,9 @@ export class Engine implements EngineAccess {
   readonly #endpoints: ReadonlyMap<string, HandlerEndpoint>;
   readonly #addresses: EndpointAddresses;
   readonly #signer: RequestSigner | undefined;
-  /** Signs requests to endpoints with Restate's SDKs, with the same key as `#signer`. */
+  /** Signs requests to endpoints that use Restate's SDKs. It uses the same key as `#signer`. */
   readonly #restateSigner: IdentitySigner | undefined;
-  /** Wires by deployment id, created on first use. */
+  /** The transports by deployment ID, created on first use. */
   readonly #wires = new Map<string, { readonly address: string; readonly wire: Wire }>();
 
   private constructor(options: EngineOptions, limits: EngineLimits, processor: PartitionProcessor) {
@@ -138,14 +141,14 @@ export class Engine implements EngineAccess {
     });
   }
 
-  /** Recovers the partition, registers the handlers of this process, and starts. */
+  /** Recovers the partition, registers the in-process handlers, and starts the engine. */
   static async open(options: EngineOptions): Promise<Engine> {
     const engine = await Engine.recover(options);
     await engine.start();
     return engine;
   }
 
-  /** Reads the state, and does nothing with it. `start` or `abandon` has to follow. */
+  /** Recovers the state without starting the engine. The caller must then call `start` or `abandon`. */
   static async recover(options: EngineOptions): Promise<Engine> {
     const limits = { ...defaultEngineLimits, ...options.limits };
     const processor = await PartitionProcessor.recover({
@@ -166,19 +169,25 @@ export class Engine implements EngineAccess {
     return new Engine(options, limits, processor);
   }
 
-  /** Applies what another server has written to the log. Only before `start`. Throws if that has changed the secret of ids. */
+  /**
+   * Applies a batch that another server wrote to the log. Call it only before `start`. Throws if the batch changed the ID
+   * secret.
+   */
   follow(batch: LogBatch): void {
     this.#processor.follow(batch);
     if (batch.payload.length > 0) this.#options.idSecret?.requireFor(this.tables);
   }
 
-  /** Begins to act. The log must take appends from now on. `wasCrash`: the last process on this log did not close its engine. */
+  /**
+   * Starts the engine. The log must accept appends from now on. `wasCrash` is true if the previous process on this log did
+   * not close its engine.
+   */
   async start(wasCrash: boolean = this.#options.wasCrash === true): Promise<void> {
     this.#processor.takeOver();
     try {
       const note = this.#options.idSecret?.noteFor(this.tables);
       if (note !== undefined) await this.#processor.propose({ kind: "keep-documents" }, [note]);
-      // Registered before the processor starts, so that no attempt runs with the manifest of the previous process.
+      // Register before the processor starts, so that no attempt runs with the previous process's manifest.
       for (const [name, endpoint] of this.#endpoints) await this.#registerInProcess(name, endpoint);
       await this.#processor.start(this.#invoker, wasCrash, (keys) => recordsOfTimers(this, keys));
     } catch (error) {
@@ -193,7 +202,7 @@ export class Engine implements EngineAccess {
     this.#processor.beat();
   }
 
-  /** Like `abandon`, and answers everybody who waits for a record. Their process goes on. */
+  /** Like `abandon`, but also responds to every caller that is waiting for a record, because the process keeps running. */
   dismiss(): void {
     this.#processor.dismiss();
     this.abandon();
@@ -236,8 +245,9 @@ export class Engine implements EngineAccess {
   }
 
   /**
-   * A pause rejects later messages of the attempt, but aborts it only once the pause is durable. A step that began in between would
-   * not be recorded, and a cancellation would not undo it. So no further step begins, and those that have begun are recorded first.
+   * A pause rejects the attempt's later messages, but aborts the attempt only once the pause is durable. A step that started
+   * in between would not be recorded, and a cancellation would not undo it. So prevent further steps from starting, and
+   * first record the steps that have started.
    */
   #beforePause(id: string): void {
     if (this.#processor.refusal !== undefined) return;
@@ -304,16 +314,16 @@ export class Engine implements EngineAccess {
     const base = URL.parse(url);
     if (base === null || this.#signer === undefined) return {};
     const request = { method: "GET", authority: authorityOf(base, headers), path: discoveryPath(base) };
-    // Signed in both forms, because only the answer shows which SDK the endpoint has.
+    // Sign in both formats, because only the response reveals which SDK the endpoint uses.
     return { ...this.#signer.sign(request), ...this.#restateSigner?.headersFor("/discover", "") };
   }
 
-  /** Public key with which endpoints verify this engine's requests. Undefined if they are not signed. */
+  /** The public key with which endpoints verify this engine's requests. Undefined if requests are not signed. */
   get identityKey(): string | undefined {
     return this.#signer?.publicKey;
   }
 
-  /** The same key in the form that Restate's SDKs take. */
+  /** The same key in the format that Restate's SDKs expect. */
   get restateIdentityKey(): string | undefined {
     return this.#restateSigner?.publicKey;
   }
@@ -339,22 +349,22 @@ export class Engine implements EngineAccess {
     return this.#endpoints.size > 0;
   }
 
-  /** What was done when the engine was opened. */
+  /** A summary of the recovery that ran when the engine was opened. */
   get recovery(): Recovery {
     return this.#processor.recovery;
   }
 
-  /** Position of the newest checkpoint, and the error of a later one that is tried again. */
+  /** The position of the newest checkpoint, and the error of any later checkpoint that is being retried. */
   get checkpoints(): { readonly position: number; readonly failure: string | undefined } {
     return { position: this.#processor.checkpointPosition, failure: this.#processor.checkpointFailure };
   }
 
-  /** Bytes that this process has made durable. */
+  /** The number of bytes that this process has made durable. */
   get loggedBytes(): number {
     return this.#processor.loggedBytes;
   }
 
-  /** Increases whenever something becomes durable. */
+  /** A counter that increases whenever a batch becomes durable. */
   get progress(): number {
     return this.#processor.durablePosition;
   }
@@ -405,15 +415,15 @@ export class Engine implements EngineAccess {
   }
 
   /**
-   * Looks for handlers that could not be reached, and that invocations need. The next attempt may be days away, and until then nobody
-   * would notice that they are back.
+   * Probes the unreachable deployments that have in-flight invocations. The next attempt may be days away, and their
+   * recovery would go unnoticed until then.
    */
   lookForHandlers(): void {
     for (const [id, { wire }] of this.#wires)
       if (!wire.isReachable && (this.tables.deployments.get(id)?.live ?? 0) > 0) wire.lookAgain?.();
   }
 
-  /** The source of `now`, and of the engine's timers. */
+  /** The clock behind `now` and the engine's timers. */
   get clock(): Clock {
     return this.#processor.clock;
   }
@@ -453,7 +463,8 @@ export class Engine implements EngineAccess {
       manifest: this.#withValidSchedules(url, checkManifest(url, endpoint.manifest)),
       metadata: {},
       headers: {},
-      // The program has already changed. Calls of a handler that it no longer serves fail with the reason.
+      // Force the registration, because the program has already changed. Calls to a handler that it no longer serves fail
+      // with the reason.
       force: true,
       breaking: true,
       dryRun: false,
@@ -509,7 +520,10 @@ export class Engine implements EngineAccess {
     }
   }
 
-  /** Lets running steps end, waits until accepted records are durable, then stops. A crash instead loses nothing. */
+  /**
+   * Lets running steps finish, waits until accepted records are durable, and then stops. Crashing instead would not lose any
+   * data.
+   */
   async close(): Promise<void> {
     this.#retention.close();
     const { drainMs = 0 } = this.#options;
@@ -522,13 +536,13 @@ export class Engine implements EngineAccess {
   #drain(ms: number): Promise<void> {
     const isShared = this.#options.log.isShared === true;
     return this.#invoker.drain({ ms, handOverMs: isShared ? Math.min(ms, SHARED_HAND_OVER_MS) : ms }, () => {
-      // Otherwise another server would take over before the results are recorded.
+      // Keep the heartbeat going, or another server would take over before the results are recorded.
       if (isShared) this.beat();
       return this.#processor.failure === undefined && !this.#processor.isFull;
     });
   }
 
-  /** Stops at once, like a crash. For tests of recovery. */
+  /** Stops immediately, like a crash. For recovery tests. */
   abandon(): void {
     this.#retention.close();
     this.#invoker.close();
@@ -547,12 +561,12 @@ function tracerOf(
   return tracer;
 }
 
-/** Identifies what a wire was created for. If this changes, the deployment needs a new wire. */
+/** Identifies the address for which a transport was created. If it changes, the deployment needs a new transport. */
 function addressOf({ url, headers, manifest }: DeploymentRow): string {
   return JSON.stringify([url, headers, manifest.restate]);
 }
 
-/** Converts the refusal of a record into an error of the catalogue. */
+/** Converts a record's rejection into an error from the error catalog. */
 export function outcomeError(outcome: Extract<Outcome, { ok: false }>): HoldfastError {
   const code = isErrorCode(outcome.code) ? outcome.code : "request-invalid";
   return new HoldfastError(code, {}, { message: outcome.message });

@@ -22,7 +22,7 @@ test("operators see which steps could not be undone", async () => {
   assert.deepEqual([message, hint], ["no flight", "Not undone, and left as it is:\nhotel: too late"]);
 });
 
-test("operators see the cause that a failure's message does not name", async () => {
+test("operators see a failure's cause if its message does not include it", async () => {
   const refused = new TypeError("fetch failed", { cause: new AggregateError([new Error("refused")], "") });
   const trips = service("trips", {
     book: () => Promise.reject(new TerminalError("no flight", { cause: refused })),

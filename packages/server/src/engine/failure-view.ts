@@ -14,10 +14,10 @@ import {
 import { DETAILED_LENGTH_MAX, firstPairs, listed } from "../base/shown-length.ts";
 import { iso } from "../base/shown-time.ts";
 
-/** A longer cause is not decoded, because a list has many failures. */
+/** A longer cause is not decoded, because a list can contain many failures. */
 const STORED_CAUSE_LENGTH_MAX = 65_536;
 
-/** Describes the failure that an invocation ended with. `lengthMax`: of each of its texts. */
+/** Describes the failure with which an invocation completed. Each string is truncated to `lengthMax`. */
 export function failureInfo(failure: Failure, lengthMax = DETAILED_LENGTH_MAX): FailureInfo {
   const all = failure.metadata ?? [];
   const own = (name: string): string | undefined => all.findLast(([key]) => key === `holdfast.${name}`)?.[1];
@@ -53,7 +53,7 @@ function storedCauses(message: string, stored: string | undefined): string | und
   }
 }
 
-/** Describes why an attempt failed. The code is one of the catalogue. */
+/** Describes why an attempt failed. The code comes from the error catalog. */
 export function attemptFailure(event: InvocationEvent, lengthMax = DETAILED_LENGTH_MAX): FailureInfo {
   const { message, stacktrace } = event;
   const entry = isErrorCode(event.code) ? errorCatalogue[event.code] : undefined;

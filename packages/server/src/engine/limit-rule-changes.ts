@@ -1,4 +1,4 @@
-/** Changes of limit rules, pauses among them, for the admin API and for an engine inside a program. */
+/** Changes limit rules, including pauses, for the admin API and for embedded engines. */
 
 import {
   pausesOf,
@@ -25,12 +25,12 @@ import type { EngineAccess } from "./engine-access.ts";
 type Proposer = Pick<EngineAccess, "tables" | "propose">;
 type Plain = Omit<RuleContent, "afterPause">;
 
-/** For changes that apply to any version of the rule. */
+/** The expected version of a change that applies to any version of the rule. */
 export const ANY_VERSION = -1;
-/** Short, because each change writes all rules. */
+/** Descriptions are kept short, because every change rewrites all rules. */
 export const DESCRIPTION_CHARACTERS_MAX = 500;
 
-/** Returns the pattern in its normal form. Throws `limit-rule-invalid`. */
+/** Returns the normalized pattern. Throws `limit-rule-invalid`. */
 export function requirePattern(text: string, field = "pattern"): string {
   const pattern = limitPatternOf(text);
   const reason = limitPatternProblem(pattern);
@@ -38,7 +38,7 @@ export function requirePattern(text: string, field = "pattern"): string {
   throw new HoldfastError("limit-rule-invalid", { reason, field });
 }
 
-/** Throws `limit-rule-invalid`. */
+/** Validates a rule's options and returns the rule. Throws `limit-rule-invalid`. */
 export function requireRule(
   pattern: string,
   given: LimitRuleOptions & { readonly description?: string; readonly disabled?: boolean },
@@ -54,8 +54,8 @@ export function requireRule(
 }
 
 /**
- * Returns the rule for each effective change: the new one, or the one that was removed. A rule that is set during its pause applies
- * afterwards: a script that sets its limits at each release must not end the pause of an operator.
+ * Applies changes, and returns the new or removed rule for each effective change. A rule that is set while its pattern is
+ * paused takes effect after the pause, because a script that sets limits on every release must not lift an operator's pause.
  */
 export function changeRules(
   engine: Proposer,
@@ -71,7 +71,7 @@ export function changeRules(
 
 export type Pause = { readonly because: string; readonly refuse: boolean };
 
-/** Gives a pattern the limit 0, and keeps its rule for `resumeRule`. */
+/** Sets a pattern's limit to 0, and saves its previous rule for `resumeRule`. */
 export async function pauseRule(engine: Proposer, pattern: string, pause: Pause): Promise<LimitRule> {
   const { description } = requireRule(pattern, { description: pause.because });
   const known = engine.tables.limitRules.get(pattern);
@@ -83,7 +83,7 @@ export async function pauseRule(engine: Proposer, pattern: string, pause: Pause)
   return paused;
 }
 
-/** Ends a pause. Returns the rule that applies now, if there is one. */
+/** Lifts a pause. Returns the rule that now applies, if any. */
 export async function resumeRule(engine: Proposer, pattern: string): Promise<LimitRule | undefined> {
   const known = engine.tables.limitRules.get(pattern);
   if (known?.concurrency !== 0) throw notPaused(engine.tables, pattern);
@@ -107,7 +107,10 @@ function plainOf({ pattern: _p, version: _v, modifiedAt: _m, afterPause: _a, ...
   return plain;
 }
 
-/** Rate and options of calls stay, so that calls which come during the pause are treated like all others. */
+/**
+ * Builds the rule for a pause. It keeps the rate and the call options, so that calls arriving during the pause are treated
+ * like any others.
+ */
 function pauseOf(afterPause: Plain | null, description: string, refuse: boolean): RuleContent {
   const { rate, weight, queueing } = afterPause?.disabled === false ? afterPause : ({} as Partial<Plain>);
   return {
@@ -131,7 +134,10 @@ async function propose(engine: Proposer, wanted: readonly LimitRuleChange[]): Pr
   throw new HoldfastError(code, { patterns }, { message: outcome.message });
 }
 
-/** Names the attempts under way with the first change for their service, so that they count by the new rules. All of them are in memory. */
+/**
+ * Attaches each service's running invocations to the first change for that service, so that they count toward the new rules.
+ * Running invocations are always in memory.
+ */
 function withRunning(tables: Tables, changes: readonly LimitRuleChange[]): readonly LimitRuleChange[] {
   const serviceOf = ({ pattern }: LimitRuleChange): string =>
     pattern.startsWith(HANDLER_RULE) ? serviceOfRule(pattern) : "";
@@ -146,8 +152,8 @@ function withRunning(tables: Tables, changes: readonly LimitRuleChange[]): reado
 }
 
 /**
- * Throws `paused` if a pause refuses this call. The repetition of one that was accepted is no new call. `isRepeated`: an earlier leader
- * may have seen the request.
+ * Throws `paused` if a pause rejects this call. A retry of an accepted call is not a new call and is not rejected.
+ * `isRepeated` is true if an earlier leader may have seen the request.
  */
 export function refuseIfPaused(
   tables: Tables,
@@ -159,7 +165,8 @@ export function refuseIfPaused(
   if (rule === undefined || tables.invocations.get(id) !== undefined) return;
   const { service, handler } = target;
   const settings = tables.handlerSettings(tables.service(service)?.deployment, service, handler);
-  // The refusal says that nothing was started. Of a handler whose invocations are not kept, nobody knows.
+  // The rejection would claim that nothing was started. That cannot be known for a handler whose invocations are not
+  // retained.
   if (isRepeated && settings.journalRetentionMs === 0) return;
   const what = rule.pattern.startsWith(HANDLER_RULE)
     ? shownPattern(rule.pattern)

@@ -1,4 +1,7 @@
-/** Warns about limit rules that probably name the wrong thing. Such a rule is accepted, because it may precede its deployment. */
+/**
+ * Warns about limit rules that probably have the wrong target. Such a rule is still accepted, because it may be set before
+ * its deployment is registered.
+ */
 
 import type { ServiceRow, Tables } from "@holdfast/engine";
 import { HANDLER_RULE, serviceOfRule, shownPattern } from "@holdfast/protocol";
@@ -21,13 +24,16 @@ export function newRuleWarning(tables: Tables, pattern: string): string | undefi
   return `This rule is for a scope named ${scope}. For the service, use the pattern "${HANDLER_RULE}${pattern}".`;
 }
 
-/** Why a handler pattern matches nothing. */
+/** The reason why a handler pattern matches nothing. */
 export type RuleMismatch =
   | { readonly kind: "no service"; readonly name: string }
   | { readonly kind: "no keys"; readonly service: ServiceRow }
   | { readonly kind: "no handler"; readonly service: ServiceRow; readonly handler: string };
 
-/** Undefined if the pattern is that of a scope, or matches a registered handler. */
+/**
+ * Returns the reason why a pattern matches nothing. Returns undefined for a scope pattern, or if the pattern matches a
+ * registered handler.
+ */
 export function mismatchOf(tables: Tables, pattern: string): RuleMismatch | undefined {
   if (!pattern.startsWith(HANDLER_RULE)) return undefined;
   const name = serviceOfRule(pattern);

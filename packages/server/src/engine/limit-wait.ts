@@ -1,15 +1,15 @@
-/** Says where a ready invocation waits, and why. */
+/** Describes where a ready invocation is queued, and why. */
 
 import { groupKeyOf, limitWaitOf, type Invocation, type LimitWait, type Tables } from "@holdfast/engine";
 import { formatDuration, rateText, shownPattern } from "@holdfast/protocol";
 
 export type LimitWaitText = {
-  /** What it waits for. */
+  /** What the invocation is waiting for. */
   readonly detail: string;
   readonly sentence: string;
-  /** When the rates allow its start, if no others come first. */
+  /** The time at which the rate limits allow it to start, unless other invocations overtake it. */
   readonly until?: number;
-  /** The invocation whose end it waits for. */
+  /** The invocation that must complete first. */
   readonly invocationId?: string;
 };
 
@@ -51,7 +51,7 @@ function allowedBy({ rule: { concurrency, rate }, isFull }: LimitWait): string {
   return isFull || rate === undefined ? `${concurrency} at once` : rateText(rate);
 }
 
-/** True if a newer call of its group can still supersede this scheduled call. */
+/** Returns true if a newer call in its group can still supersede this scheduled call. */
 export function canBeSuperseded(tables: Tables, row: Readonly<Invocation>): boolean {
   const key = groupKeyOf(row);
   return key !== undefined && tables.groups.get(key)?.debounced === row.id;

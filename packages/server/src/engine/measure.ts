@@ -1,4 +1,4 @@
-/** Reads what `/metrics` shows of an engine, except for what its parts count by themselves. */
+/** Collects the engine's samples for `/metrics`, except for those that its components count themselves. */
 
 import {
   bucketOfRule,
@@ -16,8 +16,8 @@ import { acceptedAt, OTHER, type HandlerMeters } from "../metrics/handler-meters
 import { sample, type Sample } from "../metrics/sample.ts";
 
 /**
- * Reasons that follow from the status, which is counted with every record. All others but "no-process" are one here: "event". The
- * deployments have metrics of their own.
+ * The wait reasons that follow from an invocation's status, which is counted with every record. All other reasons except
+ * "no-process" are merged into "event". Deployments have their own metrics.
  */
 const REASONS: ReadonlyArray<{ readonly reason: string; readonly status: InvocationStatus }> = [
   { reason: "scheduled", status: "scheduled" },
@@ -27,18 +27,21 @@ const REASONS: ReadonlyArray<{ readonly reason: string; readonly status: Invocat
   { reason: "event", status: "suspended" },
   { reason: "paused", status: "paused" },
 ];
-/** Deployments with a line of their own. Further ones share one. */
+/** The maximum number of deployments with their own series. The rest share one series. */
 const DEPLOYMENTS_MAX = 100;
-/** Rules for handlers that have lines. */
+/** The maximum number of handler rules that get a series. */
 const RULES_MAX = 100;
-/** Stored invocations that are looked at to find the oldest of a status. Some have left it since the checkpoint. */
+/**
+ * The number of stored invocations examined to find the oldest with a given status. Some may have changed status since the
+ * checkpoint.
+ */
 const OLDEST_SEEN = 20;
-/** Longest wait for them, ms. Lists are searched in the same thread, and Prometheus waits for ten seconds. */
+/** The timeout for that search, in ms. List queries run on the same thread, and Prometheus times out after ten seconds. */
 const AGES_MS_MAX = 1_000;
 
 type Partition = { readonly tables: Tables; readonly store: CheckpointStore; readonly meters: HandlerMeters };
 
-/** `attemptsWaiting`: attempts beyond the limit of the invoker. */
+/** Measures the waiting invocations. `attemptsWaiting` is the number of attempts held back by the invoker's limit. */
 export async function measureWaiting(
   partition: Partition,
   clock: Pick<Clock, "now" | "after">,
@@ -49,7 +52,7 @@ export async function measureWaiting(
   );
   const { promise: late, resolve: giveUp } = Promise.withResolvers<readonly Sample[]>();
   const stop = clock.after(AGES_MS_MAX, () => giveUp([]));
-  // A store that cannot be read is a problem of its own, and then the other numbers are needed most.
+  // An unreadable store is reported separately, and that is when the other metrics matter most.
   const ages = await Promise.race([measureAges(partition, clock.now()).catch(() => []), late]);
   stop();
   return [sample("holdfast_waiting_invocations", attemptsWaiting, "attempt-limit"), ...counts, ...ages];
@@ -58,7 +61,7 @@ export async function measureWaiting(
 async function measureAges(partition: Partition, now: number): Promise<readonly Sample[]> {
   const samples: Sample[] = [];
   for (const { reason, status } of REASONS) {
-    // One that is scheduled is not late.
+    // A scheduled invocation is not late.
     if (status === "scheduled") continue;
     const since = partition.meters.count(status) === 0 ? now : await oldestIn(partition, status, now);
     samples.push(sample("holdfast_oldest_waiting_seconds", Math.max(0, now - since) / 1_000, reason));
@@ -66,7 +69,10 @@ async function measureAges(partition: Partition, now: number): Promise<readonly 
   return samples;
 }
 
-/** Time from which the oldest invocation with this status waits. One that the store does not have yet is as good as new. */
+/**
+ * Returns the time since which the oldest invocation with this status has been waiting. Invocations that are not in the
+ * store yet are treated as new.
+ */
 async function oldestIn(
   { tables, store }: Partition,
   status: InvocationStatus,
@@ -81,7 +87,10 @@ async function oldestIn(
   return oldest;
 }
 
-/** The counts are in the tables, so a time that was missed before the first look at a new process is seen too. */
+/**
+ * Measures the schedules. The counts come from the tables, so they include occurrences that were missed before a new process
+ * was first scraped.
+ */
 export function measureSchedules({ schedules: { totals } }: Tables): Sample[] {
   return [
     sample("holdfast_schedules", totals.schedules),
@@ -106,7 +115,7 @@ export function measureRules(tables: Tables): Sample[] {
   ];
 }
 
-/** Only deployments that new or unfinished invocations need: old ones may have been switched off. */
+/** Measures only the deployments that new or in-flight invocations need, because old ones may have been shut down. */
 export function measureDeployments(tables: Tables, unreachable: ReadonlySet<string>): Sample[] {
   const newest = new Set([...tables.services.values()].map(({ deployment }) => deployment));
   const needed = [...tables.deployments.loaded()].flatMap(([, row]) =>
@@ -122,17 +131,17 @@ export function measureDeployments(tables: Tables, unreachable: ReadonlySet<stri
       blocked.reduce((sum, { live }) => sum + live, 0),
     ),
     ...shown.map(({ row, value }) => sample("holdfast_deployment_reachable", value, row.id, hostOf(row))),
-    // Unreachable ones come first, so the first of the others tells if there are more.
+    // Unreachable deployments sort first, so the first remaining one shows whether any of the rest is unreachable.
     ...others.slice(0, 1).map(({ value }) => sample("holdfast_deployment_reachable", value, OTHER, OTHER)),
   ];
 }
 
-/** Without path and credentials: metrics are seen by more people than the admin API. */
+/** Returns the host without path or credentials, because metrics have a wider audience than the admin API. */
 function hostOf({ url }: Readonly<DeploymentRow>): string {
   return url.startsWith(IN_PROCESS_SCHEME) ? "in-process" : (URL.parse(url)?.host ?? "");
 }
 
-/** `directory`: that of the data. */
+/** Measures the disk usage of the data directory. */
 export async function measureDisk(directory: string): Promise<Sample[]> {
   const use = await diskUse(directory);
   if (use === undefined) return [];

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { SpareTime } from "./spare-time.ts";
 
-/** A thread whose turns and timers the test runs. */
+/** A fake event loop whose ticks and timers the test drives. */
 class Thread {
   time = 0;
   progress = 0;
@@ -18,7 +18,7 @@ class Thread {
     },
   };
 
-  /** One turn of the event loop, which takes that long for calls. */
+  /** Runs one event-loop tick, in which calls take `ms`. */
   async turn(ms = 0): Promise<void> {
     this.time += ms;
     for (const { wake } of this.#timers
@@ -26,7 +26,7 @@ class Thread {
       .filter((timer) => !this.#isEarly(timer)))
       wake();
     for (const run of this.#turns.splice(0)) run();
-    // Lets the work go on that waits for a promise.
+    // Let work that is awaiting a promise continue.
     for (let each = 0; each < 10; each++) await Promise.resolve();
   }
 
@@ -40,7 +40,7 @@ class Thread {
 function start(): { readonly thread: Thread; readonly work: (steps: number) => { done: number } } {
   const thread = new Thread();
   const spare = new SpareTime({ clock: thread.clock, progress: () => thread.progress });
-  /** Work in steps of a quarter of a millisecond. */
+  /** Starts work that runs in steps of a quarter of a millisecond. */
   const work = (steps: number): { done: number } => {
     const state = { done: 0 };
     void (async () => {
@@ -54,8 +54,8 @@ function start(): { readonly thread: Thread; readonly work: (steps: number) => {
   return { thread, work };
 }
 
-describe("long work", () => {
-  it("goes on in each turn while there are no calls, all of it together for a millisecond", async () => {
+describe("background work", () => {
+  it("runs in every tick while there are no calls, for one millisecond in total", async () => {
     const { thread, work } = start();
     const both = [work(100), work(100)];
     for (let turns = 0; turns < 20; turns++) {
@@ -70,7 +70,7 @@ describe("long work", () => {
     );
   });
 
-  it("leaves four fifths of the thread to calls while there are some, and ends nevertheless", async () => {
+  it("leaves four fifths of the thread to calls while there are any, and still finishes", async () => {
     const { thread, work } = start();
     const long = work(400);
     let calls = 0;

@@ -1,14 +1,14 @@
 /**
- * Shares the engine's thread between calls and long work that no call waits for: lists, counts, bulk actions. Such work calls `pause`
- * between small steps. It gets a slice of the thread at a time, all such work together, and while records are applied, calls have the
- * thread for some time after each slice.
+ * Shares the engine's thread between calls and long background work, such as lists, counts and bulk actions. Background work
+ * calls `pause` between small steps, and all of it shares one time slice at a time. While records are being applied, the
+ * thread is reserved for calls for some time after each slice.
  */
 
 import type { Clock } from "../base/clock.ts";
 
-/** Length of a slice, ms: the longest that a call waits for other work, if the steps are small. */
+/** The length of a slice, in ms. If the steps are small, this is the longest that background work delays a call. */
 const SLICE_MS = 1;
-/** How much longer than the slice the calls have the thread after it. */
+/** After a slice, the thread is reserved for calls for this multiple of the slice's length. */
 const CALLS_SHARE = 4;
 
 export type SpareTimeOptions = {
@@ -19,22 +19,22 @@ export type SpareTimeOptions = {
 
 export class SpareTime {
   readonly #options: SpareTimeOptions;
-  /** Work that waits for a slice, in order. */
+  /** The work that is waiting for a slice, in order. */
   readonly #waiting: Array<() => void> = [];
-  /** True from when the next slice is due until it begins. */
+  /** True while the next slice is scheduled but has not started. */
   #isCalled = false;
   #isInSlice = false;
   #begun = 0;
-  /** What `progress` was when the last slice began. */
+  /** The value of `progress` when the last slice started. */
   #progress = 0;
-  /** Until then, the thread belongs to the calls. */
+  /** The thread is reserved for calls until this time. */
   #callsUntil = 0;
 
   constructor(options: SpareTimeOptions) {
     this.#options = options;
   }
 
-  /** Call between steps, and wait for the promise if there is one: the slice is used up. */
+  /** Call this between steps. If the slice is used up, it returns a promise that the caller must await. */
   pause(): Promise<void> | undefined {
     const { clock } = this.#options;
     if (this.#isInSlice) {
@@ -53,7 +53,7 @@ export class SpareTime {
     this.#callsUntil = now + CALLS_SHARE * (now - this.#begun);
   }
 
-  /** Begins the next slice in a later turn, when its time has come. */
+  /** Schedules the next slice for a later tick, once the time reserved for calls has passed. */
   #callNext(): void {
     if (this.#isCalled || this.#waiting.length === 0) return;
     this.#isCalled = true;
@@ -72,7 +72,7 @@ export class SpareTime {
     this.#begun = clock.elapsed();
     this.#progress = progress();
     this.#waiting.shift()?.();
-    // Work that is over does not say so. What it did in its last slice counts as well.
+    // Work does not signal when it finishes, so end the slice here to account for its last steps.
     clock.soon(() => {
       if (this.#isInSlice) this.#endSlice();
       this.#callNext();

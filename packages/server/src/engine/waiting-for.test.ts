@@ -1,4 +1,4 @@
-/** What an invocation is said to wait for is what it waits for now, by real handlers. */
+/** Tests, with real handlers, that the reported wait matches what an invocation is currently waiting for. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -33,7 +33,7 @@ async function waits(engine: TestEngine, id: string): Promise<string> {
   const row = rowOf(engine, id);
   const context = await waitContextOf(engine.engine, [row]);
   const reason = reasonFor(context, row);
-  // The word stands for the first part of the sentence.
+  // The reason's kind corresponds to the first part of the sentence.
   const [first] = waitingFor(context, row);
   assert.equal(reason?.kind, first === undefined ? undefined : WORDS[first.kind], reason?.text);
   return reason?.text ?? "";
@@ -57,7 +57,7 @@ for (const [how, expected] of [
   ["awakeable", /^waits for awakeable sign_1[-\w]+ since 1s$/],
   ["step", /^step `pay` failed once, next try in 1s: Error: no$/],
 ] as const) {
-  test(`${how}: a handler whose attempt goes on waits for the last thing that it asked for`, async () => {
+  test(`${how}: a running handler is reported as waiting for the last operation that it awaited`, async () => {
     await using engine = await createTestEngine({ services: [flow], log: () => {} });
     const { invocationId: id } = await engine.send(flow, "k", how);
     assert.match(await waits(engine, id), /^waits for promise `upload` since 1s/);
@@ -74,7 +74,7 @@ const caller = service("caller", {
     Promise.all([ctx.call(counter.hold, "a"), ctx.call(counter.hold, "b"), ctx.sleep("1h")]),
 });
 
-test("of several waits the line names two, and a suspended handler waits for the same as a running one", async () => {
+test("the sentence names two of several waits, and is the same for a suspended and a running handler", async () => {
   await using engine = await createTestEngine({ services: [counter, caller] });
   const { invocationId: id } = await engine.send(caller.both);
   const running = await waits(engine, id);
@@ -87,7 +87,7 @@ test("of several waits the line names two, and a suspended handler waits for the
   assert.equal(await waits(engine, id), running.replaceAll("since 1s", "since 2m"));
 });
 
-test("those that left a queue before their turn are not counted as others", async () => {
+test("invocations that left a queue early are not counted as ahead", async () => {
   await using engine = await createTestEngine({ services: [counter] });
   const ids: string[] = [];
   for (let each = 0; each < 5; each++) ids.push((await engine.send(counter.hold, "k")).invocationId);
@@ -101,7 +101,7 @@ test("those that left a queue before their turn are not counted as others", asyn
   assert.match(await waits(engine, holder), /^paused since 1s: Paused by request$/);
 });
 
-test("a handler that fails is tried again, unless no process serves its deployment", async () => {
+test("a failing handler is reported as retrying, unless no process serves its deployment", async () => {
   const fails = service("fails", {
     again: handler({ retry: { initial: "40s", max: "40s" } }, async () => {
       throw new Error("connection\n refused");
@@ -117,7 +117,7 @@ test("a handler that fails is tried again, unless no process serves its deployme
   assert.match(reason.text, /^no handler process serves deployment dp_\w+ at in-process:/);
 });
 
-test("all failures of a step with a retry policy of its own are counted", async () => {
+test("all failures of a step with its own retry policy are counted", async () => {
   let tries = 0;
   const bank = service("bank", {
     charge: async (ctx) =>
@@ -138,7 +138,7 @@ test("all failures of a step with a retry policy of its own are counted", async 
   assert.match(sentence, new RegExp(`^step \`ask\` failed ${tries} times, next try in`));
 });
 
-test("a place in a long queue is a number", async () => {
+test("a position in a long queue is shown as a numeral", async () => {
   await using engine = await createTestEngine({ services: [counter] });
   const places: string[] = [];
   for (let each = 0; each < 24; each++) {
@@ -151,7 +151,7 @@ test("a place in a long queue is a number", async () => {
   );
 });
 
-test("lists and counts by reason know what running handlers report, and the same after those have suspended", async () => {
+test("lists and counts by reason use the reports of running handlers, and stay the same after they suspend", async () => {
   await using engine = await createTestEngine({ services: [counter, caller, flow] });
   const { invocationId: held } = await engine.send(counter.hold, "a");
   const { invocationId: calling } = await engine.send(caller.both);
@@ -164,7 +164,7 @@ test("lists and counts by reason know what running handlers report, and the same
       return (await findPage(engine.engine, request, (_, { id }) => [id])).items;
     };
     assert.deepEqual([await found("call"), (await found("key")).length], [[calling], 1]);
-    // The call of `b` waits as well.
+    // The call for key `b` is waiting too.
     const decisions = await found("decision");
     assert.deepEqual(
       [decisions.length, decisions.includes(held), decisions.includes(asking)],

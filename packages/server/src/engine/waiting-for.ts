@@ -1,7 +1,7 @@
 /**
- * Explains why an invocation makes no progress, the likeliest reason first: as a list, and as the one sentence that lists,
- * descriptions and queries show. Derived from the invocation's row, from the object's row if it waits for the lock, and for a running
- * invocation from what its handler reports.
+ * Explains why an invocation is not making progress, with the likeliest reason first. The result is available as a list, and
+ * as the single sentence that lists, descriptions and queries show. It is derived from the invocation's row, from the
+ * object's row if the invocation is waiting for the lock, and from the handler's report if it is running.
  */
 
 import {
@@ -33,27 +33,30 @@ export type WaitContext = {
   readonly tables: Tables;
   readonly now: number;
   readonly unreachable: ReadonlySet<string>;
-  /** What the handlers of running attempts reported to wait for, by invocation. Not every handler can report it. */
+  /** What the handlers of running attempts report they are waiting for, by invocation ID. Not every handler can report this. */
   readonly awaited: ReadonlyMap<string, AwaitingSet>;
 };
 
 /** One wait, with its part of the sentence. */
 type Wait = { readonly info: WaitInfo; readonly sentence: string };
 
-/** Parts of a sentence. Further ones are counted. */
+/** The maximum number of waits named in a sentence. The rest are only counted. */
 const PARTS_MAX = 2;
-/** Longest message of a failure in a sentence. */
+/** The maximum length of a failure message in a sentence. */
 const MESSAGE_LENGTH_MAX = 200;
 
 export function waitingFor(context: WaitContext, row: Readonly<Invocation>): readonly WaitInfo[] {
   return waitsOf(context, row).map(({ info }) => info);
 }
 
-/** Undefined if it has completed, or runs and waits for nothing. */
+/**
+ * Returns the reason why an invocation is waiting. Returns undefined if it has completed, or is running and not waiting for
+ * anything.
+ */
 export function reasonFor(context: WaitContext, row: Readonly<Invocation>): InvocationReason | undefined {
   const waits = waitsOf(context, row);
   const reason = reasonOf(row, context.awaited.get(row.id));
-  // Nothing else matters while no attempt can begin.
+  // Nothing else matters while no attempt can start.
   const blocked = waits.filter(({ info }) => info.kind === "deployment");
   const shown = blocked.length > 0 ? blocked : waits;
   if (shown.length === 0 || reason === "") return undefined;
@@ -104,13 +107,13 @@ function waitsOf(context: WaitContext, row: Readonly<Invocation>): readonly Wait
   }
 }
 
-/** "in 2h 5m", or "now" if the time has come. */
+/** Formats a future time as "in 2h 5m", or as "now" if it is due. */
 function comes(at: number, now: number): string {
   const seconds = Math.round((at - now) / 1_000);
   return seconds <= 0 ? "now" : `in ${formatDuration(seconds * 1_000, 2)}`;
 }
 
-/** "2h" */
+/** Formats the elapsed time, e.g. "2h". */
 function lasted(since: number, now: number): string {
   return formatDuration(Math.max(1, Math.round((now - since) / 1_000)) * 1_000, 1);
 }
@@ -119,7 +122,7 @@ function times(count: number): string {
   return count === 1 ? "once" : `${count} times`;
 }
 
-/** A message on one line. */
+/** Collapses a message to one line, and truncates it. */
 function short(message: string): string {
   const line = listed(message).trim().replaceAll(/\s+/g, " ");
   return line.length > MESSAGE_LENGTH_MAX ? `${line.slice(0, MESSAGE_LENGTH_MAX)}…` : line;
@@ -129,7 +132,7 @@ function retryWait(row: Readonly<Invocation>, now: number): Wait {
   const failure = newestFailure(row);
   const detail = failure?.message ?? "the attempt was lost";
   const step = failure?.relatedCommandName ?? "";
-  // The SDK writes the step in front of its error.
+  // The SDK prefixes the error message with the step name.
   const prefix = `step "${step}": `;
   const isOfStep = step !== "" && detail.startsWith(prefix);
   const failures = Math.max(1, row.retryCount, ...(isOfStep ? failuresOf(row, step) : []));
@@ -147,7 +150,7 @@ function retryWait(row: Readonly<Invocation>, now: number): Wait {
   };
 }
 
-/** A step with a retry policy of its own counts its failures itself. */
+/** Returns the failure counts of a step. A step with its own retry policy counts its failures separately. */
 function failuresOf({ open }: Readonly<Invocation>, step: string): readonly number[] {
   return [...open.values()]
     .filter(({ kind, detail }) => kind === "run" && detail === step)
@@ -174,7 +177,10 @@ function lockWait({ tables, now }: WaitContext, row: Readonly<Invocation>): Wait
   };
 }
 
-/** Its first attempt begins as it gets the lock, unless it still waits for a concurrency slot. */
+/**
+ * Returns the time at which the invocation acquired the lock. Its first attempt starts at that time, unless it is still
+ * waiting for a concurrency slot.
+ */
 function heldSince({ startedAt, modifiedAt }: Readonly<Invocation>): number {
   return startedAt === 0 ? modifiedAt : startedAt;
 }
@@ -183,8 +189,8 @@ type Ahead = { readonly ahead: number; readonly isExact: boolean };
 const NOBODY_AHEAD: Ahead = { ahead: 0, isExact: true };
 
 /**
- * How many invocations are ahead in the queue. This is an upper bound if some left the queue before their turn, because only the number
- * of their gaps is known.
+ * Returns the number of invocations ahead in the queue. This is an upper bound if some left the queue early, because only
+ * the number of gaps is known, not their positions.
  */
 function aheadOf({ inboxHead, inboxTail, inboxLength }: Readonly<ObjectRow>, place: number): Ahead {
   const ahead = Math.max(0, Math.min(place - inboxHead, inboxLength - 1));
@@ -197,7 +203,7 @@ function slotWait({ tables, now }: WaitContext, row: Readonly<Invocation>): Wait
   return { info: until === undefined ? info : { ...info, until: iso(until) }, sentence };
 }
 
-/** Nothing runs if the deployment is missing or unreachable. */
+/** Returns a wait if the deployment is missing or unreachable, in which case nothing can run. */
 function deploymentWaits({ tables, unreachable }: WaitContext, row: Readonly<Invocation>): Wait[] {
   const { deployment } = row;
   const wait = (detail: string, sentence = detail): Wait[] => [
@@ -213,14 +219,14 @@ function deploymentWaits({ tables, unreachable }: WaitContext, row: Readonly<Inv
   );
 }
 
-/** If the handler does not report what it waits for, assume all of its open operations. */
+/** If the handler does not report what it is waiting for, assume that it is waiting for all of its open operations. */
 function everythingOpen({ open }: Readonly<Invocation>): AwaitingSet {
   return { completions: [...open.keys()], signals: [], namedSignals: [] };
 }
 
 /**
- * Lists the newest operations first, and among those the ones with a time limit before the limit itself. A wait that lost a race
- * stays in the list, because the handler may await it again.
+ * Lists the newest operations first. An operation with a timeout comes before the timeout's own sleep. A wait that lost a
+ * race stays in the list, because the handler may await it again.
  */
 function awaitedWaits(
   { now }: WaitContext,
@@ -234,7 +240,7 @@ function awaitedWaits(
   const newest = open.filter(({ since, kind }) => since === open[0]?.since && kind !== "sleep");
   return [
     ...newest.map((operation) => operationWait(operation, now)),
-    // The journal has no time for signals, so they follow the newest operations.
+    // The journal has no timestamps for signals, so list them after the newest operations.
     ...signalWaits(row, awaiting, now),
     ...open.slice(newest.length).map((operation) => operationWait(operation, now)),
   ];
@@ -302,7 +308,7 @@ function signalWaits(row: Readonly<Invocation>, awaiting: AwaitingSet, now: numb
   const long = `since ${lasted(row.modifiedAt, now)}`;
   const waits: Wait[] = [];
   for (const index of awaiting.signals) {
-    // Lower indexes are signals of the engine, such as cancel, which a handler does not await.
+    // Lower indexes are reserved for the engine's own signals, such as cancel, which a handler does not await.
     if (index < FIRST_AWAKEABLE_SIGNAL) continue;
     const awakeableId = formatAwakeableId(row.id, index);
     waits.push({

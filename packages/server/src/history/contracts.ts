@@ -11,7 +11,10 @@ type Handler = { readonly service: string; readonly handler: string };
 /** "input" includes the handler's kind, and its visibility at the ingress. */
 export type BreakingChange = "removed" | "input" | "output";
 
-/** The manifest that the release's deployment serves now. For an overwritten release, that is the manifest of later code. */
+/**
+ * Returns the manifest that the release's deployment currently serves. For an overwritten release, that is the manifest of
+ * later code.
+ */
 export function serviceOn(
   tables: Tables,
   { info }: JudgedRelease,
@@ -30,7 +33,7 @@ export function handlerOn(
   return manifest && found && { ...found, isPublic: isPublic({ manifest }, found) };
 }
 
-/** How `next` differs from `old` for a caller that was written against `old`. Undefined if no difference is known. */
+/** Returns the change in `next` that would break a caller written against `old`, or undefined if none is known. */
 export function breakingChangeOf(
   tables: Tables,
   old: JudgedRelease,

@@ -1,4 +1,7 @@
-/** The history of an engine: what is sampled into it, and how it is read. A call pays nothing: its meters count anyway. */
+/**
+ * Samples an engine's metrics into its history, and reads them back. It adds no cost to calls, because the meters count them
+ * anyway.
+ */
 
 import {
   HOUR,
@@ -19,10 +22,10 @@ import { FINE_MS, History, type Series } from "./history.ts";
 import { releaseMarks } from "./release-marks.ts";
 import { emptyAt, slowerSince } from "./trends.ts";
 
-/** Time between two samples, ms. */
+/** The interval between samples, in ms. */
 const SAMPLE_MS = 60_000;
 const QUEUES_MAX = 50;
-/** Characters of a key or a step's name that tell series apart. */
+/** The number of characters of a key or step name that are used to distinguish series. */
 const NAME_LENGTH_MAX = 200;
 
 export type HistorySources = {
@@ -47,7 +50,7 @@ export class EngineHistory {
   readonly #history: History;
   readonly #latest = new LatestDurations();
   readonly #totals = new Map<HandlerMeter, Totals>();
-  /** Time of the last sample. What has been counted since belongs to its interval. */
+  /** The time of the last sample. Everything counted since then belongs to that sample's interval. */
   #sampledAt: number;
   #diskAt = -Infinity;
   #stop: (() => void) | undefined;
@@ -57,7 +60,7 @@ export class EngineHistory {
     this.#sources = sources;
     this.#history = new History(engine, sources.onUnreadable);
     this.#sampledAt = engine.now();
-    // What was counted before may have been sampled already.
+    // Start from the current totals, because earlier counts may already have been sampled.
     for (const meter of engine.meters.all()) this.#totals.set(meter, totalsOf(meter));
     engine.meters.takeSteps();
     this.#wait();
@@ -77,7 +80,7 @@ export class EngineHistory {
     return { ...range, releases, series: series.map((one) => seriesInfo(one, releases, range.stepMs)) };
   }
 
-  /** The most recent durations of handlers and steps in this process. */
+  /** Returns the most recent durations of handlers and steps in this process. */
   latestDurations(): readonly Durations[] {
     this.#sample();
     return this.#latest.all();
@@ -100,7 +103,7 @@ export class EngineHistory {
       this.#sample();
       if (this.#sampledAt >= intervalAt + FINE_MS) {
         this.#history.flush();
-        // A store that cannot be read is a problem of its own.
+        // An unreadable store is reported separately.
         this.#sampleLevels().catch(() => undefined);
       }
       this.#wait();
@@ -132,7 +135,7 @@ export class EngineHistory {
     const [history, at, disk] = [this.#history, this.#sampledAt, this.#sources.disk()];
     for (const { service, key, scope = "", queued } of queues)
       history.add(at, ["queue", service, key.slice(0, NAME_LENGTH_MAX), scope], 1, queued);
-    // Once an hour, so that an idle server hardly writes.
+    // Sample the disk only once an hour, so that an idle server rarely writes.
     if (disk === undefined || Math.floor(at / HOUR) === Math.floor(this.#diskAt / HOUR)) return;
     this.#diskAt = at;
     history.add(at, ["disk-free"], 1, disk.freeBytes);
@@ -140,7 +143,7 @@ export class EngineHistory {
   }
 }
 
-/** The name under which a step's durations are kept: "mail 17" and "mail 18" are one. */
+/** Returns the series name for a step's durations. For example, "mail 17" and "mail 18" share one series. */
 export function stepSeriesName(step: string): string {
   return withoutValues(step.slice(0, NAME_LENGTH_MAX));
 }

@@ -1,6 +1,7 @@
 /**
- * An engine for tests of ingress and admin: the real fold and tables, without log, timers and sessions. Records are applied at
- * once, and their outcome is reported one turn of the event loop later. Handlers are functions that answer within one attempt.
+ * An engine for ingress and admin tests. It has the real state machine and tables, but no log, timers or sessions. Records
+ * are applied immediately, and their outcome is reported one event-loop tick later. Handlers are functions that respond
+ * within one attempt.
  */
 
 import {
@@ -49,23 +50,23 @@ type StartEffect = Extract<Effect, { readonly kind: "start-attempt" }>;
 export class FakeEngine implements EngineAccess {
   readonly tables: Tables;
   readonly store: CheckpointStore;
-  /** By "Service/handler". Attempts of other handlers stay open. */
+  /** The fake handlers, keyed by "Service/handler". Attempts of any other handler stay open. */
   readonly handlers = new Map<string, FakeHandler>();
   /** Manifests that `discover` returns, by URL. */
   readonly endpoints = new Map<string, EndpointManifest>();
-  /** Every call of `askDeployment`. `answerAsked` gives the answer. */
+  /** The arguments of every call to `askDeployment`. `answerAsked` supplies the response. */
   readonly asked: Asked[] = [];
   answerAsked: (...asked: Asked) => Promise<WholeAnswer> = () => Promise.reject(new Error("nobody answers"));
-  /** Every call of `discover`. */
+  /** The arguments of every call to `discover`. */
   readonly discovered: Discovery[] = [];
   /** Every record that was proposed. */
   readonly proposed: RecordBody[] = [];
-  /** The same, as they would be in the log. */
+  /** The same records, as they would appear in the log. */
   readonly log: LogRecord[] = [];
-  /** If set, proposals are refused with this error. */
+  /** If set, proposals are rejected with this error. */
   refusal: HoldfastError | undefined;
   healthNow: Partial<EngineHealth> = {};
-  /** If true, `whenDurable` waits for a turn of the event loop, as if the newest record were not durable. */
+  /** If true, `whenDurable` waits for one event-loop tick, as if the newest record were not durable. */
   isBehind = false;
   /** Number of reads that had to wait. */
   waited = 0;
@@ -132,7 +133,7 @@ export class FakeEngine implements EngineAccess {
     return Promise.resolve(this.meters.measure());
   }
 
-  /** Nobody shares its log. */
+  /** Calls `act` immediately, because this engine's log is not shared. */
   whenLeading(act: () => void): void {
     act();
   }
@@ -179,7 +180,7 @@ export class FakeEngine implements EngineAccess {
     return this.answerAsked(...asked);
   }
 
-  /** Fake handlers are functions that cannot be asked. */
+  /** Fake handlers are plain functions, and do not support replay checks. */
   trialsOn(): Trials {
     return new Trials(undefined, { after: () => () => {}, soon: setImmediate });
   }
@@ -253,7 +254,7 @@ export class FakeEngine implements EngineAccess {
   }
 }
 
-/** Completes a manifest, as an SDK would send it, from the services that a test names. */
+/** Builds a complete manifest, as an SDK would send it, from the given services. */
 export function manifestOf(
   services: EndpointManifest["services"],
   rest: Partial<EndpointManifest> = {},
