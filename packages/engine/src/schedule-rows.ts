@@ -1,10 +1,10 @@
 /**
- * The stored rows of schedules. Each schedule has a row of its own, one timer, and a ring of rows for its history, so firing one
- * reads and writes the same however many there are.
+ * The stored rows of schedules. Each schedule has its own row, one timer, and a ring buffer of history rows, so the cost of
+ * firing a schedule does not depend on how many schedules exist.
  */
 import type { Overlap, ScheduleSettings } from "@holdfast/protocol";
 
-/** A time of a schedule. `at` is when it fires: `due` with its jitter. */
+/** An occurrence of a schedule. `at` is the time at which it fires: `due` plus jitter. */
 export type PlannedTime = { readonly due: number; readonly at: number };
 
 /** The settings that determine when a schedule fires. */
@@ -21,13 +21,13 @@ export type EarlierTiming = {
 export type CoveredPeriod = {
   readonly from: number;
   readonly until: number;
-  /** Identifies a calendar, all of whose occurrences in the period ran. Absent if it is unknown which occurrences ran. */
+  /** Identifies the calendar whose occurrences in this period all ran. Absent if it is unknown which occurrences ran. */
   readonly calendar?: number;
-  /** The period stands for the runs that started before the sixth edition. */
+  /** Set if the period represents the runs that started before the sixth edition. */
   readonly isLegacy?: true;
 };
 
-/** What a backfill needs to know about a schedule to decide whether another one may do the same work. It outlives the schedule. */
+/** The data that a backfill uses to decide whether another schedule may do the same work. It outlives the schedule. */
 export type ScheduleProfile = {
   readonly name: string;
   readonly isDeclared: boolean;
@@ -35,7 +35,7 @@ export type ScheduleProfile = {
   /** Hash of `key`, `scope`, `limitKey` and `input`. A collision only makes a backfill ask for confirmation. */
   readonly argumentsHash: number;
   readonly createdAt: number;
-  /** When it was undeclared or deleted, oldest first. */
+  /** The periods in which the schedule was undeclared or deleted, oldest first. */
   readonly absences: readonly CoveredPeriod[];
   /** The periods of the occurrences that ran or are waiting. */
   readonly runs: readonly CoveredPeriod[];
@@ -45,9 +45,9 @@ export type ScheduleCounts = { ran: number; skipped: number; missed: number; las
 
 export type ScheduleRow = {
   readonly name: string;
-  /** What the code says, or said last. Absent for a schedule that was created at run time. */
+  /** The settings that the code declares, or last declared. Absent for a schedule that was created at run time. */
   declared?: ScheduleSettings;
-  /** What was set at run time. It comes before what the code says. */
+  /** The settings that were set at run time. They override the declared settings. */
   set: Partial<ScheduleSettings>;
   readonly createdAt: number;
   modifiedAt: number;
@@ -57,30 +57,36 @@ export type ScheduleRow = {
   earlier?: readonly EarlierTiming[];
   /** Sorted by `from`. Absent until a run starts in the sixth edition. */
   covered?: readonly CoveredPeriod[];
-  /** When the code did not declare it, oldest first. Recorded from the sixth edition on. */
+  /** The periods in which the code did not declare the schedule, oldest first. Recorded since the sixth edition. */
   absences?: readonly CoveredPeriod[];
   /** The zone that was set at run time before `every` replaced `cron`. It applies again when `cron` returns. */
   formerZone?: string;
   /** When the last pause ended. */
   resumedAt?: number;
-  /** Absent if it has ended, or until the server has worked it out: then its timer is due at once. */
+  /**
+   * The next occurrence. Absent if the schedule has ended. Also absent until the server has computed it, in which case the
+   * timer is due immediately.
+   */
   next?: PlannedTime;
-  /** Key of its timer; "" without one. */
+  /** The key of the schedule's timer, or "" if there is none. */
   timer: string;
-  /** The reason of a pause, which may be "". */
+  /** Present while the schedule is paused. The value is the reason, which may be "". */
   paused?: string;
-  /** `over`: it has no further time. `unreadable`: the server cannot work out its times, and `detail` says why. */
+  /**
+   * `over`: there are no further occurrences. `unreadable`: the server cannot compute the occurrences, and `detail` gives
+   * the reason.
+   */
   ended?: { readonly why: "over" | "undeclared" | "unreadable"; readonly detail?: string };
-  /** Its runs that have not ended, and the times that wait for them, oldest first. */
+  /** The in-flight runs, and the occurrences that are waiting for them, oldest first. */
   running: ScheduleRun[];
   waiting: ScheduleRun[];
-  /** Number of entries that its history has ever had. */
+  /** The total number of entries ever added to the history. */
   entries: number;
   readonly counts: ScheduleCounts;
 };
 
 export type ScheduleRun = DueTime & {
-  /** Its number in the history. */
+  /** The number of the run's history entry. */
   readonly entry: number;
   /**
    * Absent for a run that the overlap policy treats as on time.
@@ -102,25 +108,25 @@ export type NotRun =
   | "refused"
   | "unreadable";
 
-/** An entry of a history: one time, or several in a row that did not run for the same reason. */
+/** A history entry: one occurrence, or several consecutive occurrences that did not run for the same reason. */
 export type ScheduleEntryRow = {
   readonly due: number;
   at: number;
   outcome: "ran" | "waiting" | "skipped" | "missed";
   why?: NotRun;
-  /** The invocation that was in the way, or the message of a refusal. */
+  /** The id of the conflicting invocation, or the message of a rejection. */
   detail?: string;
   readonly by?: "run" | "backfill";
   id?: string;
   result?: "succeeded" | "failed" | "cancelled";
-  /** For several times. `isMore`: there were more than `count`. */
+  /** Set if the entry covers several occurrences. `isMore` is true if there were more than `count`. */
   several?: { readonly last: number; readonly count: number; readonly isMore: boolean };
 };
 
-/** Of all schedules of the partition, also of those that were deleted. `schedules` is how many there are now. */
+/** The totals of all schedules in the partition, including deleted ones. `schedules` is the current number of schedules. */
 export type ScheduleTotalsRow = ScheduleCounts & { schedules: number };
 
-/** A time to run, with the id for its invocation. */
+/** An occurrence to run, with the id for its invocation. */
 export type DueTime = {
   readonly due: number;
   readonly id: string;
@@ -147,11 +153,11 @@ export type ScheduleChange =
       readonly op: "run" | "backfill";
       readonly times: readonly DueTime[];
       readonly overlap?: Overlap;
-      /** Leaves out occurrences that ran or are waiting. Another backfill may have been applied since the server checked. */
+      /** Omits occurrences that ran or are waiting, because another backfill may have been applied since the server checked. */
       readonly once?: true;
     };
 
-/** What the server has worked out for a schedule whose timer is due. */
+/** The server's computed result for a schedule whose timer is due. */
 export type ScheduleTick = {
   readonly timer: string;
   /** Occurrences that are too late to run, or all remaining ones of an undeclared schedule. They come before `times`. */
@@ -162,10 +168,10 @@ export type ScheduleTick = {
     readonly isMore: boolean;
   };
   readonly times: readonly DueTime[];
-  /** The server is reporting these occurrences late. */
+  /** Set if the server is reporting these occurrences late. */
   readonly afterOutage?: true;
-  /** Absent: there is none. */
+  /** The next occurrence. Absent if there is none. */
   readonly next?: PlannedTime;
-  /** Why the times cannot be worked out, such as a zone that this machine does not know. */
+  /** The reason why the occurrences cannot be computed, such as a time zone that is unknown on this machine. */
   readonly problem?: string;
 };

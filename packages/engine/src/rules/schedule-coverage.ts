@@ -41,7 +41,7 @@ function addPeriod(row: ScheduleRow, added: CoveredPeriod, now: number): void {
   row.covered = periods;
 }
 
-/** One imprecise period with all runs of the schedule. Undefined if none ran. */
+/** Returns one imprecise period that contains all runs of the schedule, or undefined if none ran. */
 export function periodOfAllRuns(row: Readonly<ScheduleRow>, now: number): CoveredPeriod | undefined {
   const periods = coveredPeriods(row, now);
   if (periods.length === 0) return undefined;
@@ -54,7 +54,7 @@ export function waitingPeriods({ waiting }: Readonly<ScheduleRow>): CoveredPerio
   return waiting.flatMap(({ due, covers }) => (covers === undefined ? [] : { from: due, ...covers }));
 }
 
-/** The shortest imprecise period that contains all of these. */
+/** Returns the shortest imprecise period that contains all of the given periods. */
 export function spanning(periods: readonly CoveredPeriod[]): CoveredPeriod {
   return {
     from: periods.reduce((least, { from }) => Math.min(least, from), Number.POSITIVE_INFINITY),

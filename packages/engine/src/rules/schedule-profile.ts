@@ -25,7 +25,7 @@ export function profileOf(row: Readonly<ScheduleRow>, now: number): ScheduleProf
   };
 }
 
-/** The profile that remains of a schedule that is deleted at `now`. All its runs lie in `period`. */
+/** Returns the profile to keep for a schedule that is deleted at `now`. All of its runs lie in `period`. */
 export function deletedProfile(
   row: Readonly<ScheduleRow>,
   period: CoveredPeriod,
@@ -42,12 +42,15 @@ export function beginAbsence(row: ScheduleRow, now: number): void {
   row.absences = absences;
 }
 
-/** Call before an undeclared schedule is changed to be declared again. */
+/** Call before an undeclared schedule is marked as declared again. */
 export function endAbsence(row: ScheduleRow, now: number): void {
   row.absences = absencesOf(row).map(({ from, until }) => ({ from, until: Math.min(until, now) }));
 }
 
-/** Earlier editions recorded no absences. There, the last modification stands for the end of an undeclared schedule. */
+/**
+ * Earlier editions recorded no absences. For their undeclared schedules, the absence is assumed to start at the last
+ * modification.
+ */
 function absencesOf({ absences, ended, modifiedAt }: Readonly<ScheduleRow>): readonly CoveredPeriod[] {
   return absences ?? (ended?.why === "undeclared" ? [{ from: modifiedAt, until: OPEN_END }] : []);
 }

@@ -1,9 +1,9 @@
 /**
- * What the records of schedules share: settings, timer, history, pause, and the end of a run.
+ * Logic shared by the schedule records: settings, the timer, the history, pausing, and the completion of a run.
  *
- * The fold knows no calendar. When a schedule's timer is due, the server works out its times, and one record both starts them and
- * replaces the timer. A crash leaves that record whole or not at all, and a record for a timer that is gone does nothing. So no time
- * fires twice, and none is without an outcome.
+ * The state machine has no calendar. When a schedule's timer is due, the server computes its occurrences, and a single
+ * record both starts them and replaces the timer. That record is atomic across a crash, and a record for a timer that no
+ * longer exists does nothing. Every occurrence therefore fires at most once and gets an outcome.
  */
 import { shortText, type ScheduleSettings } from "@holdfast/protocol";
 
@@ -16,11 +16,11 @@ import type { Fold } from "./fold.ts";
 import { clearTimer, setTimer } from "./timers.ts";
 
 const MESSAGE_LENGTH_MAX = 200;
-/** Nobody asked for these: someone should look. */
+/** The unintended reasons for not running, which need an operator's attention. */
 const MISSED: ReadonlySet<NotRun> = new Set(["late", "backlog", "refused", "unreadable"]);
 const TIMING_FIELDS: ReadonlySet<string> = new Set(["cron", "every", "zone", "start", "end", "jitter"]);
 
-/** What holds: the code's settings, with those of an operator in their place. */
+/** Returns the effective settings: the declared settings with the runtime overrides applied. */
 export function settingsOfSchedule({
   declared,
   set,
@@ -29,7 +29,7 @@ export function settingsOfSchedule({
   return { ...withoutReplaced(declared, set), ...set } as ScheduleSettings;
 }
 
-/** `before` without what `cron` or `every` in `set` takes the place of. */
+/** Returns `before` without the fields that `cron` or `every` in `set` replaces. */
 export function withoutReplaced(
   before: Partial<ScheduleSettings>,
   set: Partial<ScheduleSettings>,
@@ -38,7 +38,7 @@ export function withoutReplaced(
   return Object.fromEntries(Object.entries(before).filter(([name]) => !replaced.includes(name)));
 }
 
-/** The same for two schedules with the same times. */
+/** Returns a key that is equal for two schedules with the same timing. */
 function timingKey({ cron, every, zone, start, end, jitter }: ScheduleTiming): string {
   return JSON.stringify([cron, every, zone, start, end, jitter]);
 }
@@ -63,7 +63,7 @@ export function insertSchedule(fold: Fold, name: string, given: Given): void {
   armSchedule(fold, row);
 }
 
-/** Changes the settings. New times hold from now on. */
+/** Changes the settings. A new timing applies from now on. */
 export function changeSettings(
   fold: Fold,
   row: ScheduleRow,
@@ -78,8 +78,8 @@ export function changeSettings(
 }
 
 /**
- * Call when `timing` stops applying. After an outage it may have any number of occurrences that are due and have no outcome. The fold
- * has no calendar, so it keeps the timing until the server has listed them.
+ * Call when `timing` stops applying. After an outage it may have any number of due occurrences without an outcome. The state
+ * machine has no calendar, so it keeps the timing until the server has listed them.
  */
 export function retireTiming(fold: Fold, row: ScheduleRow, timing: ScheduleTiming): void {
   if (!isSixthEdition(fold.tables.settings) || row.ended !== undefined) return;
@@ -90,7 +90,7 @@ export function retireTiming(fold: Fold, row: ScheduleRow, timing: ScheduleTimin
   row.earlier = [...(row.earlier ?? []), { timing: timingOf(timing), after: row.since, until: fold.at }];
 }
 
-/** Has the server work out the next time again. A time that is due already keeps its claim to an outcome. */
+/** Makes the server recompute the next occurrence. An occurrence that is already due still gets an outcome. */
 export function planAnew(fold: Fold, row: ScheduleRow): void {
   row.since = fold.at;
   delete row.ended;
@@ -98,7 +98,7 @@ export function planAnew(fold: Fold, row: ScheduleRow): void {
   armSchedule(fold, row);
 }
 
-/** Sets the timer for what the schedule has to do next. Call after each change of `next`, `ended`, `running` or `waiting`. */
+/** Sets the timer for the schedule's next action. Call after each change of `next`, `ended`, `running` or `waiting`. */
 export function armSchedule(fold: Fold, row: ScheduleRow): void {
   const canGoOn = row.waiting.length > 0 && row.running.length === 0;
   const isUnplanned = row.next === undefined && (row.ended === undefined || row.earlier !== undefined);
@@ -123,7 +123,10 @@ export function countTimes(
   }
 }
 
-/** Notes times that did not run. They join the newest entry if that has the same reason, so a long pause does not push out all others. */
+/**
+ * Records occurrences that did not run. They are merged into the newest entry if it has the same reason, so that a long
+ * pause does not evict the rest of the history.
+ */
 export function noteNotRun(
   fold: Fold,
   row: ScheduleRow,
@@ -146,7 +149,7 @@ export function noteNotRun(
   };
 }
 
-/** Gives a time that has an entry already the outcome that it did not run. */
+/** Marks the existing history entry `n` as not run. */
 export function giveUp(fold: Fold, row: ScheduleRow, n: number, why: NotRun, detail?: string): void {
   const outcome = MISSED.has(why) ? "missed" : "skipped";
   countTimes(fold, row, outcome);
@@ -166,14 +169,17 @@ export function dropWaiting(
   row.waiting = row.waiting.filter((run) => !isDropped(run));
 }
 
-/** Its timer goes on, so that the times of the pause have an outcome too. */
+/** Pauses a schedule. Its timer keeps running, so that occurrences during the pause also get an outcome. */
 export function pauseSchedule(fold: Fold, row: ScheduleRow, reason: string): void {
   row.paused = reason;
   row.modifiedAt = fold.at;
   dropWaiting(fold, row, "paused");
 }
 
-/** Call when an invocation that a schedule started has its outcome. A time that waits for it starts with the timer, in a record of its own. */
+/**
+ * Call when an invocation that a schedule started has completed. An occurrence that is waiting for it is started by the
+ * timer, in a separate record.
+ */
 export function endScheduledRun(fold: Fold, run: Readonly<Invocation>): void {
   const { schedules } = fold.tables;
   // The schedule may have been deleted, and its name may belong to a new one.

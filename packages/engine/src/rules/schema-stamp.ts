@@ -1,6 +1,6 @@
 /**
- * Tells whether a handler's code was replaced while an invocation waited. The input entry of the journal keeps a stamp of the code
- * that was the newest when the call was accepted: the fingerprints of its schemas, and its revision.
+ * Detects whether a handler's code was replaced while an invocation waited. The journal's input entry stores a stamp of the
+ * code that was newest when the call was accepted: the fingerprints of its schemas, and its revision.
  */
 import type { SchemaFingerprints, StartMessage } from "@holdfast/protocol";
 
@@ -8,14 +8,17 @@ import { isFifthEdition } from "../limits.ts";
 import { IN_PROCESS_SCHEME, type JournalEntry, type Target } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 
-/** The stamp of the code that a new invocation would run on; "" if the handler has no schemas. */
+/** Returns the stamp of the code that a new invocation would run on, or "" if the handler has no schemas. */
 export function newestSchemaStamp(tables: Tables, target: Target): string {
   const service = tables.service(target.service);
   const fingerprints = service?.handlers.get(target.handler)?.certain?.fingerprints;
   return stampOf(tables, service?.deployment, target, fingerprints);
 }
 
-/** Adds to the Start of an attempt what the SDK needs for its schemas. `input`: the first entry of the journal. */
+/**
+ * Adds the schema information that the SDK needs to an attempt's Start message. The last argument is the journal's input
+ * entry.
+ */
 export function tellOfSchemas(tables: Tables, start: StartMessage, { cause: stamp }: JournalEntry): void {
   if (!isFifthEdition(tables.settings)) return;
   start.takesSchemaNotes = true;
@@ -29,7 +32,7 @@ export function tellOfSchemas(tables: Tables, start: StartMessage, { cause: stam
   if (stamp !== stampOf(tables, start.deployment, start, fingerprints)) start.isCodeReplaced = true;
 }
 
-/** What `tellOfSchemas` adds after the code was replaced. */
+/** Returns the fields that `tellOfSchemas` adds when the code was replaced. */
 export function schemasForOtherCode(tables: Tables, stamp: string): Partial<StartMessage> {
   if (!isFifthEdition(tables.settings)) return {};
   const [input = "", promises = ""] = stamp.split(" ");
@@ -44,7 +47,7 @@ function stampOf(
 ): string {
   if (fingerprints === undefined || !isFifthEdition(tables.settings)) return "";
   const row = tables.deployments.get(deployment ?? "");
-  // Handlers in the engine's process may be other code after every start, with the same manifest.
+  // In-process handlers can have different code after every start, even with the same manifest.
   const start = row?.url.startsWith(IN_PROCESS_SCHEME) === true ? tables.meta.epoch : 0;
   return `${fingerprints.input} ${fingerprints.promises} ${row?.revisions[service] ?? 0}.${start}`;
 }

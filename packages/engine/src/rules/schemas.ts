@@ -1,4 +1,4 @@
-/** Records what the schemas of handlers made of values. The schemas themselves run in the SDK. */
+/** Records the results of applying handlers' schemas to values. The schemas themselves run in the SDK. */
 import { MessageType, SCHEMA_SIGNAL, UNDO_PREFIX, type ProposeSchemaNoteMessage } from "@holdfast/protocol";
 
 import type { Invocation } from "../rows.ts";
@@ -7,8 +7,8 @@ import { journalTooLong, limitsOf, withMargin } from "./journal-limits.ts";
 import { noteSignal, notify } from "./journal.ts";
 
 /**
- * The signal also tells the running attempt that the note is durable, and a handler that suspends for it goes on at once. A note
- * has as much room as an undo, which may follow it.
+ * Records a schema note as a signal. The signal also confirms to the running attempt that the note is durable, and a handler
+ * that suspends for it resumes immediately. A note gets the same journal limits as an undo, which may follow it.
  */
 export function recordSchemaNote(
   fold: Fold,

@@ -1,4 +1,4 @@
-/** The cause of a step's result also says how many executions of the step had failed before, by its own retries. */
+/** The `cause` of a step result also encodes how many executions of the step failed earlier, during its own retries. */
 
 const HANDLER = "handler";
 
@@ -6,7 +6,7 @@ export function stepCause(failures: number): string {
   return failures === 0 ? HANDLER : `${HANDLER}:${failures}`;
 }
 
-/** Undefined if no handler has proposed the result. */
+/** Returns the number of failed executions, or undefined if the result did not come from a handler. */
 export function failuresIn(cause: string): number | undefined {
   if (cause === HANDLER) return 0;
   return cause.startsWith(`${HANDLER}:`) ? Number(cause.slice(HANDLER.length + 1)) : undefined;

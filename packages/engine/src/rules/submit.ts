@@ -1,4 +1,4 @@
-/** Creates invocations, for callers and for handlers. */
+/** Creates invocations for calls from clients and handlers. */
 import { flowOf, flowProblem, MessageType, type FlowControl } from "@holdfast/protocol";
 
 import { isSecondEdition, isFifthEdition } from "../limits.ts";
@@ -25,7 +25,7 @@ export type Submission = {
   readonly idempotencyKey: string | undefined;
   readonly startAt: number;
   readonly source: InvocationSource;
-  /** For a send of a handler: names the command that made it. */
+  /** For a send from a handler, identifies the command that made it. */
   readonly sentBy?: string | undefined;
   readonly inherited?: Inheritance | undefined;
   readonly extras?: CallExtras | undefined;
@@ -33,7 +33,7 @@ export type Submission = {
 
 export type Submitted =
   | { readonly kind: "created"; readonly row: Invocation }
-  /** The idempotency key or the workflow's key has an invocation already. */
+  /** An invocation already exists for the idempotency key or the workflow key. */
   | { readonly kind: "existed"; readonly row: Readonly<Invocation> }
   | { readonly kind: "refused"; readonly refusal: Refusal };
 
@@ -72,7 +72,10 @@ export function resolveTarget(
   return { service, handler, key, kind: manifest.kind, ...flowOf(flow) };
 }
 
-/** True if a handler has named a key or an idempotency key that is empty or too long. A retry would do the same. */
+/**
+ * Returns true if a handler passed a key or an idempotency key that is empty or too long. A retry would fail in the same
+ * way.
+ */
 export function isBadKey({ tables }: Fold, { code }: Refusal): boolean {
   return (
     ["key-missing", "idempotency-key-invalid", "limit-exceeded"].includes(code) &&
@@ -105,8 +108,8 @@ export function submit(fold: Fold, submission: Submission): Submitted {
 }
 
 /**
- * True if an invocation with this id may exist: the id is derived from a value that the caller chose, or the request may come twice, which is
- * why the ingress has hashed its input.
+ * Returns true if an invocation with this id may already exist. Either the id is derived from a value that the caller chose,
+ * or the request may arrive twice, in which case the ingress has hashed its input.
  */
 function hasDerivedId({ idempotencyKey, target, source, inputHash }: Submission): boolean {
   const mayComeAgain = source.kind === "ingress" && inputHash !== 0;
@@ -114,16 +117,16 @@ function hasDerivedId({ idempotencyKey, target, source, inputHash }: Submission)
 }
 
 /**
- * True if the invocation was cancelled or killed before its first attempt, or if its input was refused. Nothing was done, so its
- * key is free: a caller who cancelled "delete this in three days" can send it again.
+ * Returns true if the invocation was cancelled or killed before its first attempt, or if its input was rejected. No work was
+ * done, so its key is free. For example, a caller that cancelled "delete this in three days" can send it again.
  */
 function isKeyFree(tables: Tables, row: Readonly<Invocation>): boolean {
   return row.status === "completed" && !hasBegun(tables, row) && isSecondEdition(tables.settings);
 }
 
 /**
- * The existing invocation for this submission. A workflow has one run for each key, whatever the id: the proposer may have known
- * the service as another kind.
+ * Returns the existing invocation for this submission. A workflow has one run per key regardless of the id, because the
+ * proposer may have seen the service as a different kind.
  */
 function findExisting(tables: Tables, submission: Submission): Readonly<Invocation> | undefined {
   const { id, target } = submission;
@@ -133,9 +136,9 @@ function findExisting(tables: Tables, submission: Submission): Readonly<Invocati
 }
 
 /**
- * A full inbox refuses new callers, but not the lock holder or the invocations it waits for: the queue cannot move until they
- * finish. What they send is queued, and what they call ends as a deadlock (or is queued, if the caller is a Restate handler).
- * Their number is bounded by the journals.
+ * Rejects new calls if the inbox is full. The lock holder and the invocations that it waits for are exempt, because the
+ * queue cannot move until they finish. Their sends are queued. Their calls fail as deadlocks, or are queued if the caller is
+ * a Restate handler. The journal limits bound the number of these invocations.
  */
 function refuseFullInbox({ tables }: Fold, { target, source }: Submission): Refusal | undefined {
   if (target.kind !== "exclusive") return undefined;

@@ -14,7 +14,7 @@ function state(w: World, id: string): string {
   return `${status} ${attempt}`;
 }
 
-/** Each: something a handler can wait for, and what brings it about. */
+/** The things that a handler can wait for, each with the action that triggers it. */
 const WAITS: ReadonlyArray<{
   readonly what: string;
   readonly wait: (
@@ -55,7 +55,7 @@ const WAITS: ReadonlyArray<{
 ];
 
 for (const { what, wait, happen } of WAITS) {
-  test(`a suspended invocation resumes when ${what} comes`, () => {
+  test(`a suspended invocation resumes when ${what} arrives`, () => {
     const w = world();
     const id = w.invoke("flow/k/run");
     const { completions = [], signals = [], named = [] } = wait(w, id);
@@ -67,7 +67,7 @@ for (const { what, wait, happen } of WAITS) {
     assert.equal(state(w, id), "running 2");
   });
 
-  test(`${what} that crosses the suspension is not slept through`, () => {
+  test(`${what} that races with the suspension still wakes the invocation`, () => {
     const w = world();
     const id = w.invoke("flow/k/run");
     const { completions = [], signals = [], named = [] } = wait(w, id);
@@ -79,7 +79,7 @@ for (const { what, wait, happen } of WAITS) {
   });
 }
 
-test("one of several awaited results is enough; a result that no handler awaits wakes none", () => {
+test("any one awaited result wakes the handler, and a result that is not awaited does not", () => {
   const w = world();
   const id = w.invoke("flow/k/run");
   const a = w.attempt(id);
@@ -110,8 +110,8 @@ test("a notification that arrived during an attempt is found even if a checkpoin
 });
 
 for (const { what, wait, happen } of WAITS) {
-  if (what === "a cancel") continue; // What an attempt began with is told from a cancel by its own rule.
-  test(`a handler that suspends for ${what} which it began with is paused instead of spinning`, () => {
+  if (what === "a cancel") continue; // A separate rule handles a cancel that predates the attempt.
+  test(`a handler that suspends for ${what} that its attempt started with is paused instead of spinning`, () => {
     const w = world();
     const id = w.invoke("flow/k/run");
     const { completions = [], signals = [], named = [] } = wait(w, id);
@@ -124,14 +124,14 @@ for (const { what, wait, happen } of WAITS) {
   });
 }
 
-test("a handler that suspends for a completion it never asked for is paused too", () => {
+test("a handler that suspends for a completion that it never requested is paused", () => {
   const w = world();
   const id = w.invoke("flow/k/run");
   w.attempt(id).suspend([99]);
   assert.equal(state(w, id), "paused 1");
 });
 
-test("a cancel that was consumed by an earlier attempt does not keep a handler from waiting while it cleans up", () => {
+test("a cancel that an earlier attempt consumed does not prevent the handler from suspending during cleanup", () => {
   const w = world();
   const id = w.invoke("flow/k/run");
   w.attempt(id).suspend([w.attempt(id).sleep(1_000)], { signals: [1] });
@@ -146,7 +146,7 @@ test("a cancel that was consumed by an earlier attempt does not keep a handler f
   assert.equal(state(w, id), "suspended 3", "nor does a second one");
 });
 
-test("an attempt starts with all notifications so far, and gets the others in order", () => {
+test("an attempt starts with all existing notifications, and receives later ones in order", () => {
   const w = world();
   const id = w.invoke("flow/k/run", { as: "a" });
   const first = w.attempt(id);
@@ -166,7 +166,7 @@ test("an attempt starts with all notifications so far, and gets the others in or
   assert.deepEqual(second.effects.map(describeEffect), ["deliver a#2 Signal index=17 result=void (x)"]);
 });
 
-test("messages that an attempt sent after its suspension are dropped, even if the invocation continues at once", () => {
+test("messages that an attempt sent after its suspension are dropped, even if the invocation resumes immediately", () => {
   const w = world();
   const id = w.invoke("flow/k/run");
   const a = w.attempt(id);

@@ -1,6 +1,7 @@
 /**
- * Gives invocations their tags. The fold picks them from the input when it creates an invocation, so those that wait have them too. The
- * function of a handler has the last word: each Start tells the SDK the tags, and it answers only if it finds others.
+ * Assigns tags to invocations. The state machine extracts them from the input when it creates an invocation, so waiting
+ * invocations have tags too. The handler's tag function takes precedence: each Start message carries the current tags, and
+ * the SDK responds only if it computes different ones.
  */
 import {
   decodeMessage,
@@ -21,7 +22,10 @@ import { pickJson } from "./json-pick.ts";
 
 type Tag = readonly [name: string, value: string];
 
-/** `input`: the encoded Input command. `kept`: the tags of an invocation with the same input, for what no path finds. */
+/**
+ * Extracts tags from `input`, the encoded Input command. `kept` holds the tags of an invocation with the same input, which
+ * are used where no path matches.
+ */
 export function pickTags(tables: Tables, row: Invocation, input: Uint8Array, kept?: Tags): void {
   const sources = tables.tagSources(row.target);
   if (sources === undefined && kept === undefined) return;
@@ -33,14 +37,17 @@ export function pickTags(tables: Tables, row: Invocation, input: Uint8Array, kep
   setTags(row, [...Object.entries(kept ?? {}), ...picked]);
 }
 
-/** Adds the tags for which the handler answers to the Start of an attempt. */
+/** Adds the tags that the handler is responsible for to an attempt's Start message. */
 export function tellTags(tables: Tables, start: StartMessage, row: Readonly<Invocation>): StartMessage {
   if (row.extras?.tags !== undefined || tables.tagSources(row.target) !== undefined)
     start.tags = Object.fromEntries(tagsSetBy(tables, row, "handler"));
   return start;
 }
 
-/** Takes what the handler's function has returned. What breaks a limit is left out: tags never fail an attempt. */
+/**
+ * Stores the tags that the handler's tag function returned. Tags that violate a limit are dropped, so tags never fail an
+ * attempt.
+ */
 export function takeTags(tables: Tables, row: Invocation, tags: Tags): void {
   const valid = Object.entries(tags).filter(([name, value]) => TAG_NAME.test(name) && isTagValue(value));
   setTags(row, [...valid.slice(0, TAGS_MAX), ...tagsSetBy(tables, row, "operator")]);
@@ -52,7 +59,7 @@ function tagsSetBy(tables: Tables, row: Readonly<Invocation>, who: "handler" | "
   return tags.filter(([name]) => (ofOperators?.has(name) === true) === (who === "operator"));
 }
 
-/** Of two with one name, the later one counts. */
+/** If two tags have the same name, the later one wins. */
 function setTags(row: Invocation, tags: readonly Tag[]): void {
   setExtras(row, { tags: tags.length === 0 ? undefined : Object.fromEntries(tags) });
 }

@@ -15,13 +15,13 @@ function status(w: World, id: string): string | undefined {
   return w.tables.invocations.get(id)?.status;
 }
 
-test("a timer that is reported before its time is armed again and fires at its time", () => {
+test("a timer that is reported early is rearmed and fires when it is due", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
   a.suspend([a.sleep(1_000)]);
   const [key = assert.fail()] = [...w.tables.timers.all()].map(([each]) => each);
-  // A clock that was set back between noticing that it is due and saying so.
+  // Simulate a clock that was set back between detecting the due timer and proposing the record.
   w.now += 999;
   const { effects } = w.apply({ kind: "timers-fired", keys: [key] });
   assert.deepEqual(effects, [{ kind: "set-timer", key, due: timerDue(key) }]);
@@ -60,7 +60,7 @@ test("timers sort by due time, then by the order they were set in", () => {
   );
 });
 
-test("a sleep into the past ends at once, and one beyond all time is as late as can be said", () => {
+test("a sleep with a past deadline ends immediately, and a huge one is clamped to the maximum time", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -72,7 +72,7 @@ test("a sleep into the past ends at once, and one beyond all time is as late as 
   assert.deepEqual([...(w.tables.invocations.get(id)?.open.keys() ?? [])], [2]);
 });
 
-test("the partition's clock does not go back with the machine's", () => {
+test("the partition's clock does not move backward with the system clock", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const begun = w.now;

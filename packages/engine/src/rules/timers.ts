@@ -3,10 +3,10 @@ import type { Invocation, TimerRow } from "../rows.ts";
 import { timerKey } from "../tables/tables.ts";
 import { setExtras, type Fold } from "./fold.ts";
 
-/** Latest time of a timer, ms since the Unix epoch: the largest that its key can sort. */
+/** The latest possible due time, in epoch milliseconds. It is the largest value that sorts correctly in a timer key. */
 export const TIMER_DUE_MAX = Number.MAX_SAFE_INTEGER;
 
-/** The time of the record being applied plus `ms`, limited to what a row can hold. */
+/** Returns the time of the current record plus `ms`, clamped to what a row can store. */
 export function timeAfter(fold: Fold, ms: number): number {
   return Math.min(Math.ceil(fold.at + ms), TIMER_DUE_MAX);
 }
@@ -28,14 +28,17 @@ export function clearTimer(fold: Fold, key: string): void {
   fold.effects.push({ kind: "clear-timer", key });
 }
 
-/** Removes the timer that would end an invocation which has not begun. */
+/** Removes the timer that would expire an invocation that has not started. */
 export function clearExpiry(fold: Fold, row: Invocation): void {
   if (row.extras?.expiry === undefined) return;
   clearTimer(fold, row.extras.expiry);
   setExtras(row, { expiry: undefined });
 }
 
-/** A bucket has one timer at most, so its key needs no number. The "#" keeps one key from being the beginning of another. */
+/**
+ * Sets a bucket's rate timer. A bucket has at most one timer, so its key needs no sequence number. The "#" prevents one key
+ * from being a prefix of another.
+ */
 export function setBucketTimer(fold: Fold, due: number, bucket: string): string {
   const key = `${timerKey(due, 0)}-${bucket}#`;
   fold.tables.timers.insert(key, { kind: "rate", id: bucket, completionId: 0 });

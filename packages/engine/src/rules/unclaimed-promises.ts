@@ -1,7 +1,7 @@
 /**
- * Promises that were settled before their workflow started. Each is kept for the workflow's retention after it was settled. If
- * the workflow starts in that time, they are kept as long as the workflow itself. Invariant: a workflow without a run that has
- * such promises has a timer for the first one that expires.
+ * Promises that were settled before their workflow started. Each is kept for the workflow's retention period after it was
+ * settled. If the workflow starts within that time, the promises are kept as long as the workflow itself. Invariant: a
+ * workflow that has such promises but no run has a timer for the first one to expire.
  */
 import { isFifthEdition, isSixthEdition, isThirdEdition } from "../limits.ts";
 import type { Invocation, ObjectRow, PromiseRow } from "../rows.ts";
@@ -16,13 +16,14 @@ const DAY_MS = 24 * 3_600_000;
 const PAGE = 1_000;
 
 /**
- * False for a run that ended before its first attempt, or whose input was refused. It has used nothing, so its key is free, and
- * promises that are settled later belong to the next run. A restart continues a run that has begun.
+ * Returns false for a run that completed before its first attempt, or whose input was rejected. Such a run has done no work,
+ * so its key is free, and promises that are settled later belong to the next run. A restart always continues a run that has
+ * started.
  */
 export function hasBegun({ settings }: Tables, row: Readonly<Invocation>): boolean {
   if (row.source.kind === "restart") return true;
-  // A handler that passes on the refusal of a call has more commands than its input and its output. Once the journal is
-  // gone that cannot be told, and the key stays taken.
+  // A handler that rethrows a callee's input rejection has more commands than just its input and output. Once the journal is
+  // removed, the two cases are indistinguishable, so the key stays taken.
   const isRefused = row.commandCount === 2 && isInputRefusal(row.result, row.restateVersion !== 0);
   return row.attempt > 0 && !(isRefused && isFifthEdition(settings));
 }
@@ -55,8 +56,8 @@ export function forgetUnclaimed(fold: Fold, key: string): void {
 }
 
 /**
- * Removes state and promises of a workflow together with its newest run. If that has not begun, its settled promises are kept for
- * the next one.
+ * Removes a workflow's state and promises together with its newest run. If that run never started, the settled promises are
+ * kept for the next one.
  */
 export function forgetWorkflow(fold: Fold, run: Readonly<Invocation>): void {
   const key = objectKeyOf(run.target);
@@ -82,7 +83,8 @@ export function forgetWorkflow(fold: Fold, run: Readonly<Invocation>): void {
 }
 
 /**
- * Sets timers for promises that servers before the third edition kept for ever. Skips virtual objects, which have no promises.
+ * Sets timers for the promises that servers before the third edition kept forever. Skips virtual objects, which have no
+ * promises.
  */
 export function limitAllUnclaimed(fold: Fold): void {
   const { objects } = fold.tables;
@@ -104,7 +106,7 @@ export function limitAllUnclaimed(fold: Fold): void {
   }
 }
 
-/** Time at which a settled promise is removed; `undefined` if it is kept with the workflow's run. */
+/** Returns the time at which a settled promise is removed, or `undefined` if it is kept with the workflow's run. */
 export function keptUnclaimedUntil(
   tables: Tables,
   workflow: ObjectName,
@@ -142,8 +144,8 @@ function expiresAt({ settledAt }: Readonly<PromiseRow>, keptMs: number): number 
 }
 
 /**
- * Retention of promises before the workflow starts. It has a default for workflows without retention, which would otherwise never
- * see them.
+ * Returns how long promises are kept before the workflow starts. Workflows with zero retention get a default, because they
+ * would otherwise never see these promises.
  */
 function unclaimedRetentionMs(tables: Tables, key: string): number {
   const { service } = splitObjectKey(key);

@@ -9,7 +9,7 @@ function world(): World {
   return new World({ services: [workflow("deploy", ["status"]), service("mail", ["send"])] });
 }
 
-test("a workflow runs once for a key: starting it again finds the run", () => {
+test("a workflow runs once per key, and starting it again returns the existing run", () => {
   const w = world();
   const id = w.invoke("deploy/app/run", { input: "v1" });
   const again = w.tryInvoke("deploy/app/run", { input: "v2" });
@@ -21,14 +21,14 @@ test("a workflow runs once for a key: starting it again finds the run", () => {
   assert.notEqual(w.invoke("deploy/other/run"), id);
 });
 
-test("a workflow runs once for a key even when an id was made up for it", () => {
+test("a workflow runs once per key even if the call has an arbitrary id", () => {
   const w = world();
   const id = w.invoke("deploy/app/run");
   const again = w.tryInvoke("deploy/app/run", { as: "made-up" });
   assert.deepEqual(again, { ok: true, detail: { id, existed: true } });
 });
 
-test("a second call of a workflow by a handler fails, its first goes on", () => {
+test("a handler's second call to a workflow fails, and the first call continues", () => {
   const w = world();
   const caller = w.invoke("mail/send");
   const { id } = w.attempt(caller).call("deploy/app/run");
@@ -39,7 +39,7 @@ test("a second call of a workflow by a handler fails, its first goes on", () => 
   assert.match(w.journal(caller).at(-1), /"live"/);
 });
 
-test("shared handlers run beside the workflow, before, during and after", () => {
+test("shared handlers can run before, during and after the workflow's run", () => {
   const w = world();
   const before = w.invoke("deploy/app/status");
   const id = w.invoke("deploy/app/run");
@@ -52,7 +52,7 @@ test("shared handlers run beside the workflow, before, during and after", () => 
   }
 });
 
-test("a workflow can be attached to and asked for its output until its retention ends", () => {
+test("a handler can attach to a workflow and read its output until its retention ends", () => {
   const w = world();
   const id = w.invoke("deploy/app/run");
   const target = { kind: "workflow", service: "deploy", key: "app" } as const;
@@ -96,7 +96,7 @@ function restarted(w: World): string {
   return id;
 }
 
-test("a restarted workflow is the run of its key, with state and promises; the old one keeps its outcome", () => {
+test("a restart becomes the workflow's run and keeps its state and promises; the old run keeps its outcome", () => {
   const w = world();
   const id = restarted(w);
   const promise = { kind: "complete-promise", service: "deploy", key: "app", name: "approval" } as const;
@@ -121,7 +121,7 @@ test("a restarted workflow is the run of its key, with state and promises; the o
   w.restart();
 });
 
-test("removing an old run of a workflow leaves state and promises, removing the newest takes all", () => {
+test("removing an old workflow run keeps the state and promises, and removing the newest run removes them", () => {
   const w = world();
   const id = restarted(w);
   w.must({ kind: "purge", id, journalOnly: false });
@@ -166,7 +166,7 @@ test("a restarted caller joins the workflow that it had started", () => {
   assert.match(w.journal(stranger.id).at(-1), /failure 409 .*already started/);
 });
 
-test("a start that was resolved before the service became something else is refused", () => {
+test("a call that was resolved before the service changed its kind is rejected", () => {
   const w = world();
   const id = w.invoke("deploy/app/run");
   w.attempt(id).return("live");

@@ -1,4 +1,4 @@
-/** What is derived from the limit rules, so that calls without any pay only a comparison. */
+/** An index derived from the limit rules, so that a call without rules costs only one comparison. */
 import { HANDLER_RULE, serviceOfRule } from "@holdfast/protocol";
 
 import type { LimitRule } from "../rows.ts";
@@ -6,11 +6,11 @@ import type { LimitRule } from "../rows.ts";
 export type LimitRuleIndex = {
   /** By pattern. */
   readonly rules: ReadonlyMap<string, LimitRule>;
-  /** Those that rules for handlers name. */
+  /** The services that handler rules refer to. */
   readonly services: ReadonlySet<string>;
   readonly hasPauses: boolean;
   readonly hasRates: boolean;
-  /** True if a rule gives calls defaults for their options. */
+  /** True if any rule provides default call options. */
   readonly hasQueueing: boolean;
 };
 

@@ -5,7 +5,7 @@ import fc from "fast-check";
 
 import { keysIn, PackedWrites, writesIn, type CheckpointWrite } from "./packed-writes.ts";
 
-/** Also halves of surrogate pairs, which are legal in keys. */
+/** Includes lone surrogates, which are legal in keys. */
 const text = fc.string({
   unit: fc.integer({ min: 0, max: 0xffff }).map((unit) => String.fromCharCode(unit)),
 });
@@ -28,7 +28,7 @@ const columns = fc.record(
   },
   plain,
 );
-/** Some are larger than a block. */
+/** Some values are larger than a block. */
 const value = fc.oneof(
   { weight: 100, arbitrary: fc.uint8Array() },
   { weight: 1, arbitrary: fc.integer({ min: 200_000, max: 300_000 }).map((size) => new Uint8Array(size)) },
@@ -41,7 +41,7 @@ const write: fc.Arbitrary<CheckpointWrite> = fc.oneof(
   fc.record({ table: fc.constant("invocations"), key: text, value, columns }, plain),
 );
 
-test("writes come back as they were packed, whole, by row, by block and by key", () => {
+test("writes read back unchanged, whether as a whole, by row, by block or by key", () => {
   fc.assert(
     fc.property(fc.array(fc.array(write, { minLength: 1, maxLength: 3 }), { maxLength: 40 }), (rows) => {
       const packed = new PackedWrites();
@@ -74,7 +74,7 @@ test("writes come back as they were packed, whole, by row, by block and by key",
   );
 });
 
-test("several are joined in their order", () => {
+test("joining preserves the order of the parts", () => {
   const writes = ["a", "b", "c"].map((key) => ({ table: "objects", key, value: undefined }));
   const joined = PackedWrites.joined(writes.map((one) => PackedWrites.of([one])));
   assert.deepEqual([...joined], writes);

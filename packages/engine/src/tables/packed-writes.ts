@@ -1,11 +1,13 @@
 /**
- * The writes of a checkpoint as bytes in a few large blocks. Rows at rest wait in them for the next checkpoint, which hands the
- * blocks over as they are. As objects they would survive the young generation, so every garbage collection would copy them.
+ * The writes of a checkpoint, packed as bytes into a few large blocks. Rows at rest stay in these blocks until the next
+ * checkpoint, which passes the blocks on unchanged. As objects, the rows would survive the young generation, and every
+ * garbage collection would copy them.
  *
- * Invariant: bytes are only ever added behind the last ones. Nothing but the flags of a write changes after it was added, and they
- * only before its checkpoint begins. So views of values stay valid, and a checkpoint writes what was there when it began.
+ * Invariant: the blocks are append-only. After a write is added, only its flags can change, and only before its checkpoint
+ * starts. Views of values therefore stay valid, and a checkpoint writes exactly what existed when it started.
  *
- * The layout is only for the memory of one process. It has no version, and the store's thread reads it with the same code.
+ * The layout is used only in the memory of one process. It has no version, because the store's thread reads it with the same
+ * code.
  */
 import { must } from "../assert.ts";
 
@@ -21,7 +23,7 @@ export type InvocationColumns = {
   readonly deployment: string;
   /** "success" or "failure" once it has completed, otherwise "". */
   readonly result: string;
-  /** What it waits for, see `reasonOf`; "" once it has completed. */
+  /** What the invocation is waiting for (see `reasonOf`), or "" once it has completed. */
   readonly reason: string;
   readonly createdAt: number;
   readonly modifiedAt: number;
@@ -41,14 +43,17 @@ export type CheckpointWrite = {
   readonly columns?: InvocationColumns;
 };
 
-/** A part of the writes that can be read without the others, in another thread too. */
+/** A self-contained block of writes, which can also be read in another thread. */
 export type WriteBlock = {
   readonly bytes: Uint8Array;
-  /** Texts that many writes share, by the number that stands for them. */
+  /** Strings that many writes share. A write refers to one by its index. */
   readonly names: readonly string[];
 };
 
-/** Where a write is: number of its block, then offset in it. Small enough for V8 to keep it without an object. */
+/**
+ * The location of a write, which combines its block number and its offset. It is small enough for V8 to store without a heap
+ * object.
+ */
 export type Place = number;
 
 const BLOCK_BYTES = 256 * 1024;
@@ -57,11 +62,11 @@ const FIRST_BLOCK_BYTES = 16 * 1024;
 /** Flags, table (16 bits), lengths of key and value in bytes (32 bits each). */
 const HEADER_BYTES = 11;
 const DROPPED = 1;
-/** The next write belongs to the same row. */
+/** Set if the next write belongs to the same row. */
 const CONTINUES = 2;
 const DELETES = 4;
 const HAS_COLUMNS = 8;
-/** Two bytes for each character instead of one. */
+/** Set if the key uses two bytes per character instead of one. */
 const WIDE_KEY = 16;
 const WIDE_OBJECT_KEY = 32;
 
@@ -80,7 +85,10 @@ class Block {
     this.view = new DataView(this.bytes.buffer);
   }
 
-  /** Always fits 16 bits: the largest block has no room for so many writes with names of their own. */
+  /**
+   * Returns the index of a name. It always fits in 16 bits, because no block has room for that many writes with distinct
+   * names.
+   */
   numberOf(name: string): number {
     const known = this.#numbers.get(name);
     if (known !== undefined) return known;
@@ -93,7 +101,7 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
   readonly #blocks: Block[] = [];
   #count = 0;
 
-  /** The writes of several, in this order. */
+  /** Concatenates several sets of writes, in order. */
   static joined(parts: Iterable<PackedWrites>): PackedWrites {
     const all = new PackedWrites();
     for (const part of parts) {
@@ -132,7 +140,7 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
 
   #blockFor(size: number): Block {
     const last = this.#blocks.at(-1);
-    // A block that is larger than usual has one row.
+    // An oversized block holds only one row.
     if (last !== undefined && last.length + size <= Math.min(last.bytes.length, BLOCK_BYTES)) return last;
     const usual = last === undefined ? FIRST_BLOCK_BYTES : BLOCK_BYTES;
     const block = new Block(Math.max(size, usual));
@@ -140,7 +148,7 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
     return block;
   }
 
-  /** Takes back the writes of a row that has changed since. */
+  /** Marks the writes of a row as dropped, because the row has changed since. */
   drop(place: Place): void {
     const { block, offset } = this.#at(place);
     for (let at = offset, continues = true; continues; at = endOf(block.view, at)) {
@@ -161,7 +169,7 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
     return writes;
   }
 
-  /** The columns in the last write of a row. Reads nothing else. */
+  /** Returns the columns from the last write of a row, without reading anything else. */
   columns(place: Place): InvocationColumns | undefined {
     const { block, offset } = this.#at(place);
     let at = offset;
@@ -174,7 +182,7 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
     return { block, offset: place % BLOCK_BYTES };
   }
 
-  /** The blocks as they are. They must not be changed. */
+  /** Yields the blocks without copying them. The caller must not modify them. */
   *blocks(): IterableIterator<WriteBlock> {
     for (const { bytes, length, names } of this.#blocks) yield { bytes: bytes.subarray(0, length), names };
   }
@@ -184,7 +192,7 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
   }
 }
 
-/** The writes of a block, without dropped ones. The values are views into the block. */
+/** Yields the writes of a block, except for dropped ones. The values are views into the block. */
 export function* writesIn(block: WriteBlock): IterableIterator<CheckpointWrite> {
   const { bytes } = block;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -193,7 +201,7 @@ export function* writesIn(block: WriteBlock): IterableIterator<CheckpointWrite> 
   }
 }
 
-/** Keys of the rows of a table that the block writes. */
+/** Yields the keys of the rows that the block writes to a table. */
 export function* keysIn({ bytes, names }: WriteBlock, table: string): IterableIterator<string> {
   const number = names.indexOf(table);
   if (number < 0) return;
@@ -204,7 +212,7 @@ export function* keysIn({ bytes, names }: WriteBlock, table: string): IterableIt
   }
 }
 
-/** The most that a write can take. */
+/** Returns an upper bound on the encoded size of a write. */
 function sizeOf({ key, value, columns }: CheckpointWrite): number {
   const columnBytes = columns === undefined ? 0 : COLUMNS_BYTES + 2 * columns.key.length;
   return HEADER_BYTES + 2 * key.length + (value?.length ?? 0) + columnBytes;
@@ -283,7 +291,7 @@ function keyAtOf(view: DataView, start: number): number {
   return at + COLUMNS_BYTES + view.getUint32(at);
 }
 
-/** Offset behind the write. */
+/** Returns the offset just past the end of the write. */
 function endOf(view: DataView, start: number): number {
   return keyAtOf(view, start) + view.getUint32(start + 3) + view.getUint32(start + 7);
 }
@@ -305,7 +313,7 @@ function readKey(bytes: Uint8Array, view: DataView, start: number): string {
   return readText(bytes, keyAt, keyAt + view.getUint32(start + 3), isWide);
 }
 
-/** Writes UTF-16 code units, in one byte each if all fit. */
+/** Writes UTF-16 code units, using one byte each if they all fit. */
 function writeText(
   bytes: Uint8Array,
   start: number,

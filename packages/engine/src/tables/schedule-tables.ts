@@ -11,11 +11,11 @@ import type {
 } from "../schedule-rows.ts";
 import { Table, type RowSource } from "./table.ts";
 
-/** Declared schedules lie apart, so that a deploy does not read the others. */
+/** Declared schedules have their own key prefix, so that a deploy does not have to read the others. */
 const DECLARED = "schedules/code/";
 const CREATED = "schedules/made/";
 const DELETED = "schedule-deleted/";
-/** Profiles of deleted schedules. Those of run-time schedules can be many, so they are grouped by their arguments. */
+/** Profiles of deleted schedules. There can be many runtime schedules, so their profiles are grouped by arguments. */
 const DECLARED_PROFILES = "schedule-profiles/code/";
 const CREATED_PROFILES = "schedule-profiles/made/";
 const TOTALS_KEY = "schedule-totals";
@@ -80,7 +80,7 @@ export class ScheduleTables {
     this.#deleted.insert(DELETED + name, period);
   }
 
-  /** Returns and removes what `rememberDeleted` stored. */
+  /** Removes and returns the period that `rememberDeleted` stored. */
   takeDeleted(name: string): CoveredPeriod | undefined {
     const period = this.#deleted.get(DELETED + name);
     if (period !== undefined) this.#deleted.delete(DELETED + name);
@@ -106,14 +106,17 @@ export class ScheduleTables {
     return rowsBetween(this.#rows, DECLARED, DECLARED + AFTER_NAMES);
   }
 
-  /** Those whose names begin with `prefix`, from behind the name `after` on: first the declared ones, then the others, by name. */
+  /**
+   * Yields the schedules whose names start with `prefix`, starting after the name `after`. Declared schedules come first,
+   * and each group is sorted by name.
+   */
   *all(prefix = "", after?: string): Iterable<Readonly<ScheduleRow>> {
     const behind = after === undefined ? "" : `${rowKey(after)}\u0000`;
     for (const from of [DECLARED + prefix, CREATED + prefix])
       yield* rowsBetween(this.#rows, behind > from ? behind : from, from + AFTER_NAMES);
   }
 
-  /** Undefined if the entry with this number has been pushed out. */
+  /** Returns history entry `n`, or undefined if it has been evicted. */
   entry(row: Readonly<ScheduleRow>, n: number): Readonly<ScheduleEntryRow> | undefined {
     return isKept(row, n) ? this.#entries.get(entryKey(row.name, n)) : undefined;
   }
@@ -122,10 +125,10 @@ export class ScheduleTables {
     return isKept(row, n) ? this.#entries.edit(entryKey(row.name, n)) : undefined;
   }
 
-  /** Returns the entry's number. It takes the place of the oldest one if the history is full. */
+  /** Adds a history entry and returns its number. It overwrites the oldest entry if the history is full. */
   addEntry(row: ScheduleRow, entry: ScheduleEntryRow): number {
     const key = entryKey(row.name, row.entries);
-    // The store may have the row, of this schedule or of a deleted one with its name.
+    // The store may already have this row, from this schedule or from a deleted one with the same name.
     this.#entries.delete(key);
     this.#entries.insert(key, entry, true);
     return row.entries++;
