@@ -41,7 +41,7 @@ function commit(table: Table<Counter>, rows: MemoryRows): void {
   rows.commit(table.frozenWrites());
 }
 
-test("a checkpoint writes the rows as they were when it began", () => {
+test("a checkpoint writes the rows as they were when it started", () => {
   const rows = new MemoryRows();
   const table = counters(rows);
   for (const key of ["edited", "deleted", "replaced", "kept"]) table.insert(key, { value: 1 });
@@ -70,7 +70,7 @@ test("a checkpoint writes the rows as they were when it began", () => {
   ]);
 });
 
-test("a row that came and went between two checkpoints is never written", () => {
+test("a row that is inserted and deleted between two checkpoints is never written", () => {
   const rows = new MemoryRows();
   const table = counters(rows);
   table.insert("brief", { value: 1 }, true);
@@ -82,7 +82,7 @@ test("a row that came and went between two checkpoints is never written", () => 
   assert.deepEqual([...table.frozenWrites()], []);
 });
 
-test("rows that are stored leave memory, except those that are pinned and those that changed since", () => {
+test("stored rows are evicted, unless they are pinned or have changed since", () => {
   const rows = new MemoryRows();
   const table = counters(rows, ({ value }) => value === 7);
   table.insert("plain", { value: 1 });
@@ -98,7 +98,7 @@ test("rows that are stored leave memory, except those that are pinned and those 
   assert.equal(table.peek("plain")?.value, 1, "read, it is in memory again");
 });
 
-test("rows that are only read do not gather without end, and none goes while a record is being applied", () => {
+test("the cache of read rows is bounded, and nothing is evicted while a record is being applied", () => {
   const rows = new MemoryRows();
   const many = Array.from({ length: 12_000 }, (_, index) => String(index).padStart(5, "0"));
   rows.commit(many.map((key) => ({ table: "counters", key, value: bytesOf("1") })));
@@ -136,7 +136,7 @@ test("an iteration visits every row once, even if other rows are read meanwhile"
   );
 });
 
-test("rows can be evicted over several turns in which rows change", () => {
+test("rows can be evicted over several ticks while other rows change", () => {
   const rows = new MemoryRows();
   const table = counters(rows);
   const keys = Array.from({ length: 10 }, (_, index) => `k${index}`);
@@ -158,7 +158,7 @@ test("rows can be evicted over several turns in which rows change", () => {
   assert.deepEqual(new Map(stored(rows)).get("k8"), 2);
 });
 
-test("encoding stops for a turn after so many rows or bytes", () => {
+test("encoding stops when the budget of rows or bytes is used up", () => {
   const table = counters(new MemoryRows());
   for (let index = 0; index < 6; index++) table.insert(`k${index}`, { value: 1_000 });
   table.freeze();
@@ -170,7 +170,7 @@ test("encoding stops for a turn after so many rows or bytes", () => {
   assert.equal(table.frozenWrites().length, 6);
 });
 
-test("a row that exists cannot be inserted, and one that does not cannot be edited", () => {
+test("an existing row cannot be inserted, and a missing row cannot be edited", () => {
   const rows = new MemoryRows();
   const table = counters(rows);
   table.insert("a", { value: 1 });
@@ -180,7 +180,7 @@ test("a row that exists cannot be inserted, and one that does not cannot be edit
   assert.throws(() => table.edit("b"), /no row b/);
 });
 
-/** What a test may do to a table and to a map that it is compared with. */
+/** A random operation to apply both to a table and to the map that models it. */
 const step = fc.record({
   kind: fc.constantFrom(
     "put",
@@ -202,7 +202,7 @@ const unsealCounter: Sealing<Counter>["unseal"] = (_key, [write]) => ({
   value: Number(decoder.decode(write?.value ?? assert.fail("nothing sealed"))),
 });
 
-test("a row that changes again and again between two checkpoints is not sealed each time", () => {
+test("a row that changes repeatedly between two checkpoints is not sealed each time", () => {
   const rows = new MemoryRows();
   let decoded = 0;
   const table = counters(rows, undefined, {
@@ -249,7 +249,7 @@ test("a row at rest is sealed: readers get copies, and a change breaks the seal"
   assert.deepEqual([table.loadedCount, table.get("a")], [0, { value: 2 }]);
 });
 
-test("rows in memory can be passed by without being decoded", () => {
+test("rows in memory can be skipped without being decoded", () => {
   const table = counters(new MemoryRows(), undefined, {
     isAtRest: ({ value }) => value > 1,
     unseal: (key, writes, encoded) =>
@@ -270,7 +270,7 @@ test("rows in memory can be passed by without being decoded", () => {
   );
 });
 
-test("through any changes and checkpoints a table and its stored rows equal a map", () => {
+test("a table and its stored rows match a model map under any sequence of changes and checkpoints", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: "max" }), fc.boolean(), (steps, seals) => {
       const rows = new MemoryRows();
@@ -332,7 +332,7 @@ function names(w: World, id: string, limit?: number): number[] {
     .map(({ type }) => type & 0xff);
 }
 
-test("a journal is one, however many checkpoints its entries were stored by", () => {
+test("a journal reads back intact, however many checkpoints stored its entries", () => {
   const w = world();
   const id = w.invoke("mail/send");
   const a = w.attempt(id);
@@ -396,7 +396,7 @@ test("an invocation that is purged while its checkpoint is being taken leaves no
   w.checkStore();
 });
 
-test("a journal that is removed after its row was encoded goes with the next checkpoint", () => {
+test("a journal that is removed after its row was encoded is deleted by the next checkpoint", () => {
   const w = world();
   const id = w.invoke("mail/send");
   w.attempt(id).return("sent");
@@ -410,7 +410,7 @@ test("a journal that is removed after its row was encoded goes with the next che
   assert.equal(w.tables.invocations.get(id)?.status, "completed");
 });
 
-test("a workflow that is purged and run again during a checkpoint has the new journal only", () => {
+test("a workflow that is purged and run again during a checkpoint has only the new journal", () => {
   const w = world();
   for (const stepsBefore of [0, 1, 2, 3]) {
     const key = `k${stepsBefore}`;

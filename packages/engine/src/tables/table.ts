@@ -1,17 +1,17 @@
 /**
- * One table: rows in memory, over those of the newest checkpoint.
+ * A table: in-memory rows layered over the rows of the latest checkpoint.
  *
- * Reads of rows that are not in memory go to the checkpoint store. Writes stay in memory until the next checkpoint: `freeze`
- * marks the dirty rows, `encodeFrozen` encodes them in slices while the fold continues, and `thaw` removes rows from memory that
- * are stored and no longer needed.
+ * Reads of rows that are not in memory go to the checkpoint store. Writes stay in memory until the next checkpoint. `freeze`
+ * marks the dirty rows, `encodeFrozen` encodes them in slices while the state machine keeps running, and `thaw` evicts the
+ * rows that are stored and no longer needed.
  *
- * Invariant: a row that changes after `freeze` and is not encoded yet is encoded first (copy on write), so a checkpoint is
- * exactly the state at one log position. So all changes must go through `edit`, `insert` or `delete`, and a row from `get` must
- * not be changed.
+ * Invariant: a frozen row that is not encoded yet is encoded before it changes (copy on write), so a checkpoint is exactly
+ * the state at one log position. All changes must therefore go through `edit`, `insert` or `delete`, and a row from `get`
+ * must not be modified.
  *
- * A row at rest is sealed: it is encoded once, at the end of the record that brought it to rest, and lies as bytes among the
- * writes of the next checkpoint. This takes a tenth of the memory, and no objects that the garbage collector would have to visit.
- * `get` decodes a copy; `edit` breaks the seal.
+ * A row at rest is *sealed*: it is encoded once, at the end of the record that brought it to rest, and is held as bytes
+ * among the writes of the next checkpoint. This takes a tenth of the memory and leaves no objects for the garbage collector
+ * to visit. `get` decodes a copy, and `edit` breaks the seal.
  */
 import { assert, must } from "../assert.ts";
 import { byCodeUnit } from "./key-order.ts";
@@ -43,37 +43,38 @@ export type TableOptions<Row> = {
 
 /** Converts rows at rest to their writes, and back. */
 export type Sealing<Row> = {
-  /** True if the row will probably not change soon, and can be encoded now. */
+  /** Returns true if the row is unlikely to change soon and can be encoded now. */
   readonly isAtRest: (row: Row) => boolean;
-  /** Decodes the row from its writes: as it was before `encode`, or (`encoded`) as `encode` left it. */
+  /** Decodes a row from its writes. Returns the row as it was before `encode` or, if `encoded` is true, as `encode` left it. */
   readonly unseal: (key: string, writes: readonly CheckpointWrite[], encoded: boolean) => Row;
 };
 
-/** Work that is left for one turn of the event loop. Each function counts down what it has done. */
+/** The remaining work budget for one event-loop tick. Each function subtracts the work that it has done. */
 export type TurnBudget = {
-  /** Rows to encode. A sealed one counts as a tenth. */
+  /** The number of rows to encode. A sealed row counts as a tenth. */
   rows: number;
-  /** Bytes to encode. The row that exceeds the limit is still completed. */
+  /** The number of bytes to encode. The row that exceeds the limit is still encoded in full. */
   bytes: number;
 };
 
 const SEALED_ROW_COST = 0.1;
 
-/** In place of a place. */
+/** The `Place` of a row that is not sealed. */
 const NOT_SEALED = -1;
 
-/** Most unchanged rows that stay in memory after they were read, and most bytes of them. */
+/** The maximum number of clean rows that stay cached after they were read, and their maximum total size. */
 const READ_ROWS_MAX = 5_000;
 const READ_BYTES_MAX = 16 * 1024 * 1024;
 /**
- * A row whose seal was broken this often since the last freeze is not sealed again before the next one. Each seal encodes the
- * whole row: otherwise a paused invocation that gets a thousand signals would encode all of them each time.
+ * A row whose seal was broken this many times since the last freeze is not sealed again before the next one. Sealing encodes
+ * the whole row, so without this limit a paused invocation that receives a thousand signals would re-encode all of them each
+ * time.
  */
 const SEALS_BROKEN_MAX = 3;
 
 /** Number of rows that `all` reads at a time. */
 const PAGE_ROWS = 1_000;
-/** Number of rows that `inSteps` reads at a time: a tenth of a millisecond. */
+/** The number of rows that `inSteps` reads at a time, which takes about a tenth of a millisecond. */
 const STEP_ROWS = 200;
 /** Sorts after every key. */
 const LAST_KEY = "\uffff\uffff";
@@ -81,9 +82,9 @@ const LAST_KEY = "\uffff\uffff";
 type Slot<Row> = {
   /** Undefined if the row is deleted or sealed. */
   row: Row | undefined;
-  /** Where the sealed row lies in the writes of its generation, or `NOT_SEALED`. */
+  /** The location of the sealed row in the writes of its generation, or `NOT_SEALED`. */
   sealed: Place;
-  /** Generation in which the row became dirty; 0 if the store (or the frozen writes) has its present version. */
+  /** The generation in which the row became dirty, or 0 if its current version is in the store or the frozen writes. */
   generation: number;
   /** True if the store may have a row with this key, so that a deletion needs a write. */
   stored: boolean;
@@ -97,13 +98,13 @@ export class Table<Row> {
   readonly #source: RowSource;
   readonly #slots = new Map<string, Slot<Row>>();
   #dirty = new Set<string>();
-  /** True while a record is applied. The fold may then hold a reference to any row. */
+  /** True while a record is being applied. The state machine may then hold a reference to any row. */
   #isApplying = false;
   #readRows = 0;
   #readBytes = 0;
-  /** Keys of the rows that the present record has changed, in tables that seal rows. May contain duplicates. */
+  /** The keys of the rows that the current record has changed, in tables that seal rows. May contain duplicates. */
   readonly #touched: string[] = [];
-  /** Writes that are being encoded. Empty in between. */
+  /** A scratch buffer for the writes being encoded. Empty between uses. */
   readonly #scratch: CheckpointWrite[] = [];
   #generation = 1;
   /** The sealed rows of this generation. */
@@ -131,7 +132,10 @@ export class Table<Row> {
     return this.#slots.size;
   }
 
-  /** `isLook`: the caller does not change the row, so it need not stay in memory. */
+  /**
+   * Returns the slot for a key, loading the row if necessary. `isLook` means that the caller only reads the row, so it need
+   * not stay in memory.
+   */
   #slot(key: string, isLook = false): Slot<Row> | undefined {
     const slot = this.#slots.get(key);
     if (slot !== undefined) return slot;
@@ -140,7 +144,7 @@ export class Table<Row> {
     if (this.#hasReadEnough()) this.#forgetReadRows();
     const row = this.#options.decode(value, key);
     const loaded = newSlot<Row>(row, 0, true);
-    // Nothing could be forgotten.
+    // The cache is full and nothing could be evicted.
     if (isLook && this.#hasReadEnough()) return loaded;
     this.#readRows += 1;
     this.#readBytes += value.length;
@@ -152,9 +156,9 @@ export class Table<Row> {
     return !this.#isApplying && (this.#readRows >= READ_ROWS_MAX || this.#readBytes >= READ_BYTES_MAX);
   }
 
-  /** Without this, unchanged rows would stay until the next checkpoint, which may never come if nothing changes. */
+  /** Evicts clean rows. Otherwise they would stay until the next checkpoint, which may never happen if nothing changes. */
   #forgetReadRows(): void {
-    // During a checkpoint, its rows are not in the store yet.
+    // The rows of a checkpoint in progress are not in the store yet.
     if (this.#frozen !== undefined) return;
     const { isPinned } = this.#options;
     for (const [key, slot] of this.#slots) {
@@ -165,25 +169,28 @@ export class Table<Row> {
     this.#readBytes = 0;
   }
 
-  /** Removes a row from memory. Old tables of V8's map may keep the slot for a while (see `BusyMap`), but not the row. */
+  /**
+   * Evicts a row. Old backing tables of V8's Map may retain the slot for a while (see `BusyMap`), so the row reference is
+   * cleared.
+   */
   #forget(key: string, slot: Slot<Row>): void {
     slot.row = undefined;
     this.#slots.delete(key);
   }
 
-  /** The row. It must not be changed. */
+  /** Returns the row. The caller must not modify it. */
   get(key: string): Readonly<Row> | undefined {
     const slot = this.#slot(key, true);
     return slot === undefined ? undefined : this.#rowOf(key, slot);
   }
 
-  /** The row if it is in memory. Never reads the store. */
+  /** Returns the row if it is in memory. Never reads the store. */
   peek(key: string): Readonly<Row> | undefined {
     const slot = this.#slots.get(key);
     return slot === undefined ? undefined : this.#rowOf(key, slot);
   }
 
-  /** The row, which may be changed while the present record is applied. */
+  /** Returns the row for modification. It may be modified only while the current record is being applied. */
   edit(key: string): Row {
     const slot = must(this.#slot(key), `${this.#options.name}: no row ${key} to edit`);
     this.#touch(key, slot);
@@ -191,7 +198,7 @@ export class Table<Row> {
     return must(slot.row, `${this.#options.name}: row ${key} was deleted`);
   }
 
-  /** A sealed row stays sealed: each reader gets a copy. */
+  /** Returns a slot's row. A sealed row stays sealed, and each reader gets a copy. */
   #rowOf(key: string, slot: Slot<Row>): Row | undefined {
     return slot.sealed === NOT_SEALED ? slot.row : this.#unsealed(key, slot);
   }
@@ -202,12 +209,12 @@ export class Table<Row> {
     return must(sealing, `${name}: row ${key} is sealed`).unseal(key, writes, slot.generation === 0);
   }
 
-  /** The writes in which a sealed row lies. */
+  /** Returns the writes that contain a sealed row. */
   #writesWith(slot: Slot<Row>): PackedWrites {
     return slot.generation === this.#generation ? this.#writes : this.#frozenWrites;
   }
 
-  /** Call before a row changes: breaks its seal, marks it as dirty, and first encodes it for a running checkpoint. */
+  /** Call before a row changes. Encodes the row for any checkpoint in progress, breaks its seal, and marks it as dirty. */
   #touch(key: string, slot: Slot<Row>): void {
     if (slot.generation !== 0 && slot.generation === this.#frozenGeneration) this.#encode(key, slot);
     if (slot.sealed !== NOT_SEALED) {
@@ -221,7 +228,7 @@ export class Table<Row> {
     this.#dirty.add(key);
   }
 
-  /** The next checkpoint must not write the row as it was. One that has begun must. */
+  /** Drops the sealed bytes from the next checkpoint. A checkpoint that has already started must still write them. */
   #breakSeal(slot: Slot<Row>): void {
     if (slot.generation === this.#generation) this.#writes.drop(slot.sealed);
     slot.sealed = NOT_SEALED;
@@ -232,9 +239,7 @@ export class Table<Row> {
     this.#isApplying = true;
   }
 
-  /**
-   * Call after a record has been applied: rows that came to rest are sealed, because no code holds a reference to them any more.
-   */
+  /** Call after a record has been applied. Seals the rows that came to rest, now that no code holds a reference to them. */
   end(): void {
     this.#isApplying = false;
     const { sealing } = this.#options;
@@ -251,9 +256,7 @@ export class Table<Row> {
     this.#touched.length = 0;
   }
 
-  /**
-   * Adds a row with a new key. `fresh`: the caller knows that the store has no such key either, because it is a new random id.
-   */
+  /** Adds a row with a new key. Set `fresh` if the store is known not to have the key either, because it is a new random id. */
   insert(key: string, row: Row, fresh = false): void {
     const slot = fresh ? this.#slots.get(key) : this.#slot(key);
     if (this.#options.sealing !== undefined) this.#touched.push(key);
@@ -285,10 +288,10 @@ export class Table<Row> {
     slot.row = undefined;
   }
 
-  /** Rows with `from <= key < to` in the order of their keys, from memory and store, at most `limit`. */
+  /** Returns up to `limit` rows with `from <= key < to`, in key order, from memory and the store. */
   scan(from: string, to: string, limit: number): Array<readonly [key: string, row: Readonly<Row>]> {
     const inMemory: string[] = [];
-    // Deleted rows hide stored ones, so that many more are read.
+    // Each deleted row can hide a stored one, so read that many extra rows.
     let hidden = 0;
     for (const [key, slot] of this.#slots) {
       if (key < from || key >= to) continue;
@@ -296,7 +299,7 @@ export class Table<Row> {
       else hidden++;
     }
     const stored = this.#source.scan(this.#options.name, from, to, limit + hidden);
-    // Rows after the last stored one may come after others that were not read yet.
+    // If the store has more rows, in-memory rows beyond the last one read could be out of order, so they are excluded.
     const last = stored.length < limit + hidden ? undefined : stored.at(-1)?.[0];
     const merged = new Map<string, Uint8Array | undefined>();
     for (const key of inMemory) if (last === undefined || key <= last) merged.set(key, undefined);
@@ -311,8 +314,8 @@ export class Table<Row> {
   }
 
   /**
-   * Like `scan`, for rows that may be large: reads one at a time. Records can be applied between two of them. A row that exists all the
-   * time is yielded once.
+   * Like `scan`, but reads one row at a time, for rows that may be large. Records can be applied between two rows. A row
+   * that exists throughout the iteration is yielded exactly once.
    */
   *each(from: string, to: string): Generator<readonly [key: string, row: Readonly<Row>], void, void> {
     const inMemory: string[] = [];
@@ -333,8 +336,8 @@ export class Table<Row> {
   }
 
   /**
-   * Every row in memory, deleted ones as `undefined`: they replace those of the store. Decoding sealed rows takes time if there
-   * are many; `isWanted` can skip some by their columns.
+   * Yields every row in memory, with `undefined` for deleted rows. These take precedence over the rows in the store.
+   * Decoding many sealed rows is slow, so `isWanted` can skip rows based on their columns.
    */
   *loaded(
     isWanted: (key: string, columns: InvocationColumns | undefined) => boolean = () => true,
@@ -347,14 +350,15 @@ export class Table<Row> {
   }
 
   /**
-   * Calls `see` for every row in memory, also for deleted ones: with the columns if it is sealed, which `peek` would decode. Reading all
-   * rows takes long, so this yields now and then, and records can be applied before the next step. A row that was in memory all the time
-   * is seen, and one that leaves memory meanwhile is in the store.
+   * Calls `see` for every row in memory, including deleted ones. For a sealed row it passes the columns, which avoids the
+   * decoding that `peek` would do. Visiting all rows is slow, so this yields periodically, and records can be applied
+   * between steps. A row that stays in memory throughout is always visited. A row that is evicted in the meantime is in the
+   * store.
    */
   *inSteps(
     see: (key: string, columns: InvocationColumns | undefined) => void,
   ): Generator<undefined, void, void> {
-    // Rows that are added meanwhile come last.
+    // Rows that are added during the iteration come last.
     let left = this.#slots.size;
     for (const [key, slot] of this.#slots) {
       see(key, slot.sealed === NOT_SEALED ? undefined : this.#writesWith(slot).columns(slot.sealed));
@@ -364,9 +368,12 @@ export class Table<Row> {
     }
   }
 
-  /** Every row, from memory and store, in no particular order. For checks and exports: reads the store page by page. */
+  /**
+   * Yields every row from memory and the store, in no particular order. Intended for checks and exports. Reads the store
+   * page by page.
+   */
   *all(): IterableIterator<readonly [key: string, row: Readonly<Row>]> {
-    // The caller may read other rows between two steps, and rows that were read may leave memory.
+    // The caller may read other rows between two steps, which can evict rows that were already yielded.
     const seen = new Set<string>();
     for (const [key, row] of this.loaded()) {
       seen.add(key);
@@ -384,7 +391,7 @@ export class Table<Row> {
     }
   }
 
-  /** Begins a checkpoint: it contains the present state. Later changes belong to the next one. */
+  /** Starts a checkpoint of the current state. Later changes belong to the next checkpoint. */
   freeze(): void {
     assert(this.#frozen === undefined, `${this.#options.name}: frozen twice`);
     this.#frozen = this.#dirty.values();
@@ -409,7 +416,7 @@ export class Table<Row> {
     return false;
   }
 
-  /** Makes sure that the checkpoint has the row as it is. Returns the number of bytes that were encoded for that. */
+  /** Ensures that the checkpoint contains the row's current version. Returns the number of bytes encoded. */
   #encode(key: string, slot: Slot<Row>): number {
     slot.generation = 0;
     slot.stored = true;
@@ -425,14 +432,14 @@ export class Table<Row> {
     return bytes;
   }
 
-  /** All writes of the checkpoint, after everything is encoded. */
+  /** Returns all writes of the checkpoint. Call after everything is encoded. */
   frozenWrites(): PackedWrites {
     return this.#frozenWrites;
   }
 
   /**
-   * Call when the checkpoint is durable: removes up to `limit` stored rows from memory that are not needed. Returns true if all
-   * are done.
+   * Call when the checkpoint is durable. Evicts up to `limit` stored rows that are no longer needed. Returns true when it
+   * has finished.
    */
   thaw(limit = Number.POSITIVE_INFINITY): boolean {
     if (this.#frozen === undefined) return true;

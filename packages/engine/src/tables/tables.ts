@@ -70,9 +70,9 @@ export type ServiceRow = {
   readonly deployment: string;
   readonly revision: number;
   readonly handlers: ReadonlyMap<string, HandlerManifest>;
-  /** True if a Restate SDK serves it: then its rules describe inputs and outputs, which need not be JSON. */
+  /** True if a Restate SDK serves the service. Inputs and outputs then follow Restate's rules, and need not be JSON. */
   readonly usesRestateSdk: boolean;
-  /** By handler, for those that have tags. */
+  /** Keyed by handler name. Contains only the handlers that have tags. */
   readonly tagSources: ReadonlyMap<string, TagSources>;
 };
 
@@ -87,14 +87,17 @@ const LIMIT_RULES_KEY = "limit-rules";
 const TAG_PATHS_KEY = "tag-paths";
 /** Precedes the scope in a key. */
 const SCOPE_MARK = "\u0001";
-/** Key of the bucket of all scopes. The keys of all other buckets begin with it. It is stored, and so keeps an earlier word for buckets. */
+/**
+ * The key of the root bucket of all scopes, and the prefix of all scope bucket keys. The key is stored, so it keeps the
+ * former term for buckets.
+ */
 export const ROOT_BUCKET = "lanes";
-/** Key of the bucket of all services with limit rules, likewise. */
+/** The key of the root bucket of all services with limit rules. Like `ROOT_BUCKET`, it is a stored prefix. */
 export const HANDLERS_BUCKET = "shares";
-/** Precedes the keys of the groups of calls. */
+/** The key prefix of call groups. */
 export const GROUPS = "groups/";
 
-/** Precedes the names of documents in their keys. */
+/** The key prefix of documents. */
 const DOCUMENTS = "documents/";
 
 /** Key of a document's row. */
@@ -106,7 +109,7 @@ export function releaseHistoryKey(service: string): string {
   return `releases/${service}`;
 }
 
-/** Identifies an object or workflow. The same key in another scope is another object. */
+/** Identifies an object or workflow. The same key in a different scope is a different object. */
 export type ObjectName = Pick<Target, "service" | "key" | "scope">;
 
 export function objectKey(service: string, key: string, scope?: string): string {
@@ -130,14 +133,14 @@ export function inboxKey(object: string, seq: number): string {
 }
 
 /**
- * Takes the place of an object in the keys of a bucket's inbox. No service can have such a name. A bucket has an inbox for each of
- * its lines.
+ * Returns the name that replaces the object key in the keys of a bucket's inbox. No service can have such a name. A bucket
+ * has one inbox for each of its lines.
  */
 export function bucketInbox(bucket: string, line: string): string {
   return `${SCOPE_MARK}${bucket}${SCOPE_MARK}${line}`;
 }
 
-/** Key of a timer. Sorts by time, then by sequence number. Times reach to the year 318857. */
+/** Returns the key of a timer. Keys sort by time, then by sequence number, and can represent times up to the year 318857. */
 export function timerKey(due: number, seq: number): string {
   return `${String(due).padStart(16, "0")}-${String(seq).padStart(15, "0")}`;
 }
@@ -152,7 +155,10 @@ export class Tables {
   readonly inbox: Table<InboxRow>;
   readonly timers: Table<TimerRow>;
   readonly deployments: Table<DeploymentRow>;
-  /** Stored in the table `meta`, like those below, with keys of their own: the store has no tables for them. */
+  /**
+   * This table and the following ones are stored in the `meta` table under their own keys, because the store has no separate
+   * tables for them.
+   */
   readonly buckets: Table<BucketRow>;
   readonly groups: Table<GroupRow>;
   /** By `documentKey`. */
@@ -169,8 +175,8 @@ export class Tables {
   #hasTags = false;
   #services = new Map<string, ServiceRow>();
   /**
-   * Cache by deployment, service and handler. It is read twice for each call, and joining the names would cost more than
-   * everything else.
+   * A cache keyed by deployment, service and handler. The maps are nested because the cache is read twice per call, and
+   * concatenating the names would dominate the cost.
    */
   readonly #handlerSettings = new Map<string, Map<string, Map<string, HandlerSettings>>>();
   #limits: LimitRuleIndex = indexOfRules(new Map());
@@ -223,7 +229,7 @@ export class Tables {
 
   setSettings(settings: FoldSettings): void {
     const settingsJson = JSON.stringify(settings);
-    // Parsed from JSON, like it will be read from log and store, in case it contains values that JSON cannot represent.
+    // Round-trip through JSON, so that the settings equal those later read from the log or the store.
     this.#settings = JSON.parse(settingsJson) as FoldSettings;
     this.#handlerSettings.clear();
     this.editMeta().settingsJson = settingsJson;
@@ -237,13 +243,13 @@ export class Tables {
     return this.#limits;
   }
 
-  /** True if a limit rule names this service, or a handler or key of it. */
+  /** Returns true if a limit rule names this service or one of its handlers or keys. */
   hasRulesFor(service: string): boolean {
     const { services } = this.#limits;
     return services.size > 0 && services.has(service);
   }
 
-  /** Call after a change of the rules. Their row is pinned, so the index may keep it. */
+  /** Call after the rules change. Their row is pinned in memory, so the index can keep a reference to it. */
   refreshLimitRules(): void {
     this.#limits = indexOfRules(this.#limitRules.get(LIMIT_RULES_KEY)?.rules ?? new Map());
   }
@@ -307,8 +313,8 @@ export class Tables {
   }
 
   /**
-   * The options that apply to a handler on a deployment. In this order: those of an operator, of the handler, of the service, and
-   * the server's defaults.
+   * Returns the effective options of a handler on a deployment. The order of precedence is operator overrides, handler
+   * options, service options, and the server's defaults.
    */
   handlerSettings(deployment: string | undefined, service: string, handler: string): HandlerSettings {
     const cached = mapIn(mapIn(this.#handlerSettings, deployment ?? ""), service);
@@ -322,12 +328,12 @@ export class Tables {
     return settings;
   }
 
-  /** The options of a service, or of one of its handlers, with the server's defaults. */
+  /** Returns the options of a service or one of its handlers, with the server's defaults applied. */
   settingsOf(service: ServiceManifest, handler: HandlerOptions = {}): HandlerSettings {
     return resolveSettings(handler, service, this.#settings);
   }
 
-  /** The whole journal, or its first `limit` entries. Entries that are not in memory are read from the store. */
+  /** Returns the whole journal, or its first `limit` entries. Entries that are not in memory are read from the store. */
   journal(row: Readonly<Invocation>, limit: number = row.journalLength): JournalEntry[] {
     const stored = row.journalLength - row.tail.length;
     const entries: JournalEntry[] = [];
@@ -343,10 +349,13 @@ export class Tables {
     return entries.length > limit ? entries.slice(0, limit) : entries;
   }
 
-  /** The entries that are kept together with the one at `index`, and the index of their first. For readers of long journals. */
+  /**
+   * Returns the chunk of entries that contains `index`, and the index of its first entry. Intended for reading long
+   * journals.
+   */
   journalPart(row: Readonly<Invocation>, index: number): JournalPart {
     const stored = row.journalLength - row.tail.length;
-    // A copy, because the tail loses its first entries when they are stored.
+    // Copy the tail, because its leading entries are removed once they are stored.
     if (index >= stored) return { first: stored, entries: [...row.tail] };
     const first = row.chunks.findLast((each) => each <= index) ?? 0;
     const value = must(
@@ -368,7 +377,7 @@ export class Tables {
 
   /** Removes the journal of an invocation, and keeps its outcome. */
   removeJournal(id: string): void {
-    // `edit` comes first: a running checkpoint then writes and lists its chunk, so that the next one deletes it.
+    // Call `edit` first, so that a checkpoint in progress writes and lists its chunk, and the next checkpoint deletes it.
     const row = this.invocations.edit(id);
     for (const first of row.chunks) this.#journal.delete(chunkKey(id, first));
     row.chunks.length = 0;
@@ -439,13 +448,13 @@ export class Tables {
     return PackedWrites.joined(this.#all().map((table) => table.frozenWrites()));
   }
 
-  /** Removes up to `limit` rows of each table from memory. Returns true if all are done. */
+  /** Evicts up to `limit` rows from each table. Returns true when it has finished. */
   thaw(limit = Number.POSITIVE_INFINITY): boolean {
     return this.#all().every((table) => table.thaw(limit));
   }
 }
 
-/** A service of a deployment, with the options of an operator in place of those in the manifest. */
+/** Returns a deployment's service, with operator overrides applied to its manifest. */
 function configuredService(row: Readonly<DeploymentRow>, name: string): ServiceManifest | undefined {
   const service = row.manifest.services.find((candidate) => candidate.name === name);
   return service === undefined ? undefined : asConfigured(row, service);
@@ -486,7 +495,7 @@ function mapIn<Key, Value>(maps: Map<string, Map<Key, Value>>, key: string): Map
   return created;
 }
 
-/** Leaves out undefined and null, which is what JSON makes of an infinite number. */
+/** Omits undefined and null values. JSON serializes an infinite number as null. */
 function definedOptions<T extends object>(options: T): Partial<T> {
   const entries = Object.entries(options).filter(([, value]) => value !== undefined && value !== null);
   return Object.fromEntries(entries) as Partial<T>;
@@ -538,7 +547,7 @@ function invocationTable(source: RowSource): Table<Invocation> {
     encodeDelete: (key, writes) => writes.push({ table: "invocations", key, value: undefined }),
     isPinned: (row) => row.status === "running",
     sealing: {
-      // While a checkpoint is storing entries of the row, they are not in the store yet, but must not be written again.
+      // Entries that a checkpoint is storing are not in the store yet, but must not be written again.
       isAtRest: ({ status, storing }) => storing === 0 && RESTING.has(status),
       unseal: unsealInvocation,
     },

@@ -1,13 +1,13 @@
-/** Where the tags of each handler's invocations come from: its newest manifest, and what operators have set. */
+/** The sources of each handler's tags: its newest manifest, and the paths that operators have set. */
 import { parseJsonPath, type JsonPath, type ServiceManifest, type TagPath } from "@holdfast/protocol";
 
 export type TagSources = {
   readonly paths: ReadonlyMap<string, JsonPath>;
-  /** Names whose paths an operator has set. They take the place of the handler's own. */
+  /** The names whose paths an operator has set. They override the handler's own paths. */
   readonly ofOperators: ReadonlySet<string>;
 };
 
-/** By handler, for those that have tags. A path for one handler takes the place of that for its whole service. */
+/** Returns the tag sources of each handler that has tags. A path for one handler overrides the path for its whole service. */
 export function tagSourcesOf(service: ServiceManifest, all: readonly TagPath[]): Map<string, TagSources> {
   const set = all.filter((each) => each.service === service.name);
   const sources = new Map<string, TagSources>();

@@ -1,12 +1,12 @@
 /**
- * What an invocation waits for, in one word. The store counts and searches by it, so it depends on nothing but the row. Only
- * `presentReason` also depends on which deployments can be reached.
+ * Classifies what an invocation is waiting for. The store counts and searches by this reason, so it must depend only on the
+ * row. The exception is `presentReason`, which also depends on which deployments are reachable.
  */
 import { FIRST_AWAKEABLE_SIGNAL, type WaitReason } from "@holdfast/protocol";
 
 import type { AwaitingSet, Invocation, InvocationStatus, OpenOperation } from "../rows.ts";
 
-/** Where the status says it all. */
+/** The reason for each status, where the status alone determines it. */
 const REASON_OF_STATUS: Readonly<Record<InvocationStatus, WaitReason | "" | undefined>> = {
   scheduled: "scheduled",
   queued: "key",
@@ -19,8 +19,8 @@ const REASON_OF_STATUS: Readonly<Record<InvocationStatus, WaitReason | "" | unde
 };
 
 /**
- * "" if it has completed. `awaiting`: what the handler of a running invocation reports to wait for. Without a report it waits for the
- * newest of what it has begun.
+ * Returns the wait reason, or "" if the invocation has completed. `awaiting` is what the handler of a running invocation
+ * reports that it is waiting for. Without a report, the handler is assumed to wait for its most recently started operation.
  */
 export function reasonOf(
   row: Readonly<Invocation>,
@@ -33,14 +33,17 @@ function reasonOfWait({ open, status }: Readonly<Invocation>, awaiting: Awaiting
   let first: OpenOperation | undefined;
   if (awaiting === undefined) for (const operation of open.values()) first = firstOf(first, operation);
   else for (const id of awaiting.completions) first = firstOf(first, open.get(id));
-  // A sleep beside a signal is its time limit.
+  // A sleep that is awaited together with a signal is treated as the signal's timeout.
   if (first !== undefined && first.kind !== "sleep") return reasonOfOperation(first);
   if (awaiting?.signals.some((index) => index >= FIRST_AWAKEABLE_SIGNAL) === true) return "decision";
   if ((awaiting?.namedSignals.length ?? 0) > 0) return "signal";
   return first !== undefined ? "timer" : status === "running" ? "running" : "signal";
 }
 
-/** The newest, and among those of the same time not the sleep, which is the time limit of the others. */
+/**
+ * Returns the newer operation. On a tie it prefers the one that is not a sleep, because the sleep is that operation's
+ * timeout.
+ */
 function firstOf(
   known: OpenOperation | undefined,
   other: OpenOperation | undefined,
@@ -64,7 +67,7 @@ function reasonOfOperation({ kind, failures }: OpenOperation): WaitReason {
   }
 }
 
-/** The reason in the columns of an invocation, unless it needs a deployment that is not among those that can be reached. */
+/** Returns the reason from an invocation's columns, or "no-process" if the invocation needs a deployment that is unreachable. */
 export function presentReason(
   { status, deployment, reason }: Readonly<Record<"status" | "deployment" | "reason", string>>,
   reachable: readonly string[],

@@ -1,7 +1,7 @@
 /**
- * Random histories: every record kind and message type, with anything that a broken handler, an unusual setting or an operator may
- * send, and checkpoints and restarts in between. They are made from a list of numbers, so that a property test can repeat and
- * shrink them.
+ * Generates random histories. They cover every record kind and message type, including anything that a broken handler, an
+ * unusual setting or an operator could produce, interleaved with checkpoints and restarts. A history is derived from a list
+ * of numbers, so that a property test can replay and shrink it.
  */
 
 import {
@@ -39,7 +39,7 @@ import { World, type WorldOptions } from "./world.ts";
 
 const KEYS = ["ada", "bob"];
 const NAMES = ["x", "y"];
-/** More invocations than this make a history slow, and test nothing more. */
+/** More invocations than this make a history slow without adding coverage. */
 const INVOCATIONS_MAX = 16;
 const FOREVER = Number.MAX_SAFE_INTEGER;
 
@@ -50,12 +50,12 @@ const SERVICES: readonly ServiceManifest[] = [
   workflow("flow", ["ask"], { workflowRetentionMs: 2_000 }),
   service("hasty", ["go"], { retryPolicy: { initialIntervalMs: 0, factor: 5, maxAttempts: 6 } }),
 ];
-/** Endpoints of Restate's SDKs: what one records, another may be too old or too new for. */
+/** Restate SDK endpoints. One may be too old or too new for a journal that the other recorded. */
 const RESTATES: readonly RestateEndpoint[] = [
   { minProtocolVersion: 5, maxProtocolVersion: 7, mode: "bidirectional", http: "2" },
   { minProtocolVersion: 5, maxProtocolVersion: 5, mode: "request-response", http: "1.1" },
 ];
-/** Versions of the same names that break what called them. */
+/** Services with the same names, but with changes that break existing callers. */
 const OTHER_SERVICES: readonly ServiceManifest[] = [
   service("mail", ["send"]),
   object("cart", ["add", "show"]),
@@ -63,7 +63,7 @@ const OTHER_SERVICES: readonly ServiceManifest[] = [
   object("flow", ["run", "ask"]),
 ];
 
-/** Plays a history of about one step for a few numbers, and then ends every invocation. */
+/** Plays a history, in which each step consumes a few numbers, and then kills every remaining invocation. */
 export function playHistory(
   numbers: readonly number[],
   options: WorldOptions = {},
@@ -75,7 +75,10 @@ export function playHistory(
   finish(history.world);
 }
 
-/** Kills whatever has its turn. Who waits for a lock or a slot has to get it by that, and nothing may be left behind. */
+/**
+ * Kills the invocations that are not queued, one by one. Every invocation that waits for a lock or a slot must eventually
+ * get it, and nothing may be left over.
+ */
 function finish(world: World): void {
   world.restart();
   const patterns = [...world.tables.limitRules.keys()];
@@ -97,7 +100,7 @@ class History {
   readonly world: World;
   readonly #numbers: readonly number[];
   #at = 0;
-  /** Number of records applied. New ids contain it, so that they differ. */
+  /** The number of records applied. New ids include it to make them unique. */
   #made = 0;
 
   readonly #theme: HistoryTheme | undefined;
@@ -111,7 +114,7 @@ class History {
     this.#theme = theme;
     this.#numbers = numbers;
     this.world = new World({ ...options, historic: true, settings: this.#settings(), services: SERVICES });
-    // Without a limit rule from the beginning, few histories have invocations that wait for a slot.
+    // Without an initial limit rule, few histories have invocations that wait for a slot.
     if (this.#below(3) < 2) {
       const rule = { concurrency: 1 + this.#below(2), description: "", disabled: false };
       this.#apply({ kind: "change-limit-rules", changes: [{ pattern: "*", rule, expectedVersion: 0 }] });
@@ -138,7 +141,7 @@ class History {
       idempotencyRetentionMs: this.#oneOf([5_000, 50_000, 0, 50]),
       workflowRetentionMs: this.#oneOf([5_000, 50_000, 0]),
       journalEntriesMax: this.#oneOf([40, 100, 8]),
-      // Far from what the words of failures add up to: two of the large values have room, a third has not.
+      // Far above the total size of failure messages. Two of the large values fit, but a third does not.
       journalBytesMax: 100_000,
       inboxMax: this.#oneOf([1, 3]),
       stateValueBytesMax: 6,
@@ -195,7 +198,7 @@ class History {
     ]);
   }
 
-  /** Of a call: in half of all cases none, and now and then one that cannot be. */
+  /** Picks the scope and limit key of a call: none in half of all cases, and occasionally an invalid combination. */
   #flow(): FlowControl {
     if (this.#below(40) === 39)
       return this.#oneOf<FlowControl>([
@@ -213,7 +216,7 @@ class History {
     ]);
   }
 
-  /** The scope alone, of something that was called or not. */
+  /** Picks only a scope, which may or may not have been used by a call. */
   #scope(): { readonly scope?: string } {
     return this.#oneOf([{}, {}, { scope: "s" }, { scope: "t" }]);
   }
@@ -246,7 +249,7 @@ class History {
     return key === undefined ? {} : { idempotencyKey: key };
   }
 
-  /** A time: now, soon, later, long ago, or as late as can be. */
+  /** Picks a time: now, soon, later, in the past, or the maximum. */
   #time(): number {
     const { now } = this.world;
     return this.#oneOf([0, now, now + 30, now + 2_000, now - 50, FOREVER]);
@@ -257,7 +260,7 @@ class History {
     this.world.apply(body, documents);
   }
 
-  /** What a server keeps beside a change. */
+  /** Picks the documents that the server stores with a change. */
   #documents(): readonly DocumentChange[] | undefined {
     const text = this.#oneOf([undefined, `${this.#made}`, ""]);
     return this.#below(3) === 2 ? undefined : [{ key: this.#oneOf(NAMES), text }];
@@ -279,7 +282,7 @@ class History {
     else this.#odd();
   }
 
-  /** The next stage of a checkpoint, or a crash at whatever stage it is. */
+  /** Advances a checkpoint by one stage, or crashes at its current stage. */
   #store(): void {
     const { world } = this;
     const kind = this.#below(6);
@@ -296,7 +299,7 @@ class History {
   #invoke(): void {
     if (this.#ids().length >= INVOCATIONS_MAX) return;
     const address = { ...this.#address(), ...this.#flow() };
-    // The server refuses that before it proposes a record, which could not store it.
+    // A record cannot store a limit key without a scope, so the server rejects that before it proposes one.
     if (address.limitKey !== undefined && address.scope === undefined) return;
     const { idempotencyKey } = this.#idempotencyKey();
     const served = this.world.tables.service(address.service)?.handlers.get(address.handler)?.kind;
@@ -312,7 +315,7 @@ class History {
     this.#apply({ kind: "invoke", id, target, input, inputHash, idempotencyKey, startAt, source });
   }
 
-  /** Of the form that awakeable ids are made from. */
+  /** Returns an id in the format that awakeable ids require. */
   #newId(): string {
     return formatInvocationId(new Uint8Array(24).fill(this.#made % 250));
   }
@@ -354,7 +357,7 @@ class History {
     else this.#apply(kind === "keep-documents" ? { kind } : this.#action(kind), this.#documents());
   }
 
-  /** Mostly for an invocation that the action applies to. */
+  /** Picks an action record, usually for an invocation that the action applies to. */
   #action(kind: ActionRecord["kind"]): ActionRecord {
     const fitting = actionInfo(ACTION_RECORDS[kind].action).appliesTo.flatMap((status) => this.#ids(status));
     const id = fitting.length > 0 && this.#below(3) < 2 ? this.#oneOf(fitting) : this.#id();
@@ -460,7 +463,7 @@ class History {
     this.#apply({ kind: "attempt-messages", id, attempt, messages: sent, childIds });
   }
 
-  /** As the SDK counts, and at times as it must not. */
+  /** Usually returns the next completion id as the SDK would, and occasionally an invalid one. */
   #completionId(id: string): number {
     return this.#below(20) === 19 ? 1 + this.#below(4) : this.world.takeCompletionId(id);
   }
@@ -519,7 +522,7 @@ class History {
     ]);
   }
 
-  /** Often one that the sender has called. */
+  /** Picks the target of a signal, often a callee of the sender. */
   #addressee(id: string): string {
     const rows = [...this.world.tables.invocations.all()].map(([, row]) => row);
     const children = rows.filter(({ source }) => source.id === id).map((row) => row.id);

@@ -1,7 +1,7 @@
 import type { MoveRecord } from "../record.ts";
 import type { Tables } from "../tables/tables.ts";
 
-/** A move that mostly names the invocation and the deployment as they are. `draw`: 0 to 11. */
+/** Builds a move record that usually matches the current journal length and revision. `draw` ranges from 0 to 11. */
 export function anyMove(tables: Tables, id: string, deployment: string, draw: number): MoveRecord {
   const row = tables.invocations.get(id);
   const revision = tables.deployments.get(deployment)?.revisions[row?.target.service ?? ""] ?? 0;

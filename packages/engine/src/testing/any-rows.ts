@@ -1,4 +1,4 @@
-/** Any record and any row that the types allow, for property tests of their codecs. */
+/** Generators for every record and row that the types allow, for property tests of the codecs. */
 import { INVOCATION_STATUSES, type Failure, type RetryPolicy, type Result } from "@holdfast/protocol";
 import fc from "fast-check";
 
@@ -32,7 +32,7 @@ import type {
 /** Decoded rows are ordinary objects. */
 const PLAIN = { noNullPrototype: true } as const;
 
-/** Any string a program can hold, halves of surrogate pairs included; often short ASCII, sometimes long. */
+/** Any JavaScript string, including lone surrogates. Usually short ASCII, and sometimes long. */
 export const anyText: fc.Arbitrary<string> = fc.oneof(
   { weight: 4, arbitrary: fc.string({ unit: "binary-ascii", maxLength: 20 }) },
   {
@@ -42,13 +42,13 @@ export const anyText: fc.Arbitrary<string> = fc.oneof(
   { weight: 1, arbitrary: fc.string({ unit: "binary", minLength: 120, maxLength: 140 }) },
 );
 const bytes = fc.uint8Array({ maxLength: 40 });
-/** Small integers, those around the limits of the encoding, and any others. */
+/** Small integers, integers at the boundaries of the encoding, and arbitrary ones. */
 const number = fc.oneof(
   fc.nat(300),
   fc.constantFrom(0x7f, 0x80, 0x3fff, 0x4000, 0x7fffffff, 0x80000000, 0xffffffff, Number.MAX_SAFE_INTEGER),
   fc.maxSafeNat(),
 );
-/** Numbers that are stored one larger, for which -1 means "none". */
+/** Numbers that are stored with an offset of one, because -1 means "none". */
 const indexOrNone = fc.oneof(fc.constant(-1), fc.nat(0xffff_ffff));
 const numbers = fc.array(number, { maxLength: 4 });
 const texts = fc.array(anyText, { maxLength: 4 });
@@ -367,7 +367,7 @@ const awaiting: fc.Arbitrary<AwaitingSet> = fc.record(
   PLAIN,
 );
 
-/** In order, and only the last one may go on. */
+/** Breaks in chronological order, of which only the last can be ongoing. */
 const breaks: fc.Arbitrary<Break[]> = fc
   .tuple(
     fc.array(
@@ -389,7 +389,7 @@ const breaks: fc.Arbitrary<Break[]> = fc
     });
   });
 
-/** The row as it is read from a checkpoint: fields that are only in memory are empty. */
+/** An invocation row as it is read from a checkpoint, so its memory-only fields are empty. */
 export const anyInvocation: fc.Arbitrary<Invocation> = fc.record(
   {
     id: anyText,
@@ -441,7 +441,7 @@ export const anyInvocation: fc.Arbitrary<Invocation> = fc.record(
   PLAIN,
 );
 
-/** Entries of one journal: their times never go back. */
+/** The entries of one journal, with non-decreasing timestamps. */
 export const anyJournal: fc.Arbitrary<JournalEntry[]> = fc
   .array(
     fc.record(

@@ -1,4 +1,4 @@
-/** One attempt as its handler's SDK would drive it. Each method is a record of its own; `batch` makes one of several. */
+/** Drives one attempt as its handler's SDK would. Each method applies its own record, and `batch` combines several into one. */
 import {
   encodeMessage,
   ErrorBehavior,
@@ -19,7 +19,7 @@ import type { RecordBody, SessionMessage } from "../record.ts";
 import { describeMessage, describeOutcome } from "./describe.ts";
 import { bytesOf, parseAddress, runId, type Address } from "./handlers.ts";
 
-/** What an attempt needs of the world around it. */
+/** The interface that an attempt needs from the test world. */
 export interface AttemptHost {
   readonly now: number;
   apply(body: RecordBody): { readonly outcome: Outcome };
@@ -35,7 +35,7 @@ export type CallOptions = FlowControl & {
 
 export type CallHandle = { readonly id: string; readonly completionId: number };
 
-/** A failure, or the text of a value. */
+/** A failure, or a value as a string. */
 export type Settlement = string | Failure;
 
 export class Attempt {
@@ -65,7 +65,7 @@ export class Attempt {
     }).outcome;
   }
 
-  /** What `steps` sends is one record. */
+  /** Applies everything that `steps` sends as one record. */
   batch(steps: () => void): Outcome {
     this.#gathered = [];
     steps();
@@ -239,7 +239,7 @@ export class Attempt {
     return completionId;
   }
 
-  // -- how it ends ---------------------------------------------------------------------------------------------------
+  // -- ending the attempt --------------------------------------------------------------------------------------------
 
   suspend(
     completions: readonly number[],
@@ -259,7 +259,7 @@ export class Attempt {
     });
   }
 
-  /** The Output command alone. */
+  /** Sends only the Output command. */
   outputValue(value: Settlement): void {
     this.#issue({ type: MessageType.Output, result: settled(value) });
   }
@@ -268,7 +268,7 @@ export class Attempt {
     this.#issue({ type: MessageType.End });
   }
 
-  /** Output and end, in one record. */
+  /** Sends Output and End in one record. */
   return(value: Settlement): void {
     if (this.#gathered === undefined) {
       const outcome = this.batch(() => this.return(value));
@@ -280,7 +280,7 @@ export class Attempt {
   }
 }
 
-/** The fold decodes it, so that values are views into the body, like those of a message that was received. */
+/** Leaves decoding to the state machine, so that values are views into the body, as in a received message. */
 export function sessionMessage(message: SdkMessage): SessionMessage {
   return { type: message.type, body: encodeMessage(message), message: undefined };
 }
@@ -295,7 +295,7 @@ function invocation(target: string | InvocationTarget): InvocationTarget {
   return typeof target === "string" ? { kind: "invocation", id: target } : target;
 }
 
-/** What the engine's shell would resolve a target to. */
+/** Returns the id that the server would resolve a target to. */
 function targetId(target: string | InvocationTarget): string {
   if (typeof target === "string") return target;
   if (target.kind === "invocation") return target.id;

@@ -4,11 +4,11 @@ import type { FoldWatcher } from "../rules/fold.ts";
 import { byCodeUnit } from "../tables/key-order.ts";
 import type { Tables } from "../tables/tables.ts";
 
-/** Counts invocations by status from what the fold tells its watcher, as the server does for its metrics. */
+/** Counts invocations by status from the state machine's watcher callbacks, as the server does for its metrics. */
 export class Census implements FoldWatcher {
   readonly #counts: Map<string, number>;
 
-  /** Begins with the invocations of a checkpoint. */
+  /** Starts with the counts of the invocations in a checkpoint. */
   constructor(tables: Tables) {
     this.#counts = countIn(tables);
   }

@@ -1,4 +1,4 @@
-/** Messages, effects and outcomes as one line each, for comparisons and for the messages of failed checks. */
+/** Formats messages, effects and outcomes as single lines, for comparisons and assertion messages. */
 import {
   decodeMessage,
   messageTypeName,
@@ -12,7 +12,7 @@ import type { JournalEntry } from "../rows.ts";
 
 const decoder = new TextDecoder();
 
-/** A field of a row or message. Bytes are shown as the text they hold. */
+/** Formats a field of a row or message. Bytes are decoded as text. */
 export function describeValue(value: unknown): string {
   if (value instanceof Uint8Array) return JSON.stringify(decoder.decode(value));
   if (typeof value === "string") return JSON.stringify(value);
@@ -101,7 +101,7 @@ export function describeEffect(effect: Effect): string {
   }
 }
 
-/** A timer's key without the zeros that make it sort. */
+/** Returns a timer key without its zero padding. */
 export function shortTimer(key: string): string {
   return key.replaceAll(/\b0+(?=\d)/g, "");
 }
