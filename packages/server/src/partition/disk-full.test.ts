@@ -5,7 +5,7 @@ import type { Outcome } from "@holdfast/engine";
 
 import { PartitionHarness, turns } from "./testing/partition-harness.ts";
 
-/** Fills the disk, and proposes two invocations, in two batches, that are accepted before anybody can know. */
+/** Fills the disk and proposes two invocations in two batches. Both are accepted before the full disk is detected. */
 async function harnessOnFullDisk(): Promise<{
   harness: PartitionHarness;
   accepted: string[];
@@ -26,7 +26,7 @@ async function harnessOnFullDisk(): Promise<{
 }
 
 describe("on a full disk", () => {
-  it("what was accepted waits, and new proposals are refused with the reason", async () => {
+  it("accepted proposals wait, and new ones are rejected with the reason", async () => {
     const { harness, told } = await harnessOnFullDisk();
     assert.deepEqual(told, []);
     assert.equal(harness.processor.isFull, true);
@@ -36,12 +36,12 @@ describe("on a full disk", () => {
     harness.processor.abandon();
   });
 
-  it("it stays refused while appends are repeated without success", async () => {
+  it("proposals are still rejected while append retries keep failing", async () => {
     const { harness, told } = await harnessOnFullDisk();
     const tail = harness.log.tail();
     harness.log.isHeld = true;
     for (let time = 0; time < 20; time++) {
-      // Also in the moment in which a repeated append is under way.
+      // The disk must also count as full while a retry is in flight.
       assert.equal(harness.processor.isFull, true);
       harness.clock.step(harness.clock.now() + 250);
       assert.equal(harness.processor.isFull, true);
@@ -52,7 +52,7 @@ describe("on a full disk", () => {
     harness.processor.abandon();
   });
 
-  it("everything that was accepted survives in its order once there is room, without a restart", async () => {
+  it("all accepted proposals are stored in order once there is space, without a restart", async () => {
     const { harness, accepted, told } = await harnessOnFullDisk();
     await harness.advance(1_000);
     harness.log.memory.capacityBytes = Number.POSITIVE_INFINITY;
@@ -74,7 +74,7 @@ describe("on a full disk", () => {
     await harness.processor.close();
   });
 
-  it("the engine's own records wait as well, and nothing of them is lost", async () => {
+  it("the engine's own records also wait, and none is lost", async () => {
     const { harness } = await harnessOnFullDisk();
     const told: string[] = [];
     harness.processor.submit({ kind: "timers-fired", keys: [] }, () => told.push("done"));
@@ -86,7 +86,7 @@ describe("on a full disk", () => {
     await harness.processor.close();
   });
 
-  it("room for a part is used for that part", async () => {
+  it("the batches that fit are stored when only some space is freed", async () => {
     const { harness, accepted, told } = await harnessOnFullDisk();
     const [first] = harness.log.appended;
     harness.log.memory.capacityBytes = harness.log.memory.usedBytes + (first?.payload.length ?? 0);
@@ -100,7 +100,7 @@ describe("on a full disk", () => {
   });
 });
 
-/** What a reader of the present state was told. */
+/** Starts a read of the current state and returns the responses that the reader receives. */
 function readerOf({ processor }: PartitionHarness): string[] {
   const told: string[] = [];
   processor.whenDurable(
@@ -110,8 +110,8 @@ function readerOf({ processor }: PartitionHarness): string[] {
   return told;
 }
 
-describe("readers of what is not durable yet", () => {
-  it("are told when it is, without a record of their own", async () => {
+describe("readers of state that is not durable yet", () => {
+  it("are notified once it is durable, without appending a record", async () => {
     await using harness = await PartitionHarness.open();
     harness.log.isHeld = true;
     harness.propose([harness.invoke()]);
@@ -128,7 +128,7 @@ describe("readers of what is not durable yet", () => {
     assert.equal(harness.log.appended.length, 2);
   });
 
-  it("are refused when the disk turns out to be full while they wait, and while it is", async () => {
+  it("are rejected if the disk fills up while they wait, and for as long as it stays full", async () => {
     await using harness = await PartitionHarness.open();
     harness.log.memory.capacityBytes = harness.log.memory.usedBytes;
     harness.propose([harness.invoke()]);
@@ -141,7 +141,7 @@ describe("readers of what is not durable yet", () => {
     assert.deepEqual(readerOf(harness), ["told"]);
   });
 
-  it("are refused when the partition ends before", async () => {
+  it("are rejected if the partition stops first", async () => {
     const harness = await PartitionHarness.open();
     harness.log.isHeld = true;
     harness.propose([harness.invoke()]);
@@ -154,13 +154,13 @@ describe("readers of what is not durable yet", () => {
 });
 
 describe("closing on a full disk", () => {
-  it("does not wait for room: what is not durable was promised to nobody", async () => {
+  it("does not wait for space, because non-durable records were never acknowledged", async () => {
     const { harness, told } = await harnessOnFullDisk();
     await harness.processor.close();
     assert.deepEqual(told, []);
   });
 
-  it("gives up when the disk turns out to be full after it has begun", async () => {
+  it("gives up if the disk turns out to be full after closing has started", async () => {
     const harness = await PartitionHarness.open();
     harness.log.memory.capacityBytes = harness.log.memory.usedBytes;
     const told = harness.propose([harness.invoke()]);

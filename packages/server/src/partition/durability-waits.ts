@@ -9,14 +9,14 @@ type Waiter = {
 };
 
 export class DurabilityWaits {
-  /** In order of arrival. A callback behind one for a later position is called together with that one. */
+  /** The waiters, in order of arrival. A waiter queued after one for a later position is called together with that one. */
   #waiters: Waiter[] = [];
 
   add(position: number, tell: () => void, refuse: (error: HoldfastError) => void): void {
     this.#waiters.push({ position, tell, refuse });
   }
 
-  /** Everything up to this position is durable. */
+  /** Notifies the waiters that the log is durable up to this position. */
   reached(position: number): void {
     const [first] = this.#waiters;
     if (first === undefined || first.position > position) return;

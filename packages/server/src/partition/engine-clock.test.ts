@@ -8,7 +8,7 @@ import { EngineClock } from "./engine-clock.ts";
 const HOUR = 3_600_000;
 const START = 1_900_000_000_000;
 
-/** A wall clock and the time that passes, moved by the test. */
+/** A wall clock and a monotonic clock that the test controls. */
 class Time {
   wall = START;
   passed = 0;
@@ -26,7 +26,7 @@ class Time {
 }
 
 describe("the engine's clock", () => {
-  it("is the wall clock as long as that goes forward, however far", () => {
+  it("equals the wall clock as long as that moves forward, however far it jumps", () => {
     const time = new Time();
     for (const ms of [0, 1, 0.4, 250, HOUR]) {
       time.pass(ms);
@@ -48,7 +48,7 @@ describe("the engine's clock", () => {
     assert.equal(clock.aheadOfWall, 0);
   });
 
-  it("goes on as time passes when the wall clock is set back, and says how far ahead it is", () => {
+  it("keeps advancing when the wall clock is set back, and reports how far ahead it is", () => {
     const time = new Time();
     time.pass(1_000);
     const before = time.clock.now();
@@ -59,7 +59,7 @@ describe("the engine's clock", () => {
     assert.equal(time.clock.aheadOfWall, HOUR);
   });
 
-  it("follows the wall clock again once that has come past it", () => {
+  it("follows the wall clock again once the wall clock has overtaken it", () => {
     const time = new Time();
     time.clock.now();
     time.wall -= HOUR;
@@ -69,7 +69,7 @@ describe("the engine's clock", () => {
     assert.equal(time.clock.aheadOfWall, 0);
   });
 
-  it("goes on from the last record when the wall says that it is earlier, and from the wall when it is later", () => {
+  it("starts from the last record or the wall clock, whichever is later", () => {
     const time = new Time();
     time.passed = 700;
     time.clock.startAt(START + HOUR);
@@ -81,7 +81,7 @@ describe("the engine's clock", () => {
     assert.equal(later.clock.now(), START);
   });
 
-  it("never goes back, is never behind the wall, and never stands still while time passes", () => {
+  it("never goes backward, never falls behind the wall clock, and never stops while time passes", () => {
     const move = fc.record({
       jump: fc.integer({ min: -HOUR, max: HOUR }),
       ms: fc.double({ min: 0, max: 5_000, noNaN: true }),

@@ -1,14 +1,15 @@
 /**
- * The time of one partition, which never goes back and never stands still. It equals the wall clock as long as that only moves
- * forward. If the wall clock is set back, this clock keeps counting, and stays ahead from then on. If the newest record in the
- * log is later than the wall clock at the start, this clock continues from that record. See docs/decisions/engine-clock.md.
+ * The clock of one partition. It never goes backward and never stops. It equals the wall clock as long as the wall clock
+ * only moves forward. If the wall clock is set back, this clock keeps counting and stays ahead from then on. If the latest
+ * log record is ahead of the wall clock at startup, this clock continues from that record. See
+ * docs/decisions/engine-clock.md.
  */
 
 import type { Clock } from "../base/clock.ts";
 
 export class EngineClock implements Clock {
   readonly #base: Clock;
-  /** Time at moment 0 of `elapsed`: the latest that the wall clock has implied so far. */
+  /** The time that corresponds to `elapsed() === 0`. This is the highest value that the wall clock has implied so far. */
   #origin = Number.NEGATIVE_INFINITY;
   #last = 0;
 
@@ -16,7 +17,7 @@ export class EngineClock implements Clock {
     this.#base = base;
   }
 
-  /** Sets the earliest time: that of the last record in the log. Call before the first `now`. */
+  /** Sets the lower bound to the time of the last log record. Call this before the first call to `now`. */
   startAt(time: number): void {
     this.#origin = time - this.#base.elapsed();
     this.#last = time;
@@ -30,7 +31,7 @@ export class EngineClock implements Clock {
     return this.#last;
   }
 
-  /** How far this clock is ahead of the wall clock, ms. */
+  /** How far this clock is ahead of the wall clock, in milliseconds. */
   get aheadOfWall(): number {
     // The wall clock can advance between the two reads.
     return Math.max(0, this.now() - this.#base.now());

@@ -20,8 +20,8 @@ const verdicts: ReadonlyArray<[name: string, verdict: AppendOutcome | Error, rea
   ["an append of unknown outcome", "unknown", /unknown/],
 ];
 
-describe("a log that others may take over", () => {
-  it("is written to before anybody is answered from the tables, or an attempt starts that has waited", async () => {
+describe("a log that other servers can take over", () => {
+  it("is appended to before a read is answered from the tables or a delayed attempt starts", async () => {
     const harness = await PartitionHarness.open();
     const { processor, log } = harness;
     const told: string[] = [];
@@ -35,7 +35,7 @@ describe("a log that others may take over", () => {
     assert.deepEqual(told.splice(0), ["read", "not ready", "attempt"]);
     log.isShared = true;
     log.isHeld = true;
-    // An append of a moment ago is proof enough for an attempt.
+    // Let time pass, because a recent append is sufficient proof of leadership for an attempt.
     const wait = (): boolean => harness.clock.step(harness.clock.now() + 1_000);
     wait();
     ask();
@@ -55,7 +55,7 @@ describe("a log that others may take over", () => {
 
 for (const [name, verdict, reason] of verdicts) {
   describe(`after ${name}`, () => {
-    it("the partition has failed, once, and nothing is performed or told any more", async () => {
+    it("the partition fails once, and performs no more effects and reports no more outcomes", async () => {
       await using harness = await PartitionHarness.open();
       harness.log.isHeld = true;
       const before = harness.propose([harness.invoke()]);
@@ -64,7 +64,8 @@ for (const [name, verdict, reason] of verdicts) {
       harness.log.verdict = (position) => (position === failing ? verdict : undefined);
       const lost = harness.propose([harness.invoke()]);
       await turns();
-      // The one before was on its way when the log failed: it may have become durable, but this process is done acting.
+      // The earlier batch was in flight when the log failed. It may have become durable, but this process must no longer
+      // act.
       harness.log.resume();
       await turns(10);
       assert.equal(harness.failures.length, 1);
@@ -78,7 +79,7 @@ for (const [name, verdict, reason] of verdicts) {
       assert.equal(harness.failures.length, 1);
     });
 
-    it("whoever waits for the outcome of a proposal is told that it is unknown", async () => {
+    it("a caller that is waiting for a proposal is told that its outcome is unknown", async () => {
       await using harness = await PartitionHarness.open();
       harness.log.verdict = () => verdict;
       await assert.rejects(harness.processor.propose(harness.invoke()), (error: Error) => {
@@ -88,7 +89,7 @@ for (const [name, verdict, reason] of verdicts) {
       });
     });
 
-    it("everybody whose proposal is not durable is answered by a process that goes on without it", async () => {
+    it("every non-durable proposal gets a response if the process continues without the partition", async () => {
       const harness = await PartitionHarness.open();
       harness.log.verdict = () => verdict;
       const told = harness.propose([harness.invoke(), harness.invoke()]);
@@ -101,7 +102,7 @@ for (const [name, verdict, reason] of verdicts) {
       );
     });
 
-    it("a start that meets it rejects instead of waiting for ever", async () => {
+    it("startup rejects instead of waiting forever", async () => {
       const crashed = await PartitionHarness.open();
       const opening = crashed.reopen({
         whileStarting: async ({ log }) => void (log.verdict = () => verdict),
@@ -109,7 +110,7 @@ for (const [name, verdict, reason] of verdicts) {
       await assert.rejects(opening, reason);
     });
 
-    it("fires no timer any more", async () => {
+    it("no more timers fire", async () => {
       await using harness = await PartitionHarness.open();
       harness.propose([harness.invoke({ startAt: harness.clock.now() + 1_000 })]);
       await turns();
@@ -122,7 +123,7 @@ for (const [name, verdict, reason] of verdicts) {
       assert.deepEqual(harness.performed, []);
     });
 
-    it("closing ends, also while a checkpoint waits for the log", async () => {
+    it("closing finishes even while a checkpoint is waiting for the log", async () => {
       const harness = await PartitionHarness.open();
       harness.log.isHeld = true;
       harness.propose([harness.invoke()]);
@@ -137,7 +138,7 @@ for (const [name, verdict, reason] of verdicts) {
       assert.equal(harness.storeMemory.appliedPosition, 0);
     });
 
-    it("closing that had begun before ends too", async () => {
+    it("a close that started before the failure also finishes", async () => {
       const harness = await PartitionHarness.open();
       harness.log.verdict = () => verdict;
       harness.propose([harness.invoke()]);
@@ -148,7 +149,7 @@ for (const [name, verdict, reason] of verdicts) {
   });
 }
 
-/** Schedules an invocation and then breaks its row in memory, as a bug would: its timer, once due, meets the impossible. */
+/** Schedules an invocation and corrupts its row in memory, as a bug would. Its timer then violates an invariant. */
 async function damage(harness: PartitionHarness) {
   const scheduled = harness.invoke({ startAt: harness.clock.now() + 1 });
   harness.propose([scheduled]);
@@ -157,8 +158,8 @@ async function damage(harness: PartitionHarness) {
   return scheduled;
 }
 
-describe("a record that the fold finds impossible", () => {
-  it("fails the partition and does not reach the log, nor does what shares its batch", async () => {
+describe("a record that violates an invariant of the state machine", () => {
+  it("fails the partition, and neither it nor the rest of its batch reaches the log", async () => {
     await using harness = await PartitionHarness.open();
     await damage(harness);
     const durable = harness.log.tail();
@@ -171,7 +172,7 @@ describe("a record that the fold finds impossible", () => {
     assert.deepEqual(told, []);
   });
 
-  it("leaves what was durable to the next start", async () => {
+  it("leaves the durable state intact for the next startup", async () => {
     const harness = await PartitionHarness.open();
     const kept = await damage(harness);
     harness.clock.step(harness.clock.now() + 1);
@@ -183,12 +184,12 @@ describe("a record that the fold finds impossible", () => {
 });
 
 describe("when the store is damaged", () => {
-  /** An empty store with the methods that the test gives. */
+  /** Returns an empty store with the given methods overridden. */
   async function storeWith(methods: Partial<CheckpointStore>): Promise<CheckpointStore> {
     return Object.assign(await MemoryStore.open(), methods);
   }
 
-  it("the partition fails, whoever it was that wanted to read", async () => {
+  it("the partition fails, regardless of which reader detected the damage", async () => {
     const listeners: Array<(reason: StoreCorruptError) => void> = [];
     const store = await storeWith({ onDamaged: (listener) => void listeners.push(listener) });
     const harness = await PartitionHarness.open({ store });
@@ -203,7 +204,7 @@ describe("when the store is damaged", () => {
     await harness.processor.close();
   });
 
-  it("a commit that finds it is not tried again: the partition fails", async () => {
+  it("a commit that detects the damage is not retried, and the partition fails", async () => {
     const damage = storeDamage("checkpoint.db", { table: "store" }, "it has changed since it was written");
     const harness = await PartitionHarness.open({
       store: await storeWith({ commit: () => Promise.reject(damage) }),
@@ -214,17 +215,17 @@ describe("when the store is damaged", () => {
     await harness.processor.close();
   });
 
-  it("a start that finds fewer running invocations than there are rejects, and leaves none behind", async () => {
+  it("startup rejects if it finds fewer running invocations than the store counts, instead of skipping some", async () => {
     const counts: InvocationCount[] = [{ service: "greeter", handler: "greet", status: "running", count: 1 }];
     const opening = PartitionHarness.open({ store: await storeWith({ countInvocations: () => counts }) });
     await assert.rejects(opening, /an index has 0 running ones, and there are 1/);
   });
 });
 
-describe("a record that cannot be written down", () => {
+describe("a record that cannot be encoded", () => {
   const unwritable = (harness: PartitionHarness) => ({ ...harness.invoke(), startAt: 0.5 });
 
-  it("is refused alone: nothing of it is in the tables, and what shares its batch becomes durable", async () => {
+  it("is rejected without changing the tables, and the rest of its batch becomes durable", async () => {
     await using harness = await PartitionHarness.open();
     const [before, after, refused] = [harness.invoke(), harness.invoke(), unwritable(harness)];
     const told = harness.propose([before]);
@@ -243,14 +244,14 @@ describe("a record that cannot be written down", () => {
     assert.deepEqual(harness.failures, []);
   });
 
-  it("rejects the promise of whoever waits for its outcome, and only that one", async () => {
+  it("rejects only its own proposer's promise", async () => {
     await using harness = await PartitionHarness.open();
     const accepted = harness.processor.propose(harness.invoke());
     await assert.rejects(harness.processor.propose(unwritable(harness)), { code: "request-invalid" });
     assert.equal((await accepted).ok, true);
   });
 
-  it("is told when its turn comes, if it had to wait for the store", async () => {
+  it("is reported to its proposer on release if it had to wait for the store", async () => {
     const outcomes: Outcome[] = [];
     const done = (outcome: Outcome): number => outcomes.push(outcome);
     let mustWait = true;
@@ -271,11 +272,11 @@ describe("a record that cannot be written down", () => {
     );
   });
 
-  it("fails the partition when the engine itself must record it", async () => {
+  it("fails the partition if it is one of the engine's own records", async () => {
     await using harness = await PartitionHarness.open();
     harness.propose([harness.invoke({ startAt: harness.clock.now() + 1 })]);
     await turns();
-    // A clock that is broken stands for whatever could make its own records unwritable.
+    // The broken clock represents anything that could make the engine's own records unencodable.
     harness.clock.now = () => Number.POSITIVE_INFINITY;
     harness.clock.step(START_TIME + 1);
     await turns();
@@ -283,15 +284,15 @@ describe("a record that cannot be written down", () => {
   });
 });
 
-describe("a log that finds out by itself that it can take nothing more", () => {
-  it("ends the partition at once, and not with the next proposal", async () => {
+describe("a log that reports a failure on its own", () => {
+  it("fails the partition immediately, not at the next proposal", async () => {
     await using harness = await PartitionHarness.open();
     harness.log.tellFailure(new Error("EIO: the seal"));
     assert.match(harness.failures[0]?.message ?? "", /the seal/);
     await assert.rejects(harness.processor.propose(harness.invoke()), { code: "shutting-down" });
   });
 
-  it("says nothing of a partition that is closing anyway", async () => {
+  it("does not fail a partition that is already closing", async () => {
     const harness = await PartitionHarness.open();
     await harness.processor.close();
     harness.log.tellFailure(new Error("EIO: the seal"));

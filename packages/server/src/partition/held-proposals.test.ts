@@ -14,12 +14,12 @@ const HEADROOM = 1.1;
 
 const done = (_outcome: Outcome): void => {};
 
-/** A store that keeps up or does not, as the test wants it. */
+/** Simulates a store. The test controls whether it is falling behind. */
 class World {
   isBehind = true;
   readonly submitted: string[] = [];
   readonly urgencies: Urgency[] = [];
-  /** What was put off to the next turn. */
+  /** The callbacks that were deferred to the next tick. */
   readonly soon: Array<() => void> = [];
   readonly held: HeldProposals = new HeldProposals({
     soon: (run) => this.soon.push(run),
@@ -46,13 +46,13 @@ class World {
 }
 
 describe("held proposals", () => {
-  it("are submitted at once while nothing has to wait", () => {
+  it("are submitted immediately while the store keeps up", () => {
     const { held, submitted, urgencies } = Object.assign(new World(), { isBehind: false });
     held.take({ kind: "cancel", id: "a" }, done, "deferrable");
     assert.deepEqual([submitted, urgencies, held.count], [["a"], ["deferrable"], 0]);
   });
 
-  it("keep their order, also before those that come when the wait is over", () => {
+  it("keep their order and precede proposals that arrive after the wait is over", () => {
     const world = new World();
     world.take({ kind: "cancel", id: "a" });
     world.take({ kind: "kill", id: "b" });
@@ -64,7 +64,7 @@ describe("held proposals", () => {
     assert.equal(world.held.count, 0);
   });
 
-  it("are full when so many wait, and no longer when one has gone", () => {
+  it("are full at the count limit, and no longer full after a release", () => {
     const world = new World();
     world.takeMany(COUNT_MAX - 1);
     assert.ok(!world.held.isFull);
@@ -113,7 +113,7 @@ describe("held proposals", () => {
     },
   ];
   for (const body of heavy) {
-    it(`are full when they hold so many bytes: ${body.kind}`, () => {
+    it(`are full at the byte limit: ${body.kind}`, () => {
       const world = new World();
       while (!world.held.isFull) world.take(body);
       assert.ok(world.held.count <= BYTES_MAX / MEBIBYTE, `${world.held.count}`);
@@ -124,13 +124,13 @@ describe("held proposals", () => {
     });
   }
 
-  it("are released in turns, none of which is long", () => {
+  it("are released in small slices, one per tick", () => {
     const world = new World();
     const ids = world.takeMany(2 * RELEASED_PER_TURN + 1);
     world.isBehind = false;
     world.held.release();
     assert.equal(world.submitted.length, RELEASED_PER_TURN);
-    // Told again meanwhile, it does not go faster.
+    // A second call in the same tick releases nothing more.
     world.held.release();
     assert.equal(world.submitted.length, RELEASED_PER_TURN);
     world.turn();
@@ -140,7 +140,7 @@ describe("held proposals", () => {
     assert.deepEqual(world.soon, []);
   });
 
-  it("wait again when the store falls behind between two turns", () => {
+  it("are held again if the store falls behind between two ticks", () => {
     const world = new World();
     const ids = world.takeMany(RELEASED_PER_TURN + 1);
     world.isBehind = false;
@@ -153,7 +153,7 @@ describe("held proposals", () => {
     assert.deepEqual(world.submitted, ids);
   });
 
-  it("never happen when they are dropped, and leave room", () => {
+  it("are never submitted after they are dropped, and free their space", () => {
     const world = new World();
     world.takeMany(COUNT_MAX);
     world.held.drop();

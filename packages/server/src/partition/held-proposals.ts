@@ -1,6 +1,6 @@
 /**
- * Holds proposals from outside while the store cannot keep up. Their callers wait for an answer and send nothing more meanwhile,
- * which slows them down. The number and size of held proposals are limited, because they take up memory.
+ * Holds external proposals while the store is falling behind. Their callers wait for a response and send nothing more in the
+ * meantime, which provides backpressure. The number and size of held proposals are limited, because they use memory.
  */
 
 import type { DocumentChange, Outcome, RecordBody } from "@holdfast/engine";
@@ -10,15 +10,15 @@ import type { Urgency } from "./batcher.ts";
 
 const COUNT_MAX = 10_000;
 const BYTES_MAX = 32 * 1024 * 1024;
-/** Number of proposals submitted per turn after the wait. */
+/** The number of proposals submitted per tick once the wait is over. */
 const RELEASED_PER_TURN = 200;
-/** Estimated memory of a proposal besides its contents, in bytes: its objects, and the caller's open request. */
+/** The estimated memory overhead of a proposal, in bytes. It covers the proposal's objects and the caller's open request. */
 const BYTES_EACH = 500;
 
 export type HeldProposalsDeps = {
   readonly soon: (run: () => void) => void;
   readonly mustWait: () => boolean;
-  /** Throws a HoldfastError if it refuses the record. */
+  /** Throws a `HoldfastError` if it rejects the record. */
   readonly submit: (
     body: RecordBody,
     done: (outcome: Outcome) => void,
@@ -49,12 +49,12 @@ export class HeldProposals {
     return this.#held.length - this.#next;
   }
 
-  /** The limit is reached: further proposals must be refused. */
+  /** True if the limit is reached and further proposals must be rejected. */
   get isFull(): boolean {
     return this.count >= COUNT_MAX || this.#bytes >= BYTES_MAX;
   }
 
-  /** Submits a proposal now, or after those that are waiting. */
+  /** Submits a proposal immediately, or queues it after those that are waiting. */
   take(
     body: RecordBody,
     done: (outcome: Outcome) => void,
@@ -70,7 +70,7 @@ export class HeldProposals {
     this.#bytes += bytes;
   }
 
-  /** Call when the wait may be over. Submits the proposals if it is. */
+  /** Submits the held proposals if the wait is over. Call this whenever it may be. */
   release(): void {
     if (this.#isReleasing || this.count === 0) return;
     for (let left = RELEASED_PER_TURN; left > 0 && this.count > 0 && !this.#deps.mustWait(); left--)
@@ -96,7 +96,7 @@ export class HeldProposals {
     for (const { done } of refused) done({ ok: false, code, message });
   }
 
-  /** Drops all proposals without an answer. */
+  /** Drops all proposals without responding to their callers. */
   drop(): void {
     this.#held = [];
     this.#next = 0;
@@ -114,7 +114,7 @@ export class HeldProposals {
     try {
       this.#deps.submit(held.body, held.done, "urgent", held.documents);
     } catch (error) {
-      // The proposer's call has returned, so report the refusal as an outcome.
+      // The proposer's call has already returned, so report the rejection as an outcome.
       if (!(error instanceof HoldfastError)) throw error;
       held.done({ ok: false, code: error.code, message: error.message });
     }
@@ -122,8 +122,8 @@ export class HeldProposals {
 }
 
 /**
- * Estimates the memory of a record of any kind: all its bytes and texts, including the names of headers and metadata. Not
- * recursive, because a manifest can be nested as deeply as its sender likes.
+ * Estimates the memory that a record of any kind uses: all of its byte arrays and strings, including header and metadata
+ * names. This is not recursive, because the sender controls how deeply a manifest is nested.
  */
 function bytesOf(body: RecordBody): number {
   let bytes = BYTES_EACH;

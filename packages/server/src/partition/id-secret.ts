@@ -1,6 +1,6 @@
 /**
- * The data remembers with which secret its ids are derived from keys. Under another secret, a call with an idempotency key that was used
- * before would get another id, and run again.
+ * Records in the data which secret is used to derive ids from keys. With a different secret, a call that reuses an
+ * idempotency key would get a different id and run again.
  */
 
 import { createHmac } from "node:crypto";
@@ -11,20 +11,26 @@ import { HoldfastError } from "@holdfast/protocol";
 const DOCUMENT = "ids-secret";
 const ROW = documentKey(DOCUMENT);
 const MARK_LENGTH = 12;
-/** In place of a former secret: there was none. */
+/** The value of `ids.formerSecret` that means that there was no secret before. */
 const NONE = "none";
-/** In place of a former secret, followed by its mark: nobody knows it. With the mark, a forgotten setting excuses no later mistake. */
+/**
+ * The prefix of `ids.formerSecret` that means that the former secret is lost. The secret's mark must follow, so that a
+ * leftover setting cannot hide a later mistake.
+ */
 const LOST = "lost:";
 
 export class IdSecret {
-  /** "" for none. */
+  /** The current secret, or "" if there is none. */
   readonly current: string;
-  /** The secret under which keys may have been used before; "" for none. Undefined if it has not changed, or is lost. */
+  /**
+   * The previous secret under which keys may have been used, or "" if there was none. Undefined if the secret has not
+   * changed or the previous one is lost.
+   */
   readonly former: string | undefined;
   readonly #mark: string;
   readonly #formerMark: string | undefined;
 
-  /** The settings `ids.secret` and `ids.formerSecret`. */
+  /** Takes the values of the settings `ids.secret` and `ids.formerSecret`. */
   constructor(current: string, former = "") {
     const isLost = former.startsWith(LOST);
     this.current = current;
@@ -34,7 +40,10 @@ export class IdSecret {
     else if (this.former !== undefined) this.#formerMark = markOf(this.former);
   }
 
-  /** Throws `config-invalid` if the data was written with another secret. Data of older versions does not say, and fits every one. */
+  /**
+   * Throws `config-invalid` if the data was written with another secret. Data from older versions has no mark and is
+   * compatible with any secret.
+   */
   requireFor(tables: Tables): void {
     const stored = tables.documents.get(ROW)?.text;
     if (stored === undefined || stored === this.#mark || stored === this.#formerMark) return;
@@ -51,13 +60,13 @@ export class IdSecret {
     throw new HoldfastError("config-invalid", {}, { message, hint });
   }
 
-  /** What has to be recorded before an id is derived. Undefined if the data says it already. */
+  /** Returns the document change that must be recorded before an id is derived, or undefined if it is already recorded. */
   noteFor(tables: Tables): DocumentChange | undefined {
     return tables.documents.get(ROW)?.text === this.#mark ? undefined : { key: DOCUMENT, text: this.#mark };
   }
 }
 
-/** Tells no more about the secret than a derived id does. */
+/** Returns a fingerprint of the secret. It reveals no more about the secret than a derived id does. */
 function markOf(secret: string): string {
   if (secret === "") return NONE;
   return createHmac("sha256", secret).update(DOCUMENT).digest("hex").slice(0, MARK_LENGTH);

@@ -1,4 +1,4 @@
-/** Creates ids for new invocations: random ones, or ids derived from an idempotency key. docs/identities.md says which, and why. */
+/** Creates ids for new invocations, either randomly or from an idempotency key. docs/identities.md explains when and why. */
 
 import { createHmac, hash, randomFillSync } from "node:crypto";
 
@@ -15,9 +15,9 @@ import {
 } from "@holdfast/protocol";
 
 const UUID_RANDOM_BYTES = 10;
-/** Bytes of a time in seconds, with which the id of a plain call begins. They repeat after 194 days. */
+/** The size of the timestamp, in seconds, that starts the id of a plain call. The timestamp wraps after 194 days. */
 const TIME_BYTES = 3;
-/** Random bytes are generated in bulk, because a system call for each id would cost more than the id. */
+/** Random bytes are generated in bulk, because one system call per id would cost more than building the id. */
 const POOL_BYTES = 8_192;
 
 export type InvocationAddress = {
@@ -25,11 +25,11 @@ export type InvocationAddress = {
   readonly handler: string;
   readonly key: string;
   readonly idempotencyKey?: string | undefined;
-  /** Principal to whom the idempotency key belongs. Undefined: all callers share it. */
+  /** The principal that owns the idempotency key. If undefined, all callers share the key. */
   readonly principal?: string | undefined;
   readonly scope?: string | undefined;
   readonly isRun: boolean;
-  /** Identifies a request that may come again: it gets the same id. */
+  /** Identifies a request that may be repeated. A repeated request gets the same id. */
   readonly request?: string | undefined;
 };
 
@@ -46,9 +46,7 @@ export class InvocationIds {
   readonly #pool = new Uint8Array(POOL_BYTES);
   #used = POOL_BYTES;
 
-  /**
-   * `secret` makes derived ids unguessable. Without it, anyone who knows an idempotency key can compute the invocation's id. "" for none.
-   */
+  /** `secret` makes derived ids unguessable. If it is "", anyone who knows an idempotency key can compute the invocation id. */
   constructor(
     now: () => number,
     secret = "",
@@ -76,8 +74,9 @@ export class InvocationIds {
   }
 
   /**
-   * Returns the same id for the same idempotency key, otherwise a new one. Idempotency keys of different principals are independent.
-   * Each run of a workflow has an id of its own. If its key has a run already, the fold answers with the id of that one.
+   * Returns the same id for the same idempotency key, and a new id otherwise. Idempotency keys of different principals are
+   * independent. Each workflow run has its own id. If the workflow key already has a run, the state machine responds with
+   * the id of that run.
    */
   forInvocation(address: InvocationAddress, tables?: Tables): string {
     const { service, key, handler, idempotencyKey, principal, scope, isRun } = address;
@@ -105,13 +104,13 @@ export class InvocationIds {
   }
 
   /**
-   * Ids of plain calls that begin together are neighbours in the store's index of ids. With random keys each would touch a page of
-   * its own, which in a store of millions costs more than the rest of the row.
+   * Returns a time-based partition key, so that plain calls that start together are adjacent in the store's id index. With
+   * random keys, each would touch its own page, which costs more than the rest of the row in a store with millions of rows.
    */
   #partitionKeyOfNow(): Uint8Array {
     const key = this.#random(PARTITION_KEY_BYTES).slice();
     const seconds = Math.floor(this.#now() / 1_000);
-    // The text of an id begins with the last bytes of its partition key.
+    // The string form of an id starts with the last bytes of its partition key.
     for (let index = 0; index < TIME_BYTES; index++)
       key[PARTITION_KEY_BYTES - TIME_BYTES + index] = seconds >>> (8 * index);
     return key;
@@ -137,7 +136,7 @@ function digestWith(secret: string): Digest {
   return secret === "" ? sha256 : (bytes) => createHmac("sha256", secret).update(bytes).digest();
 }
 
-/** Through a text of 32 characters, because Node takes three times as long to return a buffer. */
+/** Hashes to a 32-character binary string first, because Node takes three times as long to return a buffer. */
 function sha256(bytes: Uint8Array): Uint8Array {
   const text = hash("sha256", bytes, "binary");
   const digest = new Uint8Array(text.length);

@@ -10,7 +10,7 @@ import { PartitionHarness, slowStore, START_TIME, turns } from "./testing/partit
 const OK_CREATED = (id: string): Outcome => ({ ok: true, detail: { id, existed: false } });
 
 describe("group commit", () => {
-  it("puts what is proposed in one turn into one batch", async () => {
+  it("puts all proposals of one tick into one batch", async () => {
     await using harness = await PartitionHarness.open();
     const bodies = Array.from({ length: 50 }, () => harness.invoke());
     const outcomes = harness.propose(bodies);
@@ -26,7 +26,7 @@ describe("group commit", () => {
     ["its own log, of which one is synced and one waits for it", false, 2],
     ["a log that servers share, which are slow", true, 1],
   ] as const) {
-    it(`gathers what comes during the appends to ${log}, into one more batch`, async () => {
+    it(`collects proposals that arrive during appends to ${log}, into one more batch`, async () => {
       await using harness = await PartitionHarness.open();
       harness.log.isShared = isShared;
       harness.log.isHeld = true;
@@ -43,7 +43,7 @@ describe("group commit", () => {
     });
   }
 
-  it("closes a batch early that reaches its largest size", async () => {
+  it("closes a batch early when it reaches its maximum size", async () => {
     await using harness = await PartitionHarness.open({ batchBytesMax: 10_000 });
     const outcomes = harness.propose(Array.from({ length: 10 }, () => harness.invoke({ bytes: 4_000 })));
     await turns();
@@ -52,7 +52,7 @@ describe("group commit", () => {
     assert.equal(outcomes.length, 10);
   });
 
-  it("takes what sessions hand over at the end of the turn into the same batch", async () => {
+  it("includes the records that sessions flush at the end of the tick in the same batch", async () => {
     await using harness = await PartitionHarness.open();
     const handedOver = harness.invoke();
     let pending: typeof handedOver | undefined = handedOver;
@@ -69,7 +69,7 @@ describe("group commit", () => {
 });
 
 describe("a deferrable record", () => {
-  /** A call of an object that is busy with another: it queues up, and that is all. */
+  /** Returns a harness with a busy object, so that another call to the object is only queued. */
   async function harnessWithBusyObject(): Promise<PartitionHarness> {
     const harness = await PartitionHarness.open();
     harness.propose([harness.invoke({ key: "busy" })]);
@@ -78,7 +78,7 @@ describe("a deferrable record", () => {
     return harness;
   }
 
-  it("that only queues up joins the batch of the next one that somebody waits for", async () => {
+  it("that only queues a call joins the batch of the next record with a waiting caller", async () => {
     await using harness = await harnessWithBusyObject();
     const outcomes: Outcome[] = [];
     const queued = harness.invoke({ key: "busy" });
@@ -91,7 +91,7 @@ describe("a deferrable record", () => {
     assert.deepEqual(outcomes[0], OK_CREATED(queued.id));
   });
 
-  it("becomes durable by itself after a moment", async () => {
+  it("becomes durable automatically after a short delay", async () => {
     await using harness = await harnessWithBusyObject();
     const outcomes: Outcome[] = [];
     for (let count = 0; count < 3; count++) {
@@ -112,7 +112,7 @@ describe("a deferrable record", () => {
     assert.equal(outcomes.length, 1);
   });
 
-  it("that sets something in motion does not wait", async () => {
+  it("is not deferred if it has effects", async () => {
     await using harness = await harnessWithBusyObject();
     const outcomes: Outcome[] = [];
     const done = (outcome: Outcome): number => outcomes.push(outcome);
@@ -123,7 +123,7 @@ describe("a deferrable record", () => {
 });
 
 describe("acting after durability", () => {
-  it("applies at once, and performs and tells nothing before the append has resolved", async () => {
+  it("applies a record immediately, but performs no effects and reports no outcome until the append resolves", async () => {
     await using harness = await PartitionHarness.open();
     harness.log.isHeld = true;
     const body = harness.invoke();
@@ -144,7 +144,7 @@ describe("acting after durability", () => {
     harness.log.isHeld = false;
   });
 
-  it("performs effects in the order of their records, and tells outcomes in the order of the proposals", async () => {
+  it("performs effects in record order and reports outcomes in proposal order", async () => {
     await using harness = await PartitionHarness.open();
     const order: string[] = [];
     harness.log.isHeld = true;
@@ -174,7 +174,7 @@ describe("acting after durability", () => {
     harness.log.isHeld = false;
   });
 
-  it("stops announcing to whoever has stopped listening", async () => {
+  it("does not notify a listener that has been removed", async () => {
     await using harness = await PartitionHarness.open();
     const body = harness.invoke();
     const heard: string[] = [];
@@ -189,7 +189,7 @@ describe("acting after durability", () => {
 });
 
 describe("time", () => {
-  it("never goes back in the log, whatever the machine's clock does", async () => {
+  it("never goes backward in the log, regardless of the machine's clock", async () => {
     await using harness = await PartitionHarness.open();
     const stamps = [0, 5_000, -3_600_000, 10, 7_000];
     for (const shift of stamps) {
@@ -207,7 +207,7 @@ describe("time", () => {
 });
 
 describe("a disk that takes seconds for an append", () => {
-  it("is noticed, but not by the wall clock, and forgotten when it has caught up", async () => {
+  it("is detected independently of the wall clock, and is no longer reported once it catches up", async () => {
     await using harness = await PartitionHarness.open();
     const { clock, log, processor } = harness;
     log.isHeld = true;
@@ -224,7 +224,7 @@ describe("a disk that takes seconds for an append", () => {
 });
 
 describe("overload", () => {
-  it("refuses outside proposals while too much is accepted and not durable, and takes them again afterwards", async () => {
+  it("rejects external proposals while too much is not yet durable, and accepts them again afterwards", async () => {
     await using harness = await PartitionHarness.open({ pendingBytesMax: 50_000, batchBytesMax: 10_000 });
     harness.log.isHeld = true;
     const outcomes: Outcome[] = [];
@@ -243,7 +243,7 @@ describe("overload", () => {
     assert.doesNotMatch(refusal.message, /\?/, "the message names the reason");
     assert.ok(accepted > 40 && accepted < 60, `${accepted}`);
     await assert.rejects(harness.processor.propose(harness.invoke()), { code: "overloaded" });
-    // What the engine itself must record is never refused.
+    // The engine's own records are never rejected.
     harness.processor.submit({ kind: "timers-fired", keys: [] }, () => {});
     harness.log.resume();
     await turns(10);
@@ -255,7 +255,7 @@ describe("overload", () => {
 });
 
 describe("a store that cannot keep up", () => {
-  it("has outside proposals and timers wait until it has caught up, and refuses what cannot wait", async () => {
+  it("makes external proposals and timers wait until it catches up, and rejects proposals that cannot wait", async () => {
     const storeMemory = new StoreMemory();
     const slow = await slowStore(storeMemory);
     const { store } = slow;
@@ -302,7 +302,7 @@ describe("a store that cannot keep up", () => {
     assert.ok(harness.performed.some((effect) => effect.kind === "start-attempt" && effect.id === first));
   });
 
-  it("leaves nobody without an answer when the process goes on without the partition", async () => {
+  it("leaves no proposer without a response when the process continues without the partition", async () => {
     const slow = await slowStore(new StoreMemory());
     const checkpoints = { dirtyRows: 10, logBytes: 1e9, intervalMs: 1e9 };
     const harness = await PartitionHarness.open({ store: slow.store, checkpoints });
@@ -319,7 +319,7 @@ describe("a store that cannot keep up", () => {
     slow.release();
   });
 
-  it("does not keep what waits from becoming durable when the partition closes", async () => {
+  it("does not prevent held proposals from becoming durable when the partition closes", async () => {
     const slow = await slowStore(new StoreMemory());
     const { store } = slow;
     const checkpoints = { dirtyRows: 10, logBytes: 1e9, intervalMs: 1e9 };
@@ -341,7 +341,7 @@ describe("a store that cannot keep up", () => {
 });
 
 describe("closing", () => {
-  it("lets what was accepted become durable, and refuses what comes later", async () => {
+  it("lets accepted proposals become durable and rejects later ones", async () => {
     const harness = await PartitionHarness.open();
     harness.log.isHeld = true;
     const body = harness.invoke();
@@ -354,7 +354,7 @@ describe("closing", () => {
     assert.deepEqual(outcomes, [OK_CREATED(body.id)]);
   });
 
-  it("drops what is not durable when it is abandoned, as a crash would", async () => {
+  it("drops non-durable records when the partition is abandoned, as a crash would", async () => {
     const harness = await PartitionHarness.open();
     harness.log.isHeld = true;
     const outcomes = harness.propose([harness.invoke()]);

@@ -1,11 +1,10 @@
 /**
- * Runs a partition. This file defines the order of what happens to a record:
+ * Runs a partition. Every record goes through these stages, in this order:
  *
- *   propose → stamp the time → encode into the open batch → apply to the tables → append → durable → perform effects, answer the
- *   proposer.
+ *   propose → stamp the time → encode into the open batch → apply to the tables → append → durable → perform effects → respond
  *
- * A record is encoded first, because encoding can fail, and nothing has changed by then. It is applied before it is durable, so
- * that the next record sees the new state. Effects and answers come after it is durable, so that no caller or handler learns of a
+ * Encoding comes first because it can fail, and nothing has changed at that point. A record is applied before it is durable,
+ * so that the next record sees the new state. Effects and responses wait for durability, so that no caller or handler sees a
  * change that a crash could undo. Recovery applies the same records and drops the effects.
  */
 
@@ -38,19 +37,19 @@ import { asError, outcomeUnknown, unrecordable } from "./proposal-errors.ts";
 import { runningInvocations } from "./running-invocations.ts";
 import { TimerService } from "./timer-service.ts";
 
-/** How long closing waits for a shared log, ms. */
+/** How long closing waits for a shared log. */
 const SHARED_CLOSE_MS = 3_000;
 
 /** Performs the effects that concern attempts. Implemented by the invoker. */
 export interface AttemptEffects {
   perform(effect: Effect): void;
-  /** Proposes the messages that sessions have received in this turn. */
+  /** Proposes the messages that sessions have received in this tick. */
   flush(): void;
-  /** Sends handlers the messages of the effects performed so far, without waiting for the end of the turn. */
+  /** Sends the messages from the effects performed so far to handlers, without waiting for the end of the tick. */
   send(): void;
 }
 
-/** Makes the records for timers that are due. Those of schedules need a calendar. */
+/** Creates the records for timers that are due. Schedule timers need a calendar for this. */
 type RecordsOfTimers = (keys: readonly string[]) => readonly RecordBody[];
 
 export type ProcessorOptions = {
@@ -61,30 +60,30 @@ export type ProcessorOptions = {
   readonly checkpoints: CheckpointThresholds;
   /** A batch is closed early when it reaches this size. */
   readonly batchBytesMax: number;
-  /** Proposals from outside are refused while more than this is accepted and not durable yet. */
+  /** External proposals are rejected while more than this many bytes are accepted but not yet durable. */
   readonly pendingBytesMax: number;
   /** How to treat invocations that may have crashed the previous process. */
   readonly afterCrash: CrashRules;
-  /** Timers kept in memory. */
+  /** The number of timers kept in memory. */
   readonly timerWindow?: number;
-  /** Callers that wait since before this partition was opened. Default: none. */
+  /** Callers that were already waiting before this partition was opened. Defaults to none. */
   readonly completions?: Completions;
-  /** The partition cannot go on. The process must end, or the embedding program must drop the engine. Called once. */
+  /** Called once if the partition cannot continue. The process must exit, or the embedding program must drop the engine. */
   readonly onFailed: (reason: Error) => void;
-  /** Reports a problem that the engine handles by itself and the operator should know about. */
+  /** Reports a problem that the engine handles automatically but that the operator should know about. */
   readonly onWarning: (message: string) => void;
 };
 
 export type Recovery = {
-  /** Records of the log that the checkpoint did not have. */
+  /** The number of log records that were replayed on top of the checkpoint. */
   readonly records: number;
-  /** Invocations that were running, and got a new attempt. */
+  /** The number of invocations that were running and got a new attempt. */
   readonly continued: number;
 };
 
 export class PartitionProcessor {
   readonly tables: Tables;
-  /** The partition's time. All records are stamped with it, and all due times are compared to it. */
+  /** The partition's clock. It timestamps all records and determines when timers are due. */
   readonly clock: EngineClock;
   readonly meters: HandlerMeters;
   readonly #options: ProcessorOptions;
@@ -95,14 +94,15 @@ export class PartitionProcessor {
   readonly #held: HeldProposals;
   readonly #completions: Completions;
   #everyCompletion: ((id: string, result: Result) => void) | undefined;
-  /** Waits of the engine itself. They may take as long as they need. */
+  /** The engine's own waits for durability. They have no time limit. */
   readonly #durabilityWaits = new DurabilityWaits();
   /**
-   * Readers that wait because a crash could still undo what they have read. They are refused while the log has no space, since
-   * that can last for hours. Callers with a waiting record cannot be refused, because their record will still be carried out.
+   * Readers that are waiting because a crash could still undo what they read. They are rejected while the log is out of
+   * space, which can last for hours. Callers with a pending record cannot be rejected, because the record will still take
+   * effect.
    */
   readonly #durableReads = new DurabilityWaits();
-  /** Proposers without an answer. If the partition fails, they get its error. */
+  /** Proposers that are still waiting for a response. If the partition fails, they get its error. */
   readonly #unanswered = new Set<(reason: Error) => void>();
   #recovery: Recovery = { records: 0, continued: 0 };
   #attempts: AttemptEffects | undefined;
@@ -126,7 +126,7 @@ export class PartitionProcessor {
       onClosed: (batch) => this.#checkpointer.noteBatch(batch.bytes),
       onFull: () => {
         this.#durableReads.refuseAll(new HoldfastError("disk-full"));
-        // Closing does not wait for space: records that are not durable were not acknowledged.
+        // Closing does not wait for space, because records that are not durable were never acknowledged.
         if (this.#closing) this.#stopWaiting();
       },
       onFailed: (reason) => this.#fail(reason),
@@ -157,13 +157,13 @@ export class PartitionProcessor {
       clock: this.clock,
       timers: tables.timers,
       fire: (keys) => this.#recordsOfTimers(keys).forEach((body) => this.#record(body)),
-      // A million timers due at once must not pile up in memory any more than proposals from outside.
+      // Timers get the same backpressure as external proposals, because a million of them can be due at once.
       mustWait: () => this.#checkpointer.isBehind,
       ...(options.timerWindow === undefined ? {} : { window: options.timerWindow }),
     });
   }
 
-  /** Recovers the partition from the newest checkpoint and the log after it. Nothing acts before `start`. */
+  /** Recovers the partition from the latest checkpoint and the log after it. No effects are performed before `start`. */
   static async recover(options: ProcessorOptions): Promise<PartitionProcessor> {
     const tables = new Tables(rowSource(options.store));
     const processor = new PartitionProcessor(options, tables);
@@ -172,7 +172,7 @@ export class PartitionProcessor {
     return processor;
   }
 
-  /** Only the waiting callers of this process learn of it. Everything else was, or will be, done by the one who leads. */
+  /** Applies a batch and notifies only this process's waiting callers. The leader performs all other effects. */
   #replay({ payload }: LogBatch): void {
     const records = decodeRecords(payload);
     for (const record of records) {
@@ -182,22 +182,22 @@ export class PartitionProcessor {
     this.#recovery = { records: this.#recovery.records + records.length, continued: 0 };
   }
 
-  /** Applies a batch that another process has written. Call it with each of them in order, between `recover` and `start`. */
+  /** Applies a batch that another process has written. Call this for each batch in order, between `recover` and `start`. */
   follow(batch: LogBatch): void {
     this.#replay(batch);
     this.#batcher.skipTo(batch.position);
     this.#checkpointer.noteBatch(batch.payload.length);
   }
 
-  /** Call before the first proposal. The log may have been followed for days. */
+  /** Call this before the first proposal. This server may have been following the log for days. */
   takeOver(): void {
     this.#batcher.skipTo(this.#options.log.tail());
     this.clock.startAt(this.tables.meta.now);
   }
 
   /**
-   * Starts the partition. Every invocation that was running when the last process ended gets a new attempt, whose higher number
-   * fences off messages of the old one. Rejects if the partition fails before that. `wasCrash`: the last process did not stop cleanly.
+   * Starts the partition, or rejects if it fails first. Every invocation that was running when the last process exited gets
+   * a new attempt, whose higher number fences off the old attempt's messages. Set `wasCrash` after an unclean shutdown.
    */
   async start(attempts: AttemptEffects, wasCrash: boolean, recordsOfTimers?: RecordsOfTimers): Promise<void> {
     this.#attempts = attempts;
@@ -208,7 +208,7 @@ export class PartitionProcessor {
     this.#options.log.onFailed?.((reason) => {
       if (!this.#closing) this.#fail(reason);
     });
-    // Search before the timers run: invocations that those start are running for the first time.
+    // Do this before the timers start, because invocations started by timers are on their first attempt.
     const running = runningInvocations(this.tables, this.#options.store);
     const started = this.#proposeInternal({
       kind: "engine-started",
@@ -252,7 +252,7 @@ export class PartitionProcessor {
     return this.#batcher.appliedPosition;
   }
 
-  /** Bytes that this process has made durable. */
+  /** The number of bytes that this process has made durable. */
   get loggedBytes(): number {
     return this.#batcher.appendedBytes;
   }
@@ -265,7 +265,7 @@ export class PartitionProcessor {
     return this.#batcher.isFull;
   }
 
-  /** Error of the newest checkpoint. Undefined if it succeeded. */
+  /** The error of the latest checkpoint, or undefined if it succeeded. */
   get checkpointFailure(): string | undefined {
     return this.#checkpointer.commitFailure;
   }
@@ -274,7 +274,7 @@ export class PartitionProcessor {
     return this.#batcher.isSlow;
   }
 
-  /** What a shared log says about that. */
+  /** A shared log's own explanation of why it is slow. */
   get logTrouble(): string | undefined {
     return this.#options.log.trouble;
   }
@@ -292,7 +292,7 @@ export class PartitionProcessor {
     return this.#completions.count;
   }
 
-  /** Samples of log, checkpoints and waiting callers. */
+  /** Returns metric samples for the log, checkpoints and waiting callers. */
   measure(): Sample[] {
     const { ageMs, pendingBytes, failures, durations } = this.#checkpointer;
     return [
@@ -309,12 +309,12 @@ export class PartitionProcessor {
     ];
   }
 
-  /** Due time of the next timer, for virtual clocks. */
+  /** Returns the due time of the next timer. Used by virtual clocks. */
   nextTimerDue(): number {
     return this.#timers.nextDue();
   }
 
-  /** Proposes a record from outside. Refused under overload, on a full disk, and while closing. */
+  /** Proposes an external record. Rejects under overload, on a full disk and while closing. */
   propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<Outcome> {
     const { refusal } = this;
     return refusal === undefined
@@ -322,7 +322,7 @@ export class PartitionProcessor {
       : Promise.reject(refusal);
   }
 
-  /** Like `propose`, with a callback, for the hot path. Throws the refusal. */
+  /** A callback-based version of `propose` for the hot path. Throws if the proposal is rejected. */
   submitFromOutside(
     body: RecordBody,
     done: (outcome: Outcome) => void,
@@ -334,13 +334,13 @@ export class PartitionProcessor {
     this.#held.take(body, done, urgency, documents);
   }
 
-  /** Why proposals from outside are refused now. Undefined if they are accepted. */
+  /** The reason why external proposals are currently rejected, or undefined if they are accepted. */
   get refusal(): HoldfastError | undefined {
     if (this.#failure !== undefined || this.#closing) return new HoldfastError("shutting-down");
     if (this.#batcher.isFull) return new HoldfastError("disk-full");
     const { pendingBytesMax, log } = this.#options;
     const { pendingBytes } = this.#batcher;
-    // Another server may lead by now, and answer at once.
+    // Another server may be the leader by now and could respond immediately.
     if (log.isShared === true && this.#batcher.isSlow) {
       const said = log.trouble ?? "it has not answered for seconds";
       return new HoldfastError("not-ready", { reason: `the shared log takes no entries: ${said}` });
@@ -354,7 +354,7 @@ export class PartitionProcessor {
     return reason === undefined ? this.#storeRefusal() : new HoldfastError("overloaded", { reason });
   }
 
-  /** Refuses proposals if the store is behind and its commits fail, because waiting would not help. */
+  /** Rejects proposals if the store is behind and its commits are failing, because waiting would not help. */
   #storeRefusal(): HoldfastError | undefined {
     const { commitFailure, isBehind } = this.#checkpointer;
     if (commitFailure === undefined || !isBehind) return undefined;
@@ -389,10 +389,7 @@ export class PartitionProcessor {
     });
   }
 
-  /**
-   * Records an event that the engine itself has noticed. If this fails, the partition fails, because it must not go on without
-   * the record.
-   */
+  /** Records an event that the engine itself detected. The partition cannot continue without it and fails on any error. */
   #record(body: RecordBody): void {
     try {
       this.submit(body, ignore);
@@ -402,8 +399,8 @@ export class PartitionProcessor {
   }
 
   /**
-   * Proposes without checking for overload or space, for records of sessions and of the engine itself. Throws `request-invalid`
-   * if the record cannot be encoded; nothing has changed then.
+   * Proposes a record from a session or from the engine itself, without checking for overload or disk space. Throws
+   * `request-invalid` if the record cannot be encoded. In that case, nothing has changed.
    */
   submit(
     body: RecordBody,
@@ -423,17 +420,17 @@ export class PartitionProcessor {
       const waits = urgency === "urgent" || movedSomething(applied) ? "urgent" : "deferrable";
       this.#batcher.add(applied, done === ignore ? undefined : done, waits);
     } catch (error) {
-      // The tables may be changed in part. They are discarded with the process, and so is the open batch with the record.
+      // The tables may be partially updated. They are discarded with the process, as is the open batch with this record.
       this.#fail(asError(error));
     }
   }
 
-  /** Asks for a flush of the sessions at the end of this turn. */
+  /** Requests a flush of the sessions at the end of this tick. */
   requestTurn(): void {
     this.#batcher.requestTurn();
   }
 
-  /** Performs the effects first, then answers the callers. Each answer takes a system call, and handlers can work meanwhile. */
+  /** Performs effects before responding to callers, so that handlers can work during the responses' system calls. */
   #onDurable(batch: Batch): void {
     let completed = 0;
     for (const effect of batch.effects) {
@@ -476,7 +473,7 @@ export class PartitionProcessor {
     this.#completions.announce(id, result);
   }
 
-  /** Sets the one listener that is called for every completed invocation. */
+  /** Sets the single listener that is called for every completed invocation. */
   onEveryCompletion(listener: (id: string, result: Result) => void): void {
     this.#everyCompletion = listener;
   }
@@ -486,12 +483,12 @@ export class PartitionProcessor {
   }
 
   /**
-   * Calls `tell` as soon as everything in the tables now is durable. Calls `refuse` instead if that may take for ever
+   * Calls `tell` as soon as the current contents of the tables are durable. Calls `refuse` instead if that may never happen
    * ("disk-full", "shutting-down").
    */
   whenDurable(tell: () => void, refuse: (error: HoldfastError) => void): void {
     const { appliedPosition, durablePosition, isFull } = this.#batcher;
-    // Another process may have taken over a shared log. If something can be appended now, none had when the tables were read.
+    // Another process may have taken over a shared log. A successful append proves that none had when the tables were read.
     const isShared = this.#options.log.isShared === true;
     if (durablePosition >= appliedPosition && !isShared) tell();
     else if (this.#failure !== undefined) refuse(new HoldfastError("shutting-down"));
@@ -504,8 +501,8 @@ export class PartitionProcessor {
   }
 
   /**
-   * Calls `act` when it is certain that no other process has taken over: at once, unless others share the log. `refuse`: as for
-   * `whenDurable`; without it, `act` waits as long as it takes, and an append of a moment ago is proof enough.
+   * Calls `act` once it is certain that no other process has taken over, which is immediate unless the log is shared.
+   * `refuse` works as in `whenDurable`. Without `refuse`, `act` waits indefinitely, and a recent append is sufficient proof.
    */
   whenLeading(act: () => void, refuse?: (error: HoldfastError) => void): void {
     if (this.#options.log.isShared !== true || (refuse === undefined && this.#batcher.isUncontested)) act();
@@ -514,12 +511,12 @@ export class PartitionProcessor {
       this.#durabilityWaits.add(this.#batcher.requestAppend(), act, () => undefined);
   }
 
-  /** Shows the other servers of a shared log that this one is alive. Does nothing while something is on its way anyway. */
+  /** Sends a heartbeat to the other servers of a shared log. Does nothing if an append is already pending. */
   beat(): void {
     if (this.#failure === undefined && !this.#closing && !this.#batcher.isBusy) this.#batcher.requestAppend();
   }
 
-  /** Resolves with false when the position will not become durable in this process. */
+  /** Resolves with true once the position is durable, or with false if it will not become durable in this process. */
   #whenDurable(position: number): Promise<boolean> {
     if (position <= this.#batcher.durablePosition) return Promise.resolve(true);
     if (this.#failure !== undefined || (this.#closing && this.#batcher.isFull)) return Promise.resolve(false);
@@ -538,10 +535,10 @@ export class PartitionProcessor {
     this.#durabilityWaits.refuseAll(reason);
   }
 
-  /** Takes checkpoints until the store reflects everything proposed so far. Rejects if the partition ends before that. */
+  /** Takes checkpoints until the store reflects everything proposed so far. Rejects if the partition stops first. */
   async checkpoint(): Promise<void> {
     const position = this.#batcher.close();
-    // The first checkpoint may have been under way already. The second then covers the rest.
+    // The first checkpoint may already have been running. The second one then covers the rest.
     while (this.#checkpointer.position < position) {
       if (!(await this.#checkpointer.take())) throw new HoldfastError("shutting-down");
     }
@@ -558,7 +555,7 @@ export class PartitionProcessor {
     this.#options.onFailed(reason);
   }
 
-  /** Answers everybody who still waits for a proposal. Call `abandon` afterwards, which forgets them. */
+  /** Responds to every caller that is still waiting for a proposal. Call this before `abandon`, which drops them. */
   dismiss(): void {
     const { code, message } = outcomeUnknown(this.#failure ?? new Error("another server has taken over"));
     this.#closing = true;
@@ -566,7 +563,7 @@ export class PartitionProcessor {
     for (const tell of this.#batcher.takeProposers()) tell({ ok: false, code, message });
   }
 
-  /** Ends at once, as a crash would. */
+  /** Stops immediately, as a crash would. */
   abandon(): void {
     this.#closing = true;
     this.#timers.close();
@@ -576,13 +573,13 @@ export class PartitionProcessor {
     void this.#checkpointer.close(); // Never rejects.
   }
 
-  /** Refuses new proposals, waits until accepted ones are durable, and releases resources. A crash instead loses nothing. */
+  /** Rejects new proposals, waits until accepted ones are durable, and releases resources. Crashing instead is also safe. */
   async close(): Promise<void> {
     this.#closing = true;
     this.#timers.close();
     this.#held.releaseAll();
     const { clock, log } = this.#options;
-    // Nobody was told of what a shared log has not answered, and another server may have gone on long ago.
+    // Records that a shared log has not confirmed were never acknowledged, and another server may have taken over long ago.
     const stop = log.isShared === true ? clock.after(SHARED_CLOSE_MS, () => this.#stopWaiting()) : undefined;
     await this.#whenDurable(this.#batcher.close());
     stop?.();
@@ -593,7 +590,7 @@ export class PartitionProcessor {
 
 function ignore(): void {}
 
-/** True if a caller or handler can continue once the record is durable. False if an invocation was only queued. */
+/** Returns true if a caller or handler can continue once the record is durable, and false if it only queued a call. */
 function movedSomething({ outcome, effects }: Applied): boolean {
   return effects.length > 0 || !outcome.ok || outcome.detail?.existed !== false;
 }

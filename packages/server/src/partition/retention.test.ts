@@ -29,7 +29,7 @@ function journalLength(engine: TestEngine, id: string): number | undefined {
 }
 
 describe("retention by time", () => {
-  it("removes a completed invocation with its journal a day after its end, and not before", async () => {
+  it("removes a completed invocation and its journal one day after completion, and not earlier", async () => {
     await using engine = await createTestEngine({ services: [work] });
     const { invocationId } = await engine.send(work.go, 10);
     await engine.advance("23h");
@@ -39,7 +39,7 @@ describe("retention by time", () => {
     assert.deepEqual(checkTables(engine.engine.tables).problems, []);
   });
 
-  it("tries again after a refusal, goes from step to step without a checkpoint, and takes one at the end", async () => {
+  it("retries after a rejection, runs its steps without checkpoints, and takes one checkpoint at the end", async () => {
     const store = await MemoryStore.open();
     const rows = Array.from({ length: 450 }, (_, index): RowWrite => ({
       table: "invocations",
@@ -87,7 +87,7 @@ describe("retention by time", () => {
     assert.deepEqual(did, ["refused", 200, 200, 50, "checkpoint"]);
   });
 
-  it("keeps what still runs, sleeps or is paused for as long as it takes", async () => {
+  it("keeps running, sleeping and paused invocations indefinitely", async () => {
     const slow = service("slow", {
       sleep: async (ctx) => ctx.sleep("30d"),
       fail: handler({ retry: { attempts: 1 } }, async (_ctx: Context) => {
@@ -102,7 +102,7 @@ describe("retention by time", () => {
     assert.equal(engine.engine.tables.invocations.get(paused.invocationId)?.status, "paused");
   });
 
-  it("drops a journal earlier than the outcome that an idempotency key or a workflow stands for", async () => {
+  it("drops a journal earlier than the outcome that an idempotency key or a workflow needs", async () => {
     await using engine = await createTestEngine({ services: [work] });
     const { invocationId } = await engine.send(work.brief, undefined, { idempotencyKey: "k" });
     await engine.advance("3h");
@@ -112,13 +112,13 @@ describe("retention by time", () => {
     assert.equal(journalLength(engine, invocationId), undefined);
   });
 
-  it("of zero forgets an invocation at its end, after its caller was answered", async () => {
+  it("of zero removes an invocation on completion, after its caller has received the response", async () => {
     await using engine = await createTestEngine({ services: [work] });
     assert.equal(await engine.call(work.forgotten), "done");
     assert.equal(remaining(engine), 0);
   });
 
-  it("goes on after a crash", async () => {
+  it("continues after a crash", async () => {
     const first = await createTestEngine({ services: [work] });
     await first.call(work.go, 1);
     await first.engine.checkpoint();
@@ -130,12 +130,12 @@ describe("retention by time", () => {
   });
 });
 
-describe("retention by a budget of disk", () => {
+describe("retention by disk budget", () => {
   const BUDGET = 100_000;
   const open = (): Promise<TestEngine> =>
     createTestEngine({ services: [work, flow], limits: { diskBudgetBytes: BUDGET } });
 
-  it("removes the oldest, as many as it takes and not more", async () => {
+  it("removes the oldest invocations, and no more than necessary", async () => {
     await using engine = await open();
     const ids: string[] = [];
     for (let i = 0; i < 60; i++) {
@@ -151,7 +151,7 @@ describe("retention by a budget of disk", () => {
     assert.deepEqual(kept, ids.slice(-kept.length));
   });
 
-  it("never removes the outcome of an idempotency key or a workflow before its time, only journals", async () => {
+  it("removes only the journal of a call with an idempotency key or a workflow, and keeps its outcome", async () => {
     await using engine = await open();
     const keyed = await engine.send(work.go, 20_000, { idempotencyKey: "k" });
     const run = await engine.send(flow, "f");
@@ -168,7 +168,7 @@ describe("retention by a budget of disk", () => {
     assert.equal(journalLength(engine, run.invocationId), undefined);
   });
 
-  it("leaves live ones alone, however much they hold", async () => {
+  it("never removes in-flight invocations, however large they are", async () => {
     const hoarder = service("hoarder", {
       go: async (ctx) => {
         for (let i = 0; i < 10; i++) await ctx.run("hoard", () => "x".repeat(30_000));

@@ -1,9 +1,10 @@
 /**
- * Removes completed invocations when their retention is over, and the oldest ones when they exceed the disk budget. Works in
- * small steps through the log, like every change of state, so that other records do not wait for it.
+ * Removes completed invocations when their retention ends, and removes the oldest ones when they exceed the disk budget.
+ * Like every state change, removal goes through the log. It runs in small steps, so that it does not delay other records.
  *
- * An outbox can hold a duplicate of an invocation for longer than the invocation's retention. With an outbox, an invocation that has an
- * idempotency key or is a workflow run therefore stays until every row that was inserted during its retention has been checked.
+ * An outbox can hold a duplicate of an invocation for longer than the invocation's retention. With an outbox, an invocation
+ * that has an idempotency key or is a workflow run is therefore kept until every row that was inserted during its retention
+ * has been checked.
  */
 
 import type { Invocation, Outcome } from "@holdfast/engine";
@@ -11,21 +12,21 @@ import { placeOf, type CheckpointStore, type InvocationHit, type InvocationPlace
 
 import type { Clock } from "../base/clock.ts";
 
-/** Rows removed by one record. */
+/** The maximum number of rows that one record removes. */
 const STEP = 200;
-/** A step also ends after this many bytes, because the fold has all its rows in memory at once. */
+/** A step also ends after this many bytes, because the state machine holds all of the step's rows in memory. */
 const STEP_BYTES = 32 * 1024 * 1024;
-/** A record's time can be later than the time at which its invocations were selected, by less than this, ms. */
+/** An upper bound on how much later a record's timestamp can be than the time at which its invocations were selected. */
 const PROPOSAL_MS = 1_000;
 
 export type RetentionDeps = {
   readonly clock: Clock;
   readonly store: CheckpointStore;
-  /** 0: no budget. */
+  /** The disk budget for completed invocations, or 0 for no budget. */
   readonly budgetBytes: number;
-  /** Pause between two sweeps, ms. Between two steps of a sweep there is only one turn. */
+  /** The delay between sweeps. The steps of one sweep are only one tick apart. */
   readonly intervalMs: number;
-  /** Keys expire only as far as `releaseKeys` allows. */
+  /** If true, keys expire only up to the time passed to `releaseKeys`. */
   readonly holdsKeys: boolean;
   readonly invocation: (id: string) => Readonly<Invocation> | undefined;
   readonly expire: (ids: readonly string[], budget: boolean) => Promise<Outcome>;
@@ -38,7 +39,7 @@ export class Retention {
   #closed = false;
   /** Keys whose retention ended by this time may be removed. */
   #releasedUntil: number;
-  /** Where the sweep beyond `#releasedUntil` continues, so that it reads each held invocation only once. */
+  /** The position at which the sweep beyond `#releasedUntil` resumes, so that it reads each held invocation only once. */
   #heldAfter: InvocationPlace | undefined;
 
   constructor(deps: RetentionDeps) {
@@ -62,7 +63,7 @@ export class Retention {
   #wait(): void {
     if (this.#closed) return;
     this.#stopWaiting = this.#deps.clock.after(this.#deps.intervalMs, () => {
-      // A proposal may be refused because of overload or a full disk. The next sweep tries again.
+      // A proposal may be rejected because of overload or a full disk. The next sweep retries it.
       this.#sweep().then(
         () => this.#wait(),
         () => this.#wait(),
@@ -82,7 +83,7 @@ export class Retention {
     if (holdsKeys) this.#heldAfter = await this.#expireUntil(clock.now(), this.#heldAfter);
   }
 
-  /** Returns the place of the last invocation that it found. */
+  /** Expires invocations whose retention ended by `time`. Returns the position of the last one found. */
   async #expireUntil(time: number, from: InvocationPlace | undefined): Promise<InvocationPlace | undefined> {
     const { store, checkpoint } = this.#deps;
     let removed = 0;
@@ -98,8 +99,8 @@ export class Retention {
       const due = worthBytes(found, STEP_BYTES);
       const last = due.at(-1);
       if (last === undefined) break;
-      // Continues behind the last row found: the store shows removals only after a checkpoint, and a checkpoint per step would
-      // cost more than the steps.
+      // Continue after the last row found. The store reflects removals only after a checkpoint, and one checkpoint per step
+      // would cost more than the steps themselves.
       after = placeOf("expiry", last.id, last.columns);
       removed += await this.#expire(due, false);
     }
@@ -127,12 +128,12 @@ export class Retention {
         await this.#expire(chosen, true);
         for (const { columns } of chosen) excess -= columns.size;
       }
-      // Only a checkpoint shows how much was freed: invocations that are still needed stay.
+      // Only a checkpoint shows how much was freed, because invocations that are still needed are kept.
       await checkpoint();
     }
   }
 
-  /** Returns how many invocations lost their row or journal. */
+  /** Returns the number of invocations whose row or journal was removed. */
   async #expire(hits: readonly InvocationHit[], budget: boolean): Promise<number> {
     const ids = hits.map(({ id }) => id).filter((id) => !this.#isHeld(id));
     if (ids.length === 0) {
@@ -143,7 +144,7 @@ export class Retention {
     return outcome.ok ? (outcome.detail?.removed ?? 0) : 0;
   }
 
-  /** True if an `expire` record could remove a key that is not released yet. */
+  /** Returns true if an `expire` record could remove a key that has not been released yet. */
   #isHeld(id: string): boolean {
     const { holdsKeys, invocation, clock } = this.#deps;
     const row = holdsKeys ? invocation(id) : undefined;
@@ -152,7 +153,7 @@ export class Retention {
   }
 }
 
-/** The first invocations that together have `bytes`. */
+/** Returns the shortest prefix of `hits` whose total size reaches `bytes`, or all of them if they are smaller. */
 function worthBytes(hits: readonly InvocationHit[], bytes: number): readonly InvocationHit[] {
   let sum = 0;
   const enough = hits.findIndex(({ columns }) => {

@@ -1,10 +1,10 @@
 import type { Tables } from "@holdfast/engine";
 import { placeOf, storeDamage, type CheckpointStore, type InvocationPlace } from "@holdfast/storage";
 
-/** Number of invocations that are read from the store at a time. */
+/** The number of invocations to read from the store at a time. */
 const RECOVERY_PAGE = 1_000;
 
-/** Ids of the invocations that were running when the last process ended. */
+/** Returns the ids of the invocations that were running when the last process exited. */
 export function runningInvocations(tables: Tables, store: CheckpointStore): Set<string> {
   const ids = new Set<string>();
   // Rows at rest are not running.

@@ -5,7 +5,7 @@ import type { Effect } from "@holdfast/engine";
 
 import { PartitionHarness, turns } from "./testing/partition-harness.ts";
 
-/** Attempts that were started, in order: "<id>#<attempt>". */
+/** Returns the attempts that were started, in order, as "<id>#<attempt>". */
 function startsIn(effects: readonly Effect[]): string[] {
   return effects.flatMap((effect) =>
     effect.kind === "start-attempt" ? [`${effect.id}#${effect.attempt}`] : [],
@@ -13,7 +13,7 @@ function startsIn(effects: readonly Effect[]): string[] {
 }
 
 describe("starting after a crash", () => {
-  it("gives every invocation that was running one new attempt, whether the store or the log has it", async () => {
+  it("gives every running invocation one new attempt, whether it is in the store or only in the log", async () => {
     const crashed = await PartitionHarness.open();
     const stored = crashed.invoke();
     crashed.propose([stored]);
@@ -27,7 +27,7 @@ describe("starting after a crash", () => {
     assert.deepEqual(startsIn(harness.performed).toSorted(), [`${stored.id}#2`, `${logged.id}#2`].toSorted());
   });
 
-  it("starts what a timer wakes during the start only once", async () => {
+  it("starts an invocation only once if a timer wakes it during startup", async () => {
     const crashed = await PartitionHarness.open();
     const delayed = crashed.invoke({ startAt: crashed.clock.now() + 1_000 });
     crashed.propose([delayed]);
@@ -45,7 +45,7 @@ describe("starting after a crash", () => {
     assert.deepEqual(startsIn(harness.performed), [`${delayed.id}#1`]);
   });
 
-  it("refuses what an attempt of the crashed process still proposes", async () => {
+  it("rejects late proposals from an attempt of the crashed process", async () => {
     const crashed = await PartitionHarness.open();
     const body = crashed.invoke();
     crashed.propose([body]);
