@@ -15,7 +15,7 @@ function keyOf(due: number, seq: number): string {
   return `${String(due).padStart(16, "0")}-${String(seq).padStart(15, "0")}`;
 }
 
-/** The table of timers, a window on it, and everything that fired. */
+/** A timers table, a timer service on top of it, and a record of every timer that fired. */
 class World {
   readonly clock = new VirtualClock(START);
   readonly rows = new Map<string, true>();
@@ -42,7 +42,7 @@ class World {
     });
   }
 
-  /** A row as the fold adds it. The service is told once that is durable. */
+  /** Adds a row, as the state machine would. The service is notified separately, once the row is durable. */
   add(due: number): string {
     const key = keyOf(due, this.#seq++);
     this.rows.set(key, true);
@@ -59,7 +59,7 @@ class World {
 }
 
 describe("the timer service", () => {
-  it("fires in due order, none early, with a window far smaller than the table", () => {
+  it("fires timers in due order and never early, with a window much smaller than the table", () => {
     const world = new World(4);
     const dues = Array.from({ length: 500 }, (_, i) => START + ((i * 7_919) % 1_000));
     for (const due of dues) world.add(due);
@@ -73,7 +73,7 @@ describe("the timer service", () => {
     for (const { key, at } of world.fired) assert.equal(at, timerDue(key));
   });
 
-  it("fires each timer once and in order, whatever is set and cleared in whatever order", () => {
+  it("fires each timer once and in order for any sequence of set and clear operations", () => {
     const operation = fc.oneof(
       {
         weight: 5,
@@ -95,7 +95,7 @@ describe("the timer service", () => {
             if (step.kind === "set") {
               const key = world.add(world.clock.now() + step.wait);
               expected.add(key);
-              // The effect follows when the record is durable, which may be later than the next load of the window.
+              // The effect runs once the record is durable, which may be after the window has been reloaded.
               if (step.late) untold.push(key);
               else world.service.set(key);
             } else if (step.kind === "clear") {
@@ -121,7 +121,7 @@ describe("the timer service", () => {
     );
   });
 
-  it("gives memory back when many more are set than fit", () => {
+  it("evicts timers from memory when many more are set than fit in the window", () => {
     const world = new World(10);
     world.service.start();
     for (let i = 0; i < 1_000; i++) {
@@ -132,7 +132,7 @@ describe("the timer service", () => {
     assert.equal(world.fired.length, 1_000);
   });
 
-  it("goes on when all timers of the window were cleared", () => {
+  it("continues when all timers in the window have been cleared", () => {
     const world = new World(3);
     const near = [1, 2, 3].map((wait) => world.add(START + wait));
     world.add(START + 100);
@@ -148,7 +148,7 @@ describe("the timer service", () => {
     );
   });
 
-  it("neither fires early nor stops when the clock goes back", () => {
+  it("neither fires early nor stops when the clock goes backward", () => {
     const world = new World(10);
     world.add(START + 1_000);
     world.service.start();
@@ -163,7 +163,7 @@ describe("the timer service", () => {
     );
   });
 
-  it("fires a new timer on time after the clock has jumped past the one that it waits for", () => {
+  it("fires a new timer on time after the clock has jumped past the timer it is waiting for", () => {
     const world = new World(10);
     world.add(START + HOUR / 2);
     world.service.start();
@@ -177,7 +177,7 @@ describe("the timer service", () => {
     );
   });
 
-  it("reads on behind the window: what has fired is not looked at again", () => {
+  it("continues reading after the window and does not reread fired timers", () => {
     const world = new World(10);
     const keys = Array.from({ length: 35 }, (_, i) => world.add(START + i));
     const reads: string[] = [];
@@ -189,7 +189,7 @@ describe("the timer service", () => {
           return [...world.rows].filter(([key]) => key >= from && key < to).slice(0, limit);
         },
       },
-      // Their rows stay, as they do in the store until the next checkpoint.
+      // The rows remain, as they do in the store until the next checkpoint.
       fire: (due) => world.fired.push(...due.map((key) => ({ key, at: world.clock.now() }))),
       window: 10,
     });
@@ -202,7 +202,7 @@ describe("the timer service", () => {
     assert.deepEqual(reads, ["", `${keys[9]}~`, `${keys[19]}~`, `${keys[29]}~`]);
   });
 
-  it("fires a backlog in portions", () => {
+  it("fires a backlog in batches", () => {
     const world = new World(5_000);
     for (let i = 0; i < 250; i++) world.add(START - 10_000 + i);
     const portions: number[] = [];
@@ -239,7 +239,7 @@ describe("timers of a partition", () => {
     assert.deepEqual(started(harness), inDueOrder.slice(30));
   });
 
-  it("fire after their time when the clock is set back between two lives", async () => {
+  it("fire after their full delay when the clock is set back across a restart", async () => {
     const crashed = await PartitionHarness.open();
     const body = crashed.invoke({ startAt: START_TIME + 10_000 });
     crashed.propose([body]);

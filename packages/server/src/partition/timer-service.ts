@@ -1,6 +1,7 @@
 /**
- * Fires timers when they are due. The table `timers` holds all of them; this class keeps only the nearest in memory, so that a
- * million sleeping invocations cost rows on disk and not objects in memory. After a crash it reads them again.
+ * Fires timers when they are due. The `timers` table holds all timers, and this class keeps only the earliest in memory. A
+ * million sleeping invocations therefore cost rows on disk instead of objects in memory. After a crash, the timers are
+ * reloaded from the table.
  */
 
 import { timerDue } from "@holdfast/engine";
@@ -8,31 +9,31 @@ import { timerDue } from "@holdfast/engine";
 import type { Clock } from "../base/clock.ts";
 
 /**
- * Number of timers kept in memory after a load. At twice this number, the farthest are dropped. Loading and dropping take a few
- * milliseconds of one turn.
+ * The number of timers kept in memory after a load. At twice this number, the latest ones are evicted. Loading and evicting
+ * take a few milliseconds of one tick.
  */
 const WINDOW_DEFAULT = 2_000;
 /**
- * Most timers that one record fires. This bounds the time of applying the record while a backlog is worked off. Each timer may
- * wake an invocation that has to be read from the store.
+ * The maximum number of timers that one record fires. This bounds the time needed to apply a record while a backlog is
+ * processed. Each timer may wake an invocation that must be read from the store.
  */
 const FIRE_MAX = 100;
-/** Pause before due timers are tried again after `mustWait`, ms. */
+/** The delay before due timers are retried after `mustWait` returned true. */
 const PAUSE_MS = 20;
-/** A wake-up that is overdue by more than this shows that the wall clock has jumped forward, ms. */
+/** A wake-up that is overdue by more than this indicates that the wall clock has jumped forward. */
 const OVERDUE_MS = 1_000;
-/** Greater than every timer's key. */
+/** Sorts after every timer key. */
 const LAST_KEY = ":";
 
 export type TimerServiceOptions = {
   readonly clock: Clock;
-  /** The table. Rows by key, in key order. */
+  /** The timers table. `scan` returns rows in key order. */
   readonly timers: {
     scan(from: string, to: string, limit: number): ReadonlyArray<readonly [key: string, row: unknown]>;
   };
-  /** Proposes the record that these timers are due. Their rows are removed at once. */
+  /** Proposes the record that fires these timers. Their rows are removed immediately. */
   readonly fire: (keys: readonly string[]) => void;
-  /** True while no timer may fire, however late it gets. */
+  /** Returns true while no timer may fire, even if it is overdue. */
   readonly mustWait?: () => boolean;
   readonly window?: number;
 };
@@ -43,14 +44,14 @@ export class TimerService {
   readonly #fire: (keys: readonly string[]) => void;
   readonly #mustWait: () => boolean;
   readonly #window: number;
-  /** Binary heap of keys, which sort by due time. May hold keys of cleared timers. */
+  /** A binary heap of keys, which sort by due time. It may contain keys of cleared timers. */
   #heap: string[] = [];
   #live = new Set<string>();
-  /** Timers from this key on are only in the table. */
+  /** Timers with this key or a later one exist only in the table. */
   #horizon: string = LAST_KEY;
   #stopWaiting: (() => void) | undefined;
   #waitingFor = Number.POSITIVE_INFINITY;
-  /** When the present wait should end, by the clock. */
+  /** The time at which the current wait should end. */
   #wakeAt = Number.POSITIVE_INFINITY;
   #closed = false;
 
@@ -62,12 +63,12 @@ export class TimerService {
     this.#window = options.window ?? WINDOW_DEFAULT;
   }
 
-  /** Timers in memory. */
+  /** The number of timers in memory. */
   get liveCount(): number {
     return this.#live.size;
   }
 
-  /** Reads the nearest timers. Call once after recovery, before the first `set`. */
+  /** Loads the earliest timers. Call this once after recovery, before the first `set`. */
   start(): void {
     this.#load("");
     this.#wait();
@@ -78,7 +79,7 @@ export class TimerService {
     this.#stopWaiting?.();
   }
 
-  /** Due time of the next timer, or infinity. Used by virtual clocks. */
+  /** Returns the due time of the next timer, or infinity. Used by virtual clocks. */
   nextDue(): number {
     this.#dropCleared();
     const first = this.#heap[0];
@@ -99,7 +100,7 @@ export class TimerService {
     if (this.#heap.length > this.#live.size * 2 + 1_000) this.#rebuild([...this.#live]);
   }
 
-  /** Reads the nearest timers from `from` on. All earlier ones are already in memory. */
+  /** Loads the next window of timers, starting at `from`. All earlier timers are already in memory. */
   #load(from: string): void {
     const rows = this.#timers.scan(from, LAST_KEY, this.#window);
     const keys = rows.map(([key]) => key);

@@ -1,4 +1,4 @@
-/** What a statement cannot do: change anything, or see anything but the views. */
+/** Tests that a statement cannot change anything or read anything other than the views. */
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -14,7 +14,7 @@ const greeter = service("greeter", { greet: async (_ctx, name: string) => `hello
 const harness = await QueryHarness.start({ after }, [greeter]);
 await harness.call("/greeter/greet", "Ada");
 
-describe("what changes something, or reaches beyond the views", () => {
+describe("a statement that writes or reads outside the views", () => {
   const REFUSED: ReadonlyArray<readonly [sql: string, why: RegExp]> = [
     ["INSERT INTO sys_invocation (id) VALUES ('x')", /begins with INSERT/],
     ["UPDATE sys_invocation SET status = 'completed'", /begins with UPDATE/],
@@ -66,14 +66,14 @@ describe("what changes something, or reaches beyond the views", () => {
     ["SELECT holdfast_sys_invocation(0, 1)", /the function holdfast_sys_invocation/],
   ];
   for (const [sql, why] of REFUSED) {
-    it(`is refused: ${sql.replaceAll("\n", " ")}`, async () => {
+    it(`is rejected: ${sql.replaceAll("\n", " ")}`, async () => {
       const { code, error, message } = await harness.refusal(sql);
       assert.deepEqual([code, error], [400, "query-invalid"], message);
       assert.match(message, why);
     });
   }
 
-  it("changes no byte of the store", async () => {
+  it("does not change a single byte of the store", async () => {
     await harness.server.engine.checkpoint();
     const file = join(harness.directory, "checkpoint.db");
     const found = readFileSync(file);
@@ -84,7 +84,7 @@ describe("what changes something, or reaches beyond the views", () => {
 });
 
 describe("a statement that is too large", () => {
-  it("is refused before it runs", async () => {
+  it("is rejected before it runs", async () => {
     const nested = `SELECT ${"(".repeat(5_000)}1${")".repeat(5_000)}`;
     assert.equal((await harness.refusal(nested))["error"], "query-invalid");
     const long = await harness.post({ query: "SELECT ?", parameters: ["x".repeat(100_000)] });
@@ -93,7 +93,7 @@ describe("a statement that is too large", () => {
     assert.match((await harness.refusal(wide))["message"], /too many columns/);
   });
 
-  it("is refused without being repeated", async () => {
+  it("is rejected without being echoed in the error", async () => {
     const name = "n".repeat(90_000);
     for (const sql of [
       `SELECT ${name} FROM sys_invocation`,

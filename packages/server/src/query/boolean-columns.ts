@@ -1,8 +1,9 @@
 /**
- * Finds the columns of a result that are conditions, such as `d.id IS NOT NULL AS is_there`. SQLite has no booleans, so the
- * values do not show it, but clients that read typed rows expect true and not 1.
+ * Finds the result columns that are conditions, such as `d.id IS NOT NULL AS is_there`. SQLite has no boolean type, so the
+ * values do not reveal this, but clients that read typed rows expect true instead of 1.
  *
- * Conditions bind weaker than arithmetic. So an expression is a condition if it has a comparison outside of brackets and CASE.
+ * Comparisons have lower precedence than arithmetic. An expression is therefore a condition if it contains a comparison
+ * outside of parentheses and CASE.
  */
 
 import { isSymbol, isWord, nameOf, tokensOf, type Token } from "./tokens.ts";
@@ -11,7 +12,7 @@ const COMPARISONS: ReadonlySet<string> = new Set(["=", "==", "<>", "!=", "<", ">
 const CONDITIONS: ReadonlySet<string> = new Set(
   "and between exists glob in is isnull like ilike match not notnull or regexp true false".split(" "),
 );
-/** Words that end a list of columns. */
+/** Keywords that end a column list. */
 const LIST_ENDS: ReadonlySet<string> = new Set([
   "from",
   "union",
@@ -22,11 +23,12 @@ const LIST_ENDS: ReadonlySet<string> = new Set([
   "limit",
 ]);
 
-/** Most tokens of one list that are examined. Later columns get the type of their values. */
+/** The maximum number of tokens examined in one column list. Later columns get their type from their values. */
 const COLUMN_TOKENS_MAX = 5_000;
 
 /**
- * Names of columns that are conditions, in all SELECTs of the statement: an outer one often shows the columns of an inner one.
+ * Returns the names of the columns that are conditions. Examines every SELECT in the statement, because an outer SELECT
+ * often exposes the columns of an inner one.
  */
 export function conditionNames(sql: string): ReadonlySet<string> {
   const tokens = tokensOf(sql);
@@ -41,7 +43,7 @@ export function conditionNames(sql: string): ReadonlySet<string> {
   return names;
 }
 
-/** A token of a column. `isInside`: it is within brackets or a CASE. */
+/** A token of a column expression. `isInside` is true within parentheses or a CASE. */
 type Placed = { readonly token: Token; readonly isInside: boolean };
 
 function columnsBehind(tokens: readonly Token[], start: number): ReadonlyArray<readonly Placed[]> {

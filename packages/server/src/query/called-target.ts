@@ -1,6 +1,6 @@
 /**
- * Adds the fields that calls have in Restate's journals besides those that the handler sent. Restate's tools need all of them: if
- * one is missing, they show a call without its callee.
+ * Supplies the fields that Restate's journals record for a call in addition to those that the handler sent. Restate's tools
+ * need all of them. If one is missing, they show the call without its callee.
  */
 
 import type { Tables } from "@holdfast/engine";
@@ -20,7 +20,10 @@ type Retention = {
 type Address = { readonly name: string; readonly handler: string; readonly scope: string | null };
 type KeyedAddress = Address & { readonly key: string; readonly handler_ty: string };
 
-/** By the present registration of the service. If it is no longer registered, a key means that it was an object. */
+/**
+ * Describes a call's target using the service's current registration. If the service is no longer registered, a key implies
+ * that it was a virtual object.
+ */
 export function calledTarget(tables: Tables, message: CallMessage): CalledTarget {
   const { service: name, key, handler, scope = null } = message;
   if (key === "") return { Service: { name, handler, scope } };
@@ -35,7 +38,7 @@ function kindOf(tables: Tables, service: string, handler: string): HandlerKind |
   return tables.service(service)?.handlers.get(handler)?.kind;
 }
 
-/** Calls have no trace in the journal. */
+/** An empty span, because the journal stores no trace context for calls. */
 export const NO_SPAN = {
   span_context: {
     trace_id: Array.from({ length: 16 }, () => 0),
@@ -47,7 +50,7 @@ export const NO_SPAN = {
   cause: null,
 };
 
-/** Present retention settings of the callee. */
+/** Returns the callee's current retention settings. */
 export function retention(tables: Tables, { service, handler, idempotencyKey }: CallMessage): Retention {
   const settings = tables.handlerSettings(undefined, service, handler);
   const completion =

@@ -20,7 +20,7 @@ it("the caller of any invocation is found in the bytes of its row", () => {
     fc.property(anyInvocation, keys, ids, fc.boolean(), (row, key, id, isCalled) => {
       const source = { kind: isCalled ? "invocation" : row.source.kind, id } as const;
       const given = { ...row, source, target: { ...row.target, key } };
-      // Half of a surrogate pair has other lengths in JavaScript and in the file.
+      // A lone surrogate has a different length in JavaScript than in the file.
       fc.pre([row.id, row.target.service, row.target.handler].every((text) => text.isWellFormed()));
       fc.pre([row.id, row.target.service, row.target.handler].every((text) => !text.includes("\0")));
       const { service, handler } = columnsOf(given);

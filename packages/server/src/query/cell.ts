@@ -1,4 +1,4 @@
-/** Values of rows as SQLite stores them, and the types of view columns. */
+/** Defines row values as SQLite stores them, and the types of view columns. */
 
 import { detailed, DETAILED_LENGTH_MAX } from "../base/shown-length.ts";
 
@@ -6,8 +6,8 @@ import { detailed, DETAILED_LENGTH_MAX } from "../base/shown-length.ts";
 export type Cell = null | string | number | bigint | Uint8Array;
 
 /**
- * Types that SQLite lacks are stored in a form that is easy to compare and read: instants and durations as ISO 8601, lists as
- * JSON, booleans as 0 and 1. `unsigned` has 64 bits, and is negative in SQLite if the highest bit is set.
+ * Types that SQLite lacks are stored in a form that is easy to compare and read: instants and durations as ISO 8601, lists
+ * as JSON, and booleans as 0 and 1. `unsigned` is 64 bits wide and appears negative in SQLite if the highest bit is set.
  */
 export type ColumnType =
   | "text"
@@ -20,7 +20,7 @@ export type ColumnType =
   | "integers"
   | "texts";
 
-/** Result of a column's function. Undefined is NULL. */
+/** The return value of a column's function. Undefined maps to NULL. */
 export type Readable = Cell | undefined | boolean;
 
 export function cellOf(value: Readable): Cell {
@@ -31,27 +31,27 @@ export function cellOf(value: Readable): Cell {
 
 const YEAR_9999 = Date.parse("9999-12-31T23:59:59.999Z");
 
-/** 0 means no time. Years are limited to four digits, so that the texts sort by time. */
+/** Formats a timestamp, where 0 means "not set". Years are capped at four digits, so that the strings sort chronologically. */
 export function instantCell(at: number): string | undefined {
   return at === 0 ? undefined : new Date(Math.min(at, YEAR_9999)).toISOString();
 }
 
-/** ISO 8601 in seconds, such as PT86400S and PT0.25S. */
+/** Formats a duration as ISO 8601 seconds, such as PT86400S or PT0.25S. */
 export function durationCell(ms: number): string {
   return `PT${ms / 1_000}S`;
 }
 
-/** SQL that formats a column of milliseconds as an instant. */
+/** Returns SQL that formats a column of epoch milliseconds as an instant. */
 export function instantSql(column: string): string {
   return `strftime('%Y-%m-%dT%H:%M:%fZ', ${column} / 1000.0, 'unixepoch')`;
 }
 
-/** JSON in which long texts are shortened. */
+/** Serializes a value as JSON and truncates long strings. */
 export function shortJson(value: unknown): string {
   return JSON.stringify(value, (_name, part: unknown) => (typeof part === "string" ? detailed(part) : part));
 }
 
-/** SQL that shortens a text as `detailed` does. */
+/** Returns SQL that truncates a string in the same way as `detailed`. */
 export function detailedSql(column: string): string {
   const short = `substr(${column}, 1, ${DETAILED_LENGTH_MAX}) || '… (' || length(${column}) || ' characters)'`;
   return `CASE WHEN length(${column}) > ${DETAILED_LENGTH_MAX} THEN ${short} ELSE ${column} END`;

@@ -1,6 +1,6 @@
 /**
- * Translates SQL of Restate's clients to that of SQLite. Restate uses the dialect of DataFusion. Only the parts that those
- * clients use are translated; docs/sql.md lists them.
+ * Translates the SQL that Restate's clients send, which is in DataFusion's dialect, to SQLite's dialect. Only the constructs
+ * that those clients use are translated. docs/sql.md lists them.
  */
 
 import { FIRST_OF_GROUP, isTimeUnit } from "./sql-functions.ts";
@@ -9,16 +9,16 @@ import { isSymbol, isWord, nameOf, type Token } from "./tokens.ts";
 
 const CATALOG = "restate";
 const SCHEMAS: ReadonlySet<string> = new Set(["public", "information_schema"]);
-/** Types that are texts here, instants among them. */
+/** The types that map to TEXT, including timestamps. */
 const TEXT_TYPES: ReadonlySet<string> = new Set(["string", "utf8", "timestamp"]);
 const OTHER_WORDS: ReadonlyMap<string, string> = new Map([
-  // A column of journals, and a keyword of SQLite that no permitted statement uses.
+  // `index` is both a journal column and a SQLite keyword that no permitted statement uses.
   ["index", '"index"'],
-  // SQLite's LIKE ignores case.
+  // SQLite's LIKE is already case-insensitive.
   ["ilike", "LIKE"],
 ]);
 
-/** Leaves everything else unchanged, because columns without a name are named by their text. */
+/** Rewrites a statement. All other text stays unchanged, because a column without an alias is named after its source text. */
 export function rewritten(sql: string, tokens: readonly Token[]): string {
   const { before, behind } = timeComparisons(tokens);
   let text = "";
@@ -48,7 +48,7 @@ function asItIs(tokens: readonly Token[], index: number): Rewriting {
 
 type Rewriting = { readonly text: string; readonly length: number };
 
-/** `restate.public.view` and `public.view` mean the view. `information_schema.tables` is one of the own views. */
+/** Rewrites `restate.public.view` and `public.view` to the view, and `information_schema.tables` to a built-in view. */
 function qualifiedName(tokens: readonly Token[], start: number): Rewriting | undefined {
   if (isSymbol(tokens[start - 1], ".")) return undefined;
   let at = start;
@@ -62,7 +62,7 @@ function qualifiedName(tokens: readonly Token[], start: number): Rewriting | und
   return { text: `"${view.replaceAll('"', '""')}"`, length: at + 3 - start };
 }
 
-/** `now() - interval '1 hour'` and `now() - interval '1' hour` */
+/** Rewrites `now() - interval '1 hour'` and `now() - interval '1' hour`. */
 function timeAgo(tokens: readonly Token[], at: number): Rewriting | undefined {
   if (!isWord(tokens[at], "now")) return undefined;
   const [, open, close, minus, interval, length, unit] = tokens.slice(at, at + 7);
@@ -72,7 +72,7 @@ function timeAgo(tokens: readonly Token[], at: number): Rewriting | undefined {
   return { text: `ago(${length.text.slice(0, -1)} ${unit.text}')`, length: 7 };
 }
 
-/** The type in `CAST(x AS STRING)`. SQLite treats unknown types as numeric. */
+/** Rewrites the type in `CAST(x AS STRING)`, because SQLite treats unknown types as numeric. */
 function castType(tokens: readonly Token[], at: number): Rewriting | undefined {
   const type = tokens[at];
   if (type?.kind !== "word" || !isWord(tokens[at - 1], "as") || !isSymbol(tokens[at + 1], ")"))
@@ -80,7 +80,7 @@ function castType(tokens: readonly Token[], at: number): Rewriting | undefined {
   return TEXT_TYPES.has(type.text.toLowerCase()) ? { text: "TEXT", length: 1 } : undefined;
 }
 
-/** `first_value(x ORDER BY y)` without OVER is an aggregate, which SQLite does not have under this name. */
+/** Rewrites `first_value(x ORDER BY y)` without OVER. It is an aggregate that SQLite does not have under this name. */
 function firstOfGroup(tokens: readonly Token[], at: number): Rewriting | undefined {
   if (!isWord(tokens[at], "first_value") || !isSymbol(tokens[at + 1], "(")) return undefined;
   const isOfWindow = isWord(tokens[partnerOf(tokens, at + 1) + 1], "over");
@@ -88,8 +88,8 @@ function firstOfGroup(tokens: readonly Token[], at: number): Rewriting | undefin
 }
 
 /**
- * In DataFusion, `v.column` is valid behind `FROM (SELECT * FROM view v …)`, although the subquery has no name. So it gets the
- * name v.
+ * In DataFusion, `v.column` is valid after `FROM (SELECT * FROM view v …)`, even though the subquery has no alias. This
+ * gives the subquery the alias `v`.
  */
 function nameOfSubquery(tokens: readonly Token[], at: number): Rewriting | undefined {
   if (!isSymbol(tokens[at], ")") || !isWord(tokens[at + 1], "where")) return undefined;
@@ -104,7 +104,7 @@ function nameOfSubquery(tokens: readonly Token[], at: number): Rewriting | undef
   return isSaid ? { text: `) AS ${name.text}`, length: 1 } : undefined;
 }
 
-/** Index of the matching parenthesis; beyond the tokens if there is none. */
+/** Returns the index of the matching parenthesis, or an out-of-range index if there is none. */
 function partnerOf(tokens: readonly Token[], at: number): number {
   const step = isSymbol(tokens[at], "(") ? 1 : -1;
   let depth = 0;
@@ -117,7 +117,7 @@ function partnerOf(tokens: readonly Token[], at: number): number {
   return index;
 }
 
-/** Words with another name in SQLite. */
+/** Rewrites words that are spelled differently in SQLite. */
 function otherWord(tokens: readonly Token[], at: number): Rewriting | undefined {
   const token = tokens[at];
   const text = token?.kind === "word" ? OTHER_WORDS.get(token.text.toLowerCase()) : undefined;

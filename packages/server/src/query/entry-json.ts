@@ -1,7 +1,9 @@
 /**
- * Converts journal entries to the JSON that Restate's tools and tests read: command or notification, kind and fields. The lite
- * form has no payloads. The form follows from how Restate's server shows entries, because there is no schema. Kinds that were
- * never seen there have the fields of Holdfast's messages.
+ * Converts journal entries to the JSON that Restate's tools and tests read. The JSON states whether the entry is a command
+ * or a notification, and contains its kind and fields. The lite form omits payloads.
+ *
+ * There is no schema, so the format is inferred from the output of Restate's server. Kinds that were never observed there
+ * use the fields of Holdfast's messages.
  */
 
 import type { Tables } from "@holdfast/engine";
@@ -25,7 +27,7 @@ type Fields = Readonly<Record<string, unknown>>;
 
 type Entry = ReadEntry & { readonly journal: ReadJournal; readonly tables: Tables };
 
-/** The kind is the same for a command and its completion, e.g. "Run". */
+/** Returns the kind of an entry, such as "Run". A command and its completion have the same kind. */
 export function entryKind(type: number): string {
   const name = messageTypeName(type);
   return isCommandType(type) ? name : name.replace(/Completion$/, "");
@@ -118,7 +120,7 @@ type Plain = Exclude<
   }
 >;
 
-/** Fields of commands that only have ids, names and possibly a result. */
+/** Returns the fields of a command that has only ids, names and possibly a result. */
 function plainFields(message: Plain, form: JsonForm): Fields {
   return {
     ...("key" in message ? { key: message.key } : {}),
@@ -185,7 +187,7 @@ function calleeFields({ journal, tables }: Entry, message: CallMessage, form: Js
   return { request };
 }
 
-/** Fields of a notification besides its id. */
+/** Returns the fields of a notification other than its id. */
 function completionFields(type: number, result: NotificationResult): Fields {
   if (result.kind === "invocation-id") return { invocation_id: result.id };
   if (result.kind === "state-keys") return { state_keys: result.keys };

@@ -1,4 +1,4 @@
-/** Converts events of invocations to the JSON that Restate's tools and tests read. */
+/** Converts invocation events to the JSON that Restate's tools and tests read. */
 
 import type { Invocation, InvocationEvent } from "@holdfast/engine";
 

@@ -1,25 +1,25 @@
-/** Reads and decodes journals of the snapshot. Caches the last few, because a query reads one entry after another. */
+/** Reads and decodes journals from the snapshot. Caches the last few, because a query reads entries one at a time. */
 
 import type { Invocation, JournalEntry, JournalPart, Tables } from "@holdfast/engine";
 import { decodeJournalMessage, isCommandType, MessageType, type JournalMessage } from "@holdfast/protocol";
 
 const JOURNALS_KEPT = 8;
-/** Size limit of the cache. A single larger journal is cached alone. */
+/** The size limit of the cache. A larger journal is still cached, but as the only entry. */
 const BYTES_KEPT = 16 * 1024 * 1024;
 
 export type ReadEntry = {
   readonly entry: JournalEntry;
-  /** Undefined if it cannot be decoded. */
+  /** Undefined if the entry cannot be decoded. */
   readonly message: JournalMessage | undefined;
 };
 
-/** Has one part of the journal in memory: the whole may be larger than the memory of the process. */
+/** Keeps only one part of the journal in memory, because the whole journal may exceed the memory of the process. */
 export class ReadJournal {
   readonly invocation: Readonly<Invocation>;
   readonly #tables: Tables;
   #part: JournalPart = { first: 0, entries: [] };
   #last: (ReadEntry & { readonly index: number }) | undefined;
-  /** Completion ids with a notification, and the invocation ids in them. */
+  /** Maps each completion id that has a notification to the invocation id in that notification, if any. */
   #completed: Map<number, string> | undefined;
   #commands: number[] | undefined;
 
@@ -34,7 +34,7 @@ export class ReadJournal {
     return (this.#last = { index, entry, message: decode(entry) });
   }
 
-  /** Entry of a command, by its index among the commands. */
+  /** Returns the entry of a command, given its index among the commands. */
   command(commandIndex: number): (ReadEntry & { readonly index: number }) | undefined {
     this.#commands ??= this.#indexes().filter((index) => isCommandType(this.#entry(index).type));
     const index = this.#commands[commandIndex];
@@ -45,7 +45,7 @@ export class ReadJournal {
     return this.#completions().has(completionId);
   }
 
-  /** Id of the invocation that a call created, once it is known. */
+  /** Returns the id of the invocation that a call created, once it is known. */
   invocationId(completionId: number): string | undefined {
     const id = this.#completions().get(completionId);
     return id === "" ? undefined : id;
@@ -106,6 +106,6 @@ function decode(entry: JournalEntry): JournalMessage | undefined {
   try {
     return decodeJournalMessage(entry.type, entry.body);
   } catch {
-    return undefined; // Its type and bytes are shown. One bad entry must not hide the others.
+    return undefined; // The view still shows its type and bytes. One bad entry must not hide the others.
   }
 }

@@ -1,4 +1,4 @@
-/** Writes a result as JSON: one object per row for Restate's clients, one list per row for the own ones. */
+/** Writes a result as JSON: one object per row for Restate's clients, and one array per row for Holdfast's clients. */
 
 import { textOf } from "./arrow/arrow-column.ts";
 import type { Cell } from "./cell.ts";
@@ -6,7 +6,7 @@ import type { ResultColumn, ResultType } from "./result-column.ts";
 
 type Rows = ReadonlyArray<readonly Cell[]>;
 
-/** `{"rows":[{"id":"inv_1…"}]}`, without NULL values. */
+/** Writes `{"rows":[{"id":"inv_1…"}]}`. NULL values are omitted. */
 export function* jsonObjects(columns: readonly ResultColumn[], rows: Rows): Generator<string> {
   const keys = columns.map(({ name }) => JSON.stringify(name));
   yield '{"rows":[';
@@ -23,7 +23,7 @@ export function* jsonObjects(columns: readonly ResultColumn[], rows: Rows): Gene
   yield "]}";
 }
 
-/** `{"columns":["id"],"rows":[["inv_1…"]]}`: keeps the order of the columns, and says which there are without rows. */
+/** Writes `{"columns":["id"],"rows":[["inv_1…"]]}`. This keeps the column order and lists the columns even without rows. */
 export function* jsonLists(columns: readonly ResultColumn[], rows: Rows): Generator<string> {
   yield `{"columns":${JSON.stringify(columns.map(({ name }) => name))},"rows":[`;
   let separator = "";
@@ -35,7 +35,7 @@ export function* jsonLists(columns: readonly ResultColumn[], rows: Rows): Genera
   yield "]}";
 }
 
-/** Integers keep all digits, even if a JavaScript number cannot hold them. */
+/** Integers keep all of their digits, even if a JavaScript number cannot represent them. */
 function jsonOf(type: ResultType, cell: Cell): string {
   if (cell === null) return "null";
   switch (type) {

@@ -1,4 +1,4 @@
-/** Limits of queries: time, rows, memory, and how many run at once. */
+/** Tests the query limits on time, rows, memory and concurrency. */
 
 import assert from "node:assert/strict";
 import { channel } from "node:diagnostics_channel";
@@ -24,16 +24,16 @@ const limits = {
 
 const harness = await QueryHarness.start({ after }, [greeter], limits);
 await harness.call("/greeter/greet", "Ada");
-// The time limit also applies to the checkpoint before a query, and the first checkpoint has to start the store's thread.
+// The timeout also covers the checkpoint before a query, and the first checkpoint has to start the store's thread.
 await harness.server.engine.checkpoint();
-/** Queries run at a low priority. On a busy machine, a short time limit would end them before they reach another limit. */
+/** Queries run at low priority. On a busy machine, a short timeout would abort them before they reach another limit. */
 const untimed = await QueryHarness.start({ after }, [], { ...limits, "query.timeLimit": "1h" });
 
-/** Numbers without an end, and without anything that calls back. */
+/** An endless sequence of numbers that never calls back into JavaScript. */
 const ENDLESS = "WITH RECURSIVE n(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n)";
 const DIGITS = "(VALUES (0), (1), (2), (3), (4), (5), (6), (7), (8), (9))";
 
-describe("what would take too much", () => {
+describe("a query that exceeds a limit", () => {
   const TOO_LONG = [
     `${ENDLESS} SELECT count(*) FROM n`,
     `SELECT count(*) FROM ${Array.from({ length: 14 }, (_, index) => `${DIGITS} AS t${index}`).join(", ")}`,
@@ -41,7 +41,7 @@ describe("what would take too much", () => {
     "SELECT count(*) FROM sys_invocation a, sys_invocation b WHERE (WITH RECURSIVE n(x) AS (SELECT a.id UNION ALL SELECT x FROM n) SELECT count(*) FROM n) > 0",
   ];
   for (const sql of TOO_LONG) {
-    it(`is ended in time, and the engine serves meanwhile: ${sql.slice(0, 60)}…`, async () => {
+    it(`is aborted on time while the engine keeps serving: ${sql.slice(0, 60)}…`, async () => {
       const refused = harness.refusal(sql);
       let calls = 0;
       let isOver = false;
@@ -54,7 +54,7 @@ describe("what would take too much", () => {
       assert.equal(error, "query-limit-exceeded", message);
       assert.match(message, /query\.timeLimit of 1500/);
       assert.ok(calls > 5, `${calls} calls were served`);
-      // The short time limit applies to the next query and its checkpoint too.
+      // The short timeout also applies to the next query and its checkpoint.
       await harness.server.engine.checkpoint();
       const next = await until(async () => {
         const body = await (await harness.post({ query: "SELECT 1 AS one" })).json();
@@ -71,21 +71,21 @@ describe("what would take too much", () => {
     [`${ENDLESS} SELECT x, zeroblob(1000000) AS b FROM n ORDER BY x DESC`, /query\.memoryBytesMax/],
   ];
   for (const [sql, limit] of TOO_LARGE) {
-    it(`is ended with the limit's name: ${sql.slice(sql.indexOf("SELECT x") + 1).slice(0, 60)}…`, async () => {
+    it(`is aborted with the name of the limit: ${sql.slice(sql.indexOf("SELECT x") + 1).slice(0, 60)}…`, async () => {
       const { message } = await untimed.refusal(sql);
       assert.match(message, limit);
     });
   }
 
-  it("is ended when it concatenates an endless string", async () => {
-    // SQLite can stop growing the string and keep reading rows, so this query needs the time limit.
+  it("is aborted when it concatenates an endless string", async () => {
+    // SQLite can stop growing the string and keep reading rows, so this query needs the timeout.
     const sql = `${ENDLESS} SELECT length(group_concat(printf('%1000000d', x), '')) FROM n`;
     assert.match((await harness.refusal(sql)).message, /query\.(?:memoryBytesMax|timeLimit)|too big/);
   });
 });
 
-describe("queries of many", () => {
-  it("wait for their turn, and more of them are refused", async () => {
+describe("concurrent queries", () => {
+  it("are queued up to a limit, and the rest are rejected", async () => {
     const slow = `${ENDLESS} SELECT count(*) FROM n`;
     const answers = await Promise.all(Array.from({ length: 7 }, () => harness.refusal(slow)));
     const errors = answers.map(({ error }) => error as string);
@@ -95,7 +95,7 @@ describe("queries of many", () => {
   });
 });
 
-it("the server ends a query when its client disconnects", async (t) => {
+it("the server aborts a query when its client disconnects", async (t) => {
   const own = await QueryHarness.start(t, [], { "query.timeLimit": "1h", "query.runningMax": 1 });
   const asked = new AbortController();
   // The server passes the query to its process in the same tick in which it starts that process.
@@ -110,6 +110,6 @@ it("the server ends a query when its client disconnects", async (t) => {
     signal: asked.signal,
   });
   await assert.rejects(gone);
-  // Only one runs at a time, and the first would have run for an hour.
+  // Only one query runs at a time, and the first would have run for an hour.
   assert.deepEqual(await own.rows("SELECT 1 AS a"), [{ a: 1 }]);
 });

@@ -13,9 +13,9 @@ test("a query does not outlive an engine that is killed", async (t) => {
   assert.ok(pid > 1);
   t.after(() => isRunning(pid) && process.kill(pid, "SIGKILL"));
   assert.ok(isRunning(pid));
-  // Not `kill`, which would end the query too.
+  // Do not use `kill`, which would also kill the query process.
   engine.signal("SIGKILL");
   await engine.exited;
-  // The query would go on for an hour: only a process that noticed is gone.
+  // The query would run for an hour, so the process exits only if it detects the engine's death.
   await until(() => !isRunning(pid));
 });

@@ -1,6 +1,6 @@
 /**
- * Decides for every table, column and function in a statement if it is allowed: the documented views, and functions that only
- * compute. SQLite calls this while it parses, so no notation can bypass it.
+ * Decides whether each table, column and function in a statement is allowed. Only the documented views and functions without
+ * side effects are. SQLite calls the authorizer during parsing, so no syntax can bypass it.
  */
 
 import { constants, type DatabaseSync, type StatementSync } from "node:sqlite";
@@ -19,12 +19,12 @@ const { SQLITE_OK, SQLITE_DENY, SQLITE_SELECT, SQLITE_READ, SQLITE_FUNCTION, SQL
 export class QueryAuthorizer {
   readonly #database: DatabaseSync;
   readonly #prefix: string;
-  /** Names that are accessible without a schema: the store's tables, and those of SQLite. They are refused. */
+  /** The names of the store's and SQLite's own tables, which resolve without a schema. Access to them is denied. */
   readonly #closedNames: ReadonlySet<string>;
-  /** True while the server's own SQL runs. Every other statement is the user's. */
+  /** True while the server's own SQL is running. Every other statement comes from the user. */
   #isTrusted = false;
   #denied: string | undefined;
-  /** Tables of the store that the views in the present statement read. */
+  /** The store tables that the views in the current statement read. */
   readonly #readInside = new Set<string>();
 
   constructor(database: DatabaseSync, prefix: string) {
@@ -37,8 +37,9 @@ export class QueryAuthorizer {
   }
 
   /**
-   * Runs the server's own SQL without checks. SQLite can prepare a statement again whenever it runs, so running one needs this as much
-   * as preparing it. `work` must be synchronous, and must neither prepare nor step a statement of the user.
+   * Runs the server's own SQL without checks. SQLite can re-prepare a statement whenever it runs, so this is needed for
+   * running a statement as well as for preparing it. `work` must be synchronous and must not prepare or step a user's
+   * statement.
    */
   trusted<Result>(work: () => Result): Result {
     const before = this.#isTrusted;
@@ -50,7 +51,7 @@ export class QueryAuthorizer {
     }
   }
 
-  /** Throws a QueryRefusal with the reason if the statement is not allowed. */
+  /** Prepares a user's statement. Throws a `QueryRefusal` with the reason if it is not allowed. */
   prepare(sql: string): StatementSync {
     this.#denied = undefined;
     this.#readInside.clear();
@@ -70,7 +71,7 @@ export class QueryAuthorizer {
     place: { readonly schema: string | null; readonly accessor: string | null },
   ): boolean {
     if (this.#isTrusted || action === SQLITE_SELECT || action === SQLITE_RECURSIVE) return true;
-    // Access from inside a view, to the tables that it reads. Users cannot create such a name, because the prefix is secret.
+    // A view may access its underlying tables. Users cannot forge such a name, because the prefix is secret.
     const isInside = place.accessor?.startsWith(this.#prefix) === true;
     if (action === SQLITE_READ) {
       const table = first ?? "";
@@ -95,7 +96,7 @@ export class QueryAuthorizer {
     const name = table.toLowerCase();
     if (schema === "temp") return PUBLIC_VIEWS.has(name);
     if (TABLE_FUNCTIONS.has(name)) return true;
-    // A name from WITH or a subquery, or an access without a column. SQLite then reports no schema.
+    // SQLite reports no schema for a name from WITH or a subquery, or for an access without a column.
     return schema === null && !this.#closedNames.has(name) && !/^(?:sqlite|pragma)_/.test(name);
   }
 

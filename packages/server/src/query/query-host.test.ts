@@ -1,4 +1,4 @@
-/** Queries that share processes: who runs when, and in which process. */
+/** Tests how queries are scheduled and assigned to processes. */
 
 import assert from "node:assert/strict";
 import { it } from "node:test";
@@ -16,20 +16,20 @@ const limits = { timeMs: 60_000, rowsMax: 1, resultBytesMax: 1, memoryBytesMax: 
 const isFresh = (): Promise<void> => Promise.resolve();
 const task = { path: "", sql: "", parameters: [], format: "json" } as const;
 
-it("a process that is just being ended gets no query any more", async (t) => {
+it("a process that is being killed receives no more queries", async (t) => {
   const host = new QueryHost({ limits, runningMax: 1, waitingMax: 0, program, idleMs: IDLE_MS });
   t.after(() => host.close());
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const { signal } = new AbortController();
   for (let round = 0; round < 3; round++) {
     await host.run(task, signal, isFresh);
-    // The process is killed now, and the host has not seen its exit yet.
+    // This kills the process, but the host has not seen it exit yet.
     t.mock.timers.tick(IDLE_MS);
     assert.deepEqual(await host.run(task, signal, isFresh), { chunks: [], rows: 0 });
   }
 });
 
-it("the store is brought up to date for a query when its turn has come, and not while it waits", async (t) => {
+it("the store is brought up to date when a query starts, not while it is queued", async (t) => {
   const host = new QueryHost({ limits, runningMax: 1, waitingMax: 2, program });
   t.after(() => host.close());
   const { signal } = new AbortController();
@@ -50,7 +50,7 @@ it("the store is brought up to date for a query when its turn has come, and not 
   assert.deepEqual(asked, ["first", "second"]);
 });
 
-it("a store that cannot be brought up to date refuses the query and all that wait, and later ones ask anew", async (t) => {
+it("if the store cannot be updated, the query and all queued queries are rejected, and later queries retry", async (t) => {
   const host = new QueryHost({ limits, runningMax: 1, waitingMax: 2, program });
   t.after(() => host.close());
   const { signal } = new AbortController();
@@ -70,7 +70,7 @@ it("a store that cannot be brought up to date refuses the query and all that wai
   assert.deepEqual(await waits("later"), { chunks: [], rows: 0 });
 });
 
-it("a query that nobody waits for gives up its turn, also while its store is brought up to date", async (t) => {
+it("an aborted query releases its slot, even while the store is being updated", async (t) => {
   const host = new QueryHost({ limits, runningMax: 1, waitingMax: 2, program });
   t.after(() => host.close());
   const { signal } = new AbortController();

@@ -1,6 +1,6 @@
 /**
- * The engine's side of queries: starts the processes that run them, and passes on their answers. The engine's thread neither
- * parses statements nor reads rows.
+ * The engine's side of SQL queries. It starts the processes that run queries and forwards their results. The engine's thread
+ * neither parses statements nor reads rows.
  */
 
 import { HoldfastError } from "@holdfast/protocol";
@@ -9,18 +9,18 @@ import { QueryProcess } from "./query-process-handle.ts";
 import { queryProgram, type QueryProgram } from "./query-program.ts";
 import { QueryRefusal, type QueryLimits, type QueryTask } from "./query-task.ts";
 
-/** How long an idle process is kept, ms. Starting one takes a tenth of a second. */
+/** How long an idle process is kept. Starting a process takes about 100 ms. */
 const IDLE_MS = 30_000;
 
 export type QueryHostOptions = {
   readonly limits: QueryLimits;
-  /** Most concurrent queries. */
+  /** The maximum number of concurrent queries. */
   readonly runningMax: number;
-  /** Most queries that wait. */
+  /** The maximum number of queued queries. */
   readonly waitingMax: number;
-  /** Default: this program's own. */
+  /** The program that runs queries. Defaults to the built-in one. */
   readonly program?: QueryProgram;
-  /** Default: half a minute. */
+  /** How long an idle process is kept. Defaults to 30 seconds. */
   readonly idleMs?: number;
 };
 
@@ -48,9 +48,11 @@ export class QueryHost {
   }
 
   /**
-   * Runs a query. Rejects with a QueryRefusal or a HoldfastError. `signal` aborts it. `freshen` updates the store. It is called
-   * when the query's turn has come, so that waiting queries cost nothing and see the newest data. If it fails, all waiting
-   * queries are refused with the same error, because it would fail for them, too.
+   * Runs a query. Rejects with a `QueryRefusal` or a `HoldfastError`. `signal` aborts the query.
+   *
+   * `freshen` brings the store up to date. It is called when the query leaves the queue, so queued queries cost nothing and
+   * see the latest data. If it fails, all queued queries are rejected with the same error, because it would also fail for
+   * them.
    */
   async run(
     task: Omit<QueryTask, "limits">,
@@ -69,7 +71,7 @@ export class QueryHost {
     }
   }
 
-  /** Ends all running queries. */
+  /** Aborts all running queries. */
   close(): void {
     this.#isClosed = true;
     for (const process of this.#processes) process.kill();
@@ -125,7 +127,7 @@ export class QueryHost {
       this.#keep(process);
       return answer;
     } catch (error) {
-      // A refused statement has not harmed the process, so keep it.
+      // An invalid statement does not harm the process, so keep it.
       if (error instanceof QueryRefusal && error.failure.kind === "invalid") this.#keep(process);
       else process.kill();
       throw error;
@@ -156,7 +158,7 @@ export class QueryHost {
   }
 }
 
-/** Waits for `done`, or rejects when `signal` aborts. `done` goes on in any case. */
+/** Waits for `done`, or rejects when `signal` aborts. Aborting does not cancel the work behind `done`. */
 async function unlessAborted(done: Promise<void>, signal: AbortSignal): Promise<void> {
   const aborted = Promise.withResolvers<never>();
   const leave = (): void => aborted.reject(signal.reason as Error);

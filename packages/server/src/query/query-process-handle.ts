@@ -1,4 +1,4 @@
-/** The engine's handle of a query process, which runs one query at a time. It does not keep the engine's process alive. */
+/** The engine's handle to a query process, which runs one query at a time. It does not keep the engine's process alive. */
 
 import { spawn, type ChildProcess } from "node:child_process";
 import module from "node:module";
@@ -8,7 +8,8 @@ import type { QueryProgram } from "./query-program.ts";
 import { QueryRefusal, type QueryReply, type QueryTask } from "./query-task.ts";
 
 /**
- * The process ends a query itself when its time is over. If it has not answered this long after that, ms, it hangs and is killed.
+ * The query process enforces the timeout itself. If it has not responded this long after the timeout, it is considered hung
+ * and is killed.
  */
 const GRACE_MS = 30_000;
 
@@ -21,7 +22,7 @@ type Waiting = {
 
 /** The query process does not inherit this process's environment, which may contain secrets. It shares only the compile cache. */
 function environment(): NodeJS.ProcessEnv {
-  // Node appends a folder for its version to the configured path. Other runtimes may lack the function.
+  // Node appends a version-specific directory to the configured path. Other runtimes may lack this function.
   const cache = module.getCompileCacheDir?.();
   return {
     ...(cache === undefined ? {} : { NODE_COMPILE_CACHE: dirname(cache) }),
@@ -38,7 +39,7 @@ export class QueryProcess {
   constructor({ file, args }: QueryProgram, onEnded: () => void) {
     this.#onEnded = onEnded;
     this.#child = spawn(file, args, {
-      // Its error output only contains the cause of its own failure.
+      // The process writes to stderr only to report its own failure.
       stdio: ["ignore", "ignore", "inherit", "ipc"],
       serialization: "advanced",
       env: environment(),
@@ -74,7 +75,7 @@ export class QueryProcess {
     this.#child.kill("SIGKILL");
   }
 
-  /** Kills the process after `ms`. Calls `killed` at once then, without waiting for the end of the process. */
+  /** Kills the process after `ms`, and calls `killed` at that time without waiting for the process to exit. */
   killLater(ms: number, killed: () => void): void {
     clearTimeout(this.#idleTimer);
     this.#idleTimer = setTimeout(() => {

@@ -1,11 +1,11 @@
 import { fileURLToPath } from "node:url";
 
-/** Command with which the `holdfast` executable starts as a query process. */
+/** The subcommand that starts the `holdfast` executable as a query process. */
 export const QUERY_PROCESS_COMMAND = "query-process";
 
 export type QueryProgram = { readonly file: string; readonly args: readonly string[] };
 
-/** Returns how to start a query process: with the same runtime. A single executable file contains the program. */
+/** Returns the command that starts a query process on the same runtime. A single executable contains the program itself. */
 export function queryProgram(): QueryProgram {
   if (isSingleExecutable()) return { file: process.execPath, args: [QUERY_PROCESS_COMMAND] };
   return { file: process.execPath, args: ["--disable-warning=ExperimentalWarning", programFile()] };

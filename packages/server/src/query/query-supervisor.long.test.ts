@@ -12,7 +12,7 @@ const limits = { timeMs: 60_000, rowsMax: 10, resultBytesMax: 1_000, memoryBytes
 const LOWEST_PRIORITY = 19;
 
 for (const lowered of [0, 15]) {
-  it(`queries have a low priority, and never a higher one than the engine: nice ${lowered}`, async (t) => {
+  it(`queries run at low priority, and never at a higher priority than the engine: nice ${lowered}`, async (t) => {
     const dir = new TemporaryDirectory().path;
 
     await using store = await SqliteStore.open({ dir });

@@ -1,7 +1,7 @@
 /**
- * The query process. A running SQLite statement cannot be interrupted from outside, and neither can its thread. So queries run in
- * a thread of a separate process, which this main thread watches and kills. A statement can therefore use no more than a
- * low-priority process with limited memory for a limited time. The process ends when the engine does.
+ * The main thread of the query process. Neither a running SQLite statement nor its thread can be interrupted from outside.
+ * Queries therefore run in a worker thread of a separate process, which this thread monitors and kills if necessary. This
+ * confines a statement to a low-priority process with limited memory and time. The process exits when the engine does.
  */
 
 import { getPriority, setPriority } from "node:os";
@@ -11,12 +11,12 @@ import { startWorker } from "@holdfast/storage/internals";
 
 import type { QueryFailure, QueryLimits, QueryReply, QueryTask } from "./query-task.ts";
 
-/** Interval for checking the memory, ms. In between, a statement can allocate some tens of megabytes more. */
+/** The interval between memory checks. A statement can allocate tens of megabytes between two checks. */
 const LOOK_MS = 20;
-/** Part of the memory limit for the JavaScript heap. The rest is for the runtime and SQLite. */
+/** The fraction of the memory limit for the JavaScript heap. The rest is for the runtime and SQLite. */
 const HEAP_SHARE = 3 / 8;
 const MIB = 1024 * 1024;
-/** Lower priority than processes that serve callers. */
+/** A nice value that ranks below the processes that serve callers. */
 const LOW_PRIORITY = 10;
 
 /** Serves queries until the parent process disconnects. */
@@ -29,14 +29,14 @@ export function superviseQueries(): void {
   process.on("disconnect", die);
 }
 
-/** Ends the process at once. An orderly exit would wait for the thread. */
+/** Kills the process immediately. A normal exit would wait for the worker thread. */
 function die(): void {
   process.kill(process.pid, "SIGKILL");
 }
 
 class Supervisor {
   readonly #send: (reply: QueryReply, sent: () => void) => void;
-  /** Resolves when the thread has started, which does not count as the query's time. */
+  /** Resolves when the worker thread has started. Its startup does not count toward the query's timeout. */
   readonly #ready = Promise.withResolvers<void>();
   #worker: Worker | undefined;
   #stopWatching: (() => void) | undefined;
@@ -45,7 +45,7 @@ class Supervisor {
     this.#send = send;
   }
 
-  /** Starts a query. There is only one at a time. */
+  /** Starts a query. Only one query runs at a time. */
   start(task: QueryTask): void {
     this.#worker ??= this.#startWorker(task.limits);
     void this.#ready.promise.then(() => {
@@ -57,7 +57,7 @@ class Supervisor {
   #startWorker({ memoryBytesMax }: QueryLimits): Worker {
     const worker = startWorker(new URL("./query-worker.ts", import.meta.url), {
       name: "holdfast-query",
-      // Limits the heap so that garbage is collected before the process exceeds its memory.
+      // Limit the heap, so that garbage is collected before the process exceeds its memory limit.
       resourceLimits: { maxOldGenerationSizeMb: Math.floor((memoryBytesMax * HEAP_SHARE) / MIB) },
     });
     worker.on("message", (reply: QueryReply) => this.#onReply(reply));
@@ -89,7 +89,7 @@ class Supervisor {
     };
   }
 
-  /** Reports the failure and ends the process, because the thread cannot be stopped. */
+  /** Reports the failure and kills the process, because the worker thread cannot be stopped. */
   #refuse(failure: QueryFailure): void {
     this.#stopWatching?.();
     this.#send({ kind: "refused", failure }, die);

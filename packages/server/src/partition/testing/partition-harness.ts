@@ -1,4 +1,4 @@
-/** A partition processor for tests, which control its log, store, clock and invoker. */
+/** A partition processor for tests. The test controls its log, store, clock and invoker. */
 
 import {
   decodeRecords,
@@ -27,7 +27,7 @@ import { PartitionProcessor, type ProcessorOptions } from "../processor.ts";
 
 export const START_TIME = 1_900_000_000_000;
 
-/** Waits for `count` turns of the event loop. */
+/** Waits for `count` event-loop ticks. */
 export async function turns(count = 4): Promise<void> {
   for (let turn = 0; turn < count; turn++) {
     await new Promise((resolve) => {
@@ -49,14 +49,14 @@ export function registration(
 export class StagedLog implements PartitionLog {
   readonly memory: LogMemory;
   readonly appended: LogBatch[] = [];
-  /** Other processes may take it over. */
+  /** True if other processes may take over the log. */
   isShared = false;
   /** While set, appends wait for `release`. */
   isHeld = false;
   /** Overrides the outcome of the append at a position. */
   verdict: ((position: number) => AppendOutcome | Error | undefined) | undefined;
   trimError: Error | undefined;
-  /** Reports a failure of the log that no append has caused. */
+  /** Reports a log failure that was not caused by an append. */
   tellFailure: (reason: Error) => void = () => {};
   readonly #log: MemoryLog;
   #held: Array<() => void> = [];
@@ -92,17 +92,17 @@ export class StagedLog implements PartitionLog {
     const decided = this.verdict?.(batch.position);
     if (decided instanceof Error) return Promise.reject(decided);
     if (decided !== undefined) return Promise.resolve(decided);
-    // Copied, because the caller reuses the bytes once the append has resolved.
+    // Copy the payload, because the caller reuses the bytes once the append has resolved.
     this.appended.push({ ...batch, payload: batch.payload.slice() });
     return this.#log.append(batch, expectedTail);
   }
 
-  /** Makes everything durable that was appended until now. Later appends wait again while `isHeld`. */
+  /** Makes all appends so far durable. Later appends are held again while `isHeld` is set. */
   release(): void {
     for (const run of this.#held.splice(0)) run();
   }
 
-  /** Like `release`, and later appends do not wait. */
+  /** Like `release`, but also stops holding later appends. */
   resume(): void {
     this.isHeld = false;
     this.release();
@@ -241,7 +241,7 @@ export class PartitionHarness {
     this.log.appended.length = 0;
   }
 
-  /** Abandons the partition, and opens another on what is durable. */
+  /** Abandons the partition and opens a new one from the durable state. */
   reopen(options: HarnessOptions = {}): Promise<PartitionHarness> {
     this.processor.abandon();
     const { clock, log, storeMemory } = this;
@@ -256,7 +256,7 @@ export class PartitionHarness {
     return this.processor.close();
   }
 
-  /** A new invocation of `greeter/greet`, or of `counter/<key>/add`. */
+  /** Returns the record for a new invocation of `greeter/greet` or `counter/<key>/add`. */
   invoke(
     options: { readonly startAt?: number; readonly key?: string; readonly bytes?: number } = {},
   ): RecordBody & {
@@ -279,20 +279,20 @@ export class PartitionHarness {
     };
   }
 
-  /** Ends an attempt with success. */
+  /** Returns a record that completes an attempt successfully. */
   end(id: string, attempt = 1): RecordBody {
     const end = { type: MessageType.End } as const;
     const message = { type: end.type, body: encodeMessage(end), message: end };
     return { kind: "attempt-messages", id, attempt, messages: [message], childIds: [] };
   }
 
-  /** Proposes the records. Adds their outcomes to `into`, in the order in which they arrive. */
+  /** Proposes the records and adds their outcomes to `into` in order of arrival. */
   propose(bodies: readonly RecordBody[], into: Outcome[] = []): Outcome[] {
     for (const body of bodies) this.processor.submitFromOutside(body, (outcome) => into.push(outcome));
     return into;
   }
 
-  /** Moves the clock, and fires the timers that become due. */
+  /** Advances the clock and fires the timers that become due. */
   async advance(ms: number): Promise<void> {
     const until = this.clock.now() + ms;
     await turns();

@@ -4,7 +4,7 @@ import type { Cell } from "../cell.ts";
 import type { ResultType } from "../result-column.ts";
 
 export type ColumnBuffers = {
-  /** Length and number of nulls of the column, and of the elements in its lists. */
+  /** The length and null count of the column and, for a list column, of its elements. */
   readonly nodes: ReadonlyArray<{ readonly length: number; readonly nulls: number }>;
   readonly buffers: readonly Uint8Array[];
 };
@@ -63,7 +63,7 @@ export function textOf(cell: Exclude<Cell, null>): string {
   return cell instanceof Uint8Array ? Buffer.from(cell).toString("hex") : String(cell);
 }
 
-/** Reads the text that `durationCell` writes. */
+/** Parses the format that `durationCell` writes. */
 function durationMs(text: string): number {
   return Math.round(Number(text.slice(2, -1)) * 1_000);
 }
@@ -86,7 +86,7 @@ function bitmap(length: number, isSet: (index: number) => boolean): Uint8Array {
   return bits;
 }
 
-/** Uses the byte order of this machine, which is little-endian on all platforms of Node. */
+/** Uses the machine's byte order, which is little-endian on all Node platforms. */
 function bytesOf(numbers: {
   readonly buffer: ArrayBuffer;
   readonly byteOffset: number;

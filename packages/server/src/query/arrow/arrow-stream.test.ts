@@ -1,4 +1,4 @@
-/** Arrow streams as a reader of somebody else takes them. */
+/** Tests Arrow streams by decoding them with a third-party reader. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,7 +12,7 @@ import { batchMessage, endOfStream, schemaMessage } from "./arrow-stream.ts";
 
 const UINT64 = 2n ** 64n;
 
-/** How values of each type are made, and what the reader gives back for them. */
+/** For each type, how to generate values and what the reader returns for them. */
 const TYPES: Readonly<
   Record<
     ResultType,
@@ -62,7 +62,7 @@ function readBack(value: unknown): unknown {
   return ArrayBuffer.isView(value) || Array.isArray(value) ? [...(value as Iterable<unknown>)] : value;
 }
 
-test("a reader of somebody else finds every name, type and value, whatever they are", () => {
+test("a third-party reader decodes arbitrary column names, types and values", () => {
   const column = fc
     .record({
       name: fc.string({ maxLength: 12 }).map((text) => text.toWellFormed()),
@@ -78,7 +78,7 @@ test("a reader of somebody else finds every name, type and value, whatever they 
     );
   const given = fc.record({
     columns: fc.uniqueArray(column, { maxLength: 6, selector: ({ name }) => name }),
-    // No more rows than there are cells.
+    // Generate no more rows than there are cells.
     lengths: fc.array(fc.nat({ max: 6 }), { maxLength: 3 }),
   });
   fc.assert(
@@ -102,7 +102,7 @@ test("a reader of somebody else finds every name, type and value, whatever they 
   );
 });
 
-test("the types are those of Restate's tables", () => {
+test("the types match those of Restate's tables", () => {
   const columns = Object.keys(TYPES).map((type) => ({ name: type, type: type as ResultType }));
   const { schema } = tableFromIPC(streamOf(columns, [[columns.map(() => null)]]));
   const types = Object.fromEntries(

@@ -1,6 +1,6 @@
 /**
- * Writes a result as an Arrow IPC stream: a message with the schema, one per batch of rows, and an end mark. Format:
- * https://arrow.apache.org/docs/format/Columnar.html, metadata version 5.
+ * Writes a result as an Arrow IPC stream: a schema message, one message per batch of rows, and an end-of-stream marker.
+ * Format: https://arrow.apache.org/docs/format/Columnar.html, metadata version 5.
  */
 
 import type { Cell } from "../cell.ts";
@@ -26,7 +26,7 @@ const TYPE = {
 const UNIT_MILLISECOND = 1;
 const PRECISION_DOUBLE = 2;
 const ALIGNMENT = 8;
-/** Begins every message. */
+/** The marker that starts every message. */
 const CONTINUATION = 0xffffffff;
 
 export function schemaMessage(columns: readonly ResultColumn[]): Uint8Array {

@@ -1,13 +1,13 @@
 /**
- * Writes FlatBuffers, the encoding of Arrow's metadata. Tables find their fields through a list of offsets, so that each field
- * may be left out. A buffer is written from end to start, children before the tables that refer to them. Positions are distances
- * from the end.
+ * Writes FlatBuffers, the encoding of Arrow's metadata. A table locates its fields through a list of offsets (the vtable),
+ * so any field may be omitted. A buffer is written back to front, with children before the tables that refer to them.
+ * Positions are distances from the end.
  */
 
-/** Start of an element, counted from the end of the buffer. */
+/** The start of an element, measured from the end of the buffer. */
 export type Place = number;
 
-/** A field of a table: a value, or a reference to an element that was written before. */
+/** A table field: either a value or a reference to a previously written element. */
 export type FlatField =
   | { readonly kind: "bool"; readonly value: boolean }
   | { readonly kind: "uint8"; readonly value: number }
@@ -24,15 +24,15 @@ const SIZES: Readonly<Record<FlatField["kind"], number>> = {
   int64: 8,
   place: 4,
 };
-/** Bytes before the offsets in a table's list: the sizes of the list and of the table, 16 bits each. */
+/** The size of a vtable's header. It holds the size of the vtable and the size of the table, 16 bits each. */
 const LIST_HEAD_BYTES = 4;
 
 export class FlatBuilder {
   #bytes = new Uint8Array(1024);
   #view = new DataView(this.#bytes.buffer);
-  /** Bytes written, at the end of `#bytes`. */
+  /** The number of bytes written. They are at the end of `#bytes`. */
   #length = 0;
-  /** Largest alignment of any element. The whole buffer is aligned to it. */
+  /** The largest alignment of any element. The whole buffer is aligned to it. */
   #alignment = 4;
 
   /** Returns the finished buffer, which starts with a reference to its root. */
@@ -44,7 +44,7 @@ export class FlatBuilder {
 
   string(text: string): Place {
     const bytes = new TextEncoder().encode(text);
-    // Ends with a zero that the length does not include.
+    // A string ends with a zero byte that is not included in its length.
     this.#align(bytes.length + 1, 4);
     this.#grow(bytes.length + 1);
     this.#bytes[this.#bytes.length - this.#length + bytes.length] = 0;
@@ -71,18 +71,18 @@ export class FlatBuilder {
     return this.#count(structs.length);
   }
 
-  /** Writes a table with these fields, in the order of their numbers. Undefined ones are left out. */
+  /** Writes a table with these fields, indexed by field number. Undefined fields are omitted. */
   table(fields: ReadonlyArray<FlatField | undefined>): Place {
     const offsets = fields.map((): Place => 0);
     const before = this.#length;
-    // Wide fields first, which leaves fewer gaps.
+    // Write wide fields first to reduce padding.
     const order = [...fields.entries()].toSorted((a, b) => sizeOf(b[1]) - sizeOf(a[1]));
     for (const [number, field] of order) if (field !== undefined) offsets[number] = this.#field(field);
     this.#align(4, 4);
     this.#grow(4);
     const table = this.#length;
     this.#offsetList(offsets, { table, size: table - before });
-    // The table begins with the distance to its list, which is known only now.
+    // The table starts with the offset to its vtable, which was not known until now.
     this.#view.setInt32(this.#bytes.length - table, this.#length - table, true);
     return table;
   }
@@ -131,7 +131,7 @@ export class FlatBuilder {
     }
   }
 
-  /** Writes the distance to an element in four bytes. */
+  /** Writes the offset to an element as four bytes. */
   #reference(place: Place): void {
     this.#grow(4);
     this.#view.setUint32(this.#bytes.length - this.#length, this.#length - place, true);
@@ -151,7 +151,7 @@ export class FlatBuilder {
     if (excess !== 0) this.#grow(alignment - excess);
   }
 
-  /** Adds zero bytes. */
+  /** Extends the written region by `bytes` zero bytes. */
   #grow(bytes: number): void {
     this.#length += bytes;
     if (this.#length <= this.#bytes.length) return;
