@@ -1,6 +1,6 @@
 /**
- * One connection to the servers, and what the log asks them. It is moved to another server when this one gives no answers, and every
- * request ends within a few seconds.
+ * A connection to the NATS servers, with the requests that the log makes. It switches to another server when the current one
+ * stops responding. Every request finishes within a few seconds.
  */
 
 import type { Socket } from "node:net";
@@ -19,21 +19,21 @@ import type { MsgHdrs, NatsConnection } from "@nats-io/transport-node";
 
 import type { ServerAddress } from "./server-address.ts";
 
-/** Older ones delete streams that they cannot read, or answer before an entry is on disk. */
+/** Older servers delete streams that they cannot read, or acknowledge an entry before it is on disk. */
 const VERSION_MIN = "2.15.3";
 const CONNECT_MS = 1_500;
 const REQUEST_MS = 3_000;
 const RECONNECT_MS = 100;
-/** A copy that does not go on for this long is out of reach. */
+/** A replica that sends nothing for this long is considered unreachable. */
 const SILENCE_MS = 500;
-/** A server without an answer for this long is left. */
+/** The connection switches to another server after this long without a response. */
 const PATIENCE_MS = 3_000;
-/** Servers elect another leader 4 s after they last heard of the old one, at the earliest. */
+/** Servers elect a new leader no sooner than 4 s after they last heard from the old one. */
 const CUT_OFF_NS = 3e9;
-/** For what the client adds to a message. */
+/** Room for the headers that the client adds to a message. */
 const HEADER_BYTES = 1_024;
 
-/** Codes of a message that is not the next one. */
+/** The error codes for a message whose expected sequence is wrong. */
 export const REFUSED: ReadonlySet<number> = new Set([10_071, 10_164]);
 const UNAVAILABLE = 10_008;
 const NO_MESSAGE = 404;
@@ -41,22 +41,22 @@ const NO_MESSAGE = 404;
 export type Driver = Pick<typeof import("@nats-io/transport-node"), "connect" | "headers"> &
   Pick<typeof import("@nats-io/jetstream"), "jetstream" | "jetstreamManager">;
 
-/** The client has no other way to its socket. */
+/** The NATS client has no public way to access its socket. */
 type WithSocket = { readonly protocol?: { readonly transport?: { readonly socket?: Socket } } };
 
 export class Connection {
-  /** Of this machine. The server may see another one, behind an address translation or a load balancer. */
+  /** The address of this machine. Behind NAT or a load balancer, the server may see a different one. */
   readonly localAddress: string;
   readonly #driver: Driver;
   readonly #nats: NatsConnection;
   readonly #publisher: JetStreamClient;
   readonly #manager: JetStreamManager;
-  /** When a server last answered, or was changed. */
+  /** The time of the last response or server switch. */
   #answeredAt = performance.now();
 
   /**
-   * Fails if no server lets this client in. `open` would ask for ever: a cluster names all its servers to a client, and those that have
-   * refused it are tried again.
+   * Rejects if no server accepts this client's login. `open` would retry forever, because a cluster advertises all of its
+   * servers, and the client retries those that have already rejected it.
    */
   static async tryLogin(driver: Driver, { connection }: ServerAddress): Promise<void> {
     const once = { timeout: CONNECT_MS, reconnect: false, ignoreClusterUpdates: true };
@@ -67,14 +67,14 @@ export class Connection {
     const nats = await driver.connect({
       ...address.connection,
       name: "holdfast",
-      // A frozen server still accepts connections, and closes none.
+      // A frozen server still accepts connections and never closes them.
       timeout: CONNECT_MS,
       pingInterval: 2_000,
       maxPingOut: 2,
       reconnectTimeWait: RECONNECT_MS,
       maxReconnectAttempts: -1,
       ignoreAuthErrorAbort: true,
-      // Two stacks for each request take longer than everything else that the client does.
+      // Capturing two stack traces per request takes longer than everything else that the client does.
       noAsyncTraces: true,
     });
     try {
@@ -95,7 +95,7 @@ export class Connection {
     this.#publisher = driver.jetstream(nats, { timeout: REQUEST_MS });
   }
 
-  /** Bytes that fit into one message. */
+  /** The maximum payload of one message, in bytes. */
   get messageBytesMax(): number {
     return (this.#nats.info?.max_payload ?? 0) - HEADER_BYTES;
   }
@@ -119,14 +119,18 @@ export class Connection {
     return this.#ask(() => this.#manager.streams.add(configuration));
   }
 
-  /** What the leader of a stream says about it. With the numbers of messages by subject if there is a `filter` for these. */
+  /**
+   * Returns the stream info from the stream's leader. If `filter` is given, it includes the message counts of the matching
+   * subjects.
+   */
   info(stream: string, filter?: string): Promise<StreamInfo> {
     return this.#ask(async () => {
       const info = await this.#manager.streams.info(
         stream,
         filter === undefined ? undefined : { subjects_filter: filter },
       );
-      // It goes on for minutes after the others have elected a new one, and knows nothing of what that one has stored.
+      // A partitioned leader keeps responding for minutes after the others have elected a new one, and does not know what
+      // the new leader has stored.
       const others = info.cluster?.replicas ?? [];
       const inReach = others.filter(({ active }) => active < CUT_OFF_NS).length;
       if (2 * (inReach + 1) <= others.length + 1 && others.length > 0)
@@ -139,27 +143,30 @@ export class Connection {
     await this.#ask(() => this.#manager.streams.purge(stream, what));
   }
 
-  /** The oldest message with this subject, from the leader of the stream. */
+  /** Returns the oldest message with this subject, from the stream's leader. */
   async oldest(stream: string, subject: string): Promise<StoredMsg | undefined> {
-    // The client's types leave out that the leader answers this, too.
+    // The leader supports this query too, although the client's types omit it.
     const query = { seq: 1, next_by_subj: subject };
     return (await this.#ask(() => this.#manager.streams.getMessage(stream, query))) ?? undefined;
   }
 
-  /** Lets another copy of the stream lead. */
+  /** Asks the stream's leader to step down. */
   async dismissLeader(stream: string): Promise<void> {
     const subject = `$JS.API.STREAM.LEADER.STEPDOWN.${stream}`;
     await this.#ask(() => this.#nats.request(subject, "", { timeout: REQUEST_MS }));
   }
 
-  /** The newest message with this subject, from any copy of the stream. */
+  /** Returns the newest message with this subject, from any replica of the stream. */
   async newest(stream: string, subject: string): Promise<StoredMsg | undefined> {
     return (
       (await this.#ask(() => this.#manager.direct.getMessage(stream, { last_by_subj: subject }))) ?? undefined
     );
   }
 
-  /** Messages from this sequence on, from any copy of the stream. Those that have come, if that one falls silent. */
+  /**
+   * Returns messages starting at this sequence, from any replica. If the replica stops responding, returns those received so
+   * far.
+   */
   async messages(
     stream: string,
     seq: number,
@@ -197,13 +204,13 @@ export class Connection {
     } catch (error) {
       const code = codeOf(error);
       const now = performance.now();
-      // One that is cut off refuses entries, too.
+      // A partitioned server also rejects entries, so a rejection does not count as a healthy response.
       if (code !== undefined && REFUSED.has(code)) throw error;
       if (code !== undefined && code !== UNAVAILABLE) this.#answeredAt = now;
       else if (now - this.#answeredAt > PATIENCE_MS) {
         this.#answeredAt = now;
         await this.#nats.reconnect().catch(() => undefined);
-        // What is sent while the old connection ends gets lost.
+        // Anything sent while the old connection is closing is lost.
         await sleep(RECONNECT_MS);
       }
       throw error;
@@ -215,7 +222,7 @@ export class Connection {
   }
 }
 
-/** The code of a server's refusal. Undefined if it has not answered. */
+/** Returns the code of a server's error response, or undefined if the server did not respond. */
 export function codeOf(error: unknown): number | undefined {
   const { code } = error as { readonly code?: unknown };
   return typeof code === "number" ? code : undefined;

@@ -1,4 +1,7 @@
-/** The entries of a shared log as messages of one stream, whose sequence is their position. The server stores only the exact next one. */
+/**
+ * Stores the entries of a shared log as messages in one stream. An entry's position is its stream sequence, and the server
+ * accepts only the next sequence.
+ */
 
 import { hash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -13,26 +16,29 @@ import { readAddress } from "./server-address.ts";
 import { encode, filesIn } from "./shared-files.ts";
 import { openStreams, STREAM_NOT_FOUND, type StreamNames } from "./streams.ts";
 
-/** Codes for a lack of space. */
+/** The error codes for insufficient storage. */
 const FULL = new Set([10_077, 10_002, 10_023, 10_047]);
 
-/** A change of the stream's leader loses what is under way without a word, so this is the pause that it causes, ms. */
+/**
+ * The base timeout of a write, in milliseconds. A leader change silently drops in-flight writes, so this is also the pause
+ * that it causes.
+ */
 const PUT_MS = 1_000;
-/** Slower networks and disks than this cannot keep a log, bytes per ms. */
+/** The minimum throughput that a log requires of the network and disks, in bytes per millisecond. */
 const PUT_BYTES_PER_MS = 5_000;
 
-/** What one answer brings. */
+/** The maximum number of entries and bytes in one response. */
 const READ_COUNT = 1_000;
 const READ_BYTES = 4_000_000;
-/** How often another copy is asked after one that is behind, each time after twice as long. */
+/** The number of read attempts when replicas are lagging. The delay doubles after each attempt. */
 const READ_TRIES = 10;
 
-/** Header of an entry whose beginning is in pieces: where, and how many. */
+/** The header of an entry whose leading bytes are stored as pieces. It holds their subject prefix and their count. */
 const PIECES = "Holdfast-Pieces";
 
 /**
- * Connects to the servers, and creates the log if there is none. `address`: see `readAddress`. Rejects with the code ERR_MODULE_NOT_FOUND
- * if the client's packages are not installed.
+ * Connects to the servers, and creates the log if it does not exist. See `readAddress` for the format of `address`. Rejects
+ * with the code ERR_MODULE_NOT_FOUND if the NATS client packages are not installed.
  */
 export async function openNatsEntries(address: string): Promise<EntryStore> {
   const where = readAddress(address);
@@ -49,7 +55,8 @@ export async function openNatsEntries(address: string): Promise<EntryStore> {
 }
 
 async function loadDriver(): Promise<Driver> {
-  // In a `try`, or else bundlers refuse every program with `Holdfast.open` in it, because few have the driver.
+  // The imports must be inside a `try`. Otherwise bundlers fail on every program that uses `Holdfast.open` without the
+  // driver installed.
   try {
     const core = await import("@nats-io/transport-node");
     return { ...core, ...(await import("@nats-io/jetstream")) };
@@ -64,13 +71,13 @@ class NatsEntries implements EntryStore {
   readonly files: SharedFiles;
   readonly bytesMax: number | undefined;
   readonly #writer: Connection;
-  /** Large answers keep no entry waiting. */
+  /** A separate connection for reads, so that large responses do not delay writes. */
   readonly #reader: Connection;
   readonly #names: StreamNames;
   readonly #pieces: Pieces;
-  /** What `#readFirst` last said. */
+  /** The last result of `#readFirst`. */
   #first = 1;
-  /** Servers whose copy lacks entries, and that were asked to let another one lead. */
+  /** The servers whose replica is missing entries and that were already asked to step down. */
   readonly #dismissed = new Set<string>();
 
   constructor(writer: Connection, reader: Connection, names: StreamNames, bytesMax: number | undefined) {
@@ -91,7 +98,7 @@ class NatsEntries implements EntryStore {
     try {
       const { state, cluster } = await this.#reader.info(entries);
       if (state.first_seq > this.#first) this.#first = await this.#readFirst();
-      // Nobody deletes single entries, or others than `trim`.
+      // Only `trim` deletes entries, and it leaves no gaps, so any other missing entry was lost.
       const hasLost = (state.num_deleted ?? 0) > 0 || state.first_seq > this.#first;
       if (!hasLost) this.#dismissed.clear();
       else if (cluster?.leader !== undefined) await this.#dismiss(cluster.leader);
@@ -108,19 +115,25 @@ class NatsEntries implements EntryStore {
     }
   }
 
-  /** A copy that catches up with a damaged leader loses the same entries. If all copies lack them, another leader is no better. */
+  /**
+   * Asks a damaged leader to step down, because a replica that catches up from it loses the same entries. Each server is
+   * asked only once, since a different leader does not help if all replicas lack the entries.
+   */
   async #dismiss(leader: string): Promise<void> {
     if (this.#dismissed.has(leader)) return;
     this.#dismissed.add(leader);
     await this.#reader.dismissLeader(this.#names.entries).catch(() => undefined);
   }
 
-  /** Position of the first entry that was not trimmed. The stream cannot tell those that were from those that it has lost. */
+  /**
+   * Returns the position of the first entry that was not trimmed. The stream itself cannot distinguish trimmed entries from
+   * lost ones.
+   */
   async #readFirst(): Promise<number> {
     return Math.max(1, ...(await this.#positionsIn("first")));
   }
 
-  /** Removes entries before this position. An old leader may do so late, so the highest position counts. */
+  /** Removes the entries before this position. A former leader's trim may arrive late, so the highest recorded position wins. */
   async #cut(first: number): Promise<void> {
     const older = await this.#positionsIn("first");
     await this.#pieces.write(`first.${first}.0`, new Uint8Array(0));
@@ -135,7 +148,7 @@ class NatsEntries implements EntryStore {
 
   async beginAt(position: number): Promise<void> {
     const { first, last } = await this.range();
-    // An empty stream goes on where it is told that it was cut.
+    // An empty stream continues at the sequence up to which it was purged.
     if (last < first) await this.#cut(position);
   }
 
@@ -153,7 +166,8 @@ class NatsEntries implements EntryStore {
     } catch (error) {
       const code = codeOf(error) ?? 0;
       if (REFUSED.has(code)) {
-        // Rejects if the server is cut off from the others: it then refuses what follows an entry that it could not store.
+        // Throws if the server is partitioned from the others. Such a server rejects everything after an entry that it could
+        // not store.
         await this.#writer.info(this.#names.entries);
         return "refused";
       }
@@ -162,7 +176,7 @@ class NatsEntries implements EntryStore {
     }
   }
 
-  /** Stores what does not fit into one message. Only the entry's own message decides whether it counts. */
+  /** Stores the bytes that do not fit into one message as pieces. The entry exists only once its own message is stored. */
   async #split(position: number, bytes: Uint8Array): Promise<{ rest: Uint8Array; location?: string }> {
     if (bytes.length <= this.#writer.messageBytesMax) return { rest: bytes };
     const size = this.#pieces.bytesMax;
@@ -177,14 +191,14 @@ class NatsEntries implements EntryStore {
     for (let tries = 1; ; tries++) {
       const found = await this.#readAny(from);
       if (found[0]?.position === from || tries === READ_TRIES) return found;
-      // Any copy answers, and may be behind, or damaged. Only the leader of the stream knows whether there is such an entry.
+      // The replica that responded may be lagging or damaged. Only the stream's leader knows whether the entry exists.
       const { first, last } = await this.range();
       if (from < first || from > last) return found;
       await sleep(2 ** tries);
     }
   }
 
-  /** Every request reaches a copy by chance. */
+  /** Every request goes to a random replica, so a normal read suffices. */
   readElsewhere(from: number): Promise<readonly StoredEntry[]> {
     return this.read(from);
   }
@@ -194,7 +208,7 @@ class NatsEntries implements EntryStore {
     let bytesRead = 0;
     for (const message of await this.#reader.messages(this.#names.entries, from, READ_COUNT, READ_BYTES)) {
       const before = found.at(-1)?.position ?? message.seq - 1;
-      // Another copy may have what this one has lost.
+      // Stop at a gap. Another replica may have the entries that this one has lost.
       if (message.seq !== before + 1) break;
       const bytes = await this.#join(message);
       if (bytes === undefined) break;
@@ -205,7 +219,7 @@ class NatsEntries implements EntryStore {
     return found;
   }
 
-  /** The bytes of an entry. Undefined if a piece of it is missing. */
+  /** Reassembles the bytes of an entry. Returns undefined if a piece is missing. */
   async #join({ data, header }: StoredMsg): Promise<Uint8Array | undefined> {
     const location = header.get(PIECES);
     if (location === "") return data;
@@ -227,7 +241,7 @@ class NatsEntries implements EntryStore {
       if (position < kept) await this.#pieces.remove(`entry.${position}`);
   }
 
-  /** Whoever calls first has the first message, and that one counts. */
+  /** The oldest message on the subject wins, so the first caller's value is the agreed one. */
   async agree(name: string, value: Uint8Array): Promise<Uint8Array> {
     const found = await this.recall(name);
     if (found !== undefined) return found;

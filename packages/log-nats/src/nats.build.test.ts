@@ -75,7 +75,7 @@ if (natsProgram() === undefined) {
           assert.equal((await manager.streams.info(stream)).config.num_replicas, count);
       });
 
-      it("what is full refuses, and has space again after a trim", async (t) => {
+      it("a full log rejects writes, and accepts them again after a trim", async (t) => {
         const store = await openFor(t, `${servers.url("full")}?bytes-max=100000`);
         const entry = Buffer.alloc(9_000, "entry");
         let position = 1;
@@ -86,7 +86,7 @@ if (natsProgram() === undefined) {
         assert.equal(await store.put(position, entry), "stored");
       });
 
-      it("a wrong password is refused at once", async () => {
+      it("a wrong password is rejected immediately", async () => {
         const settings = ["authorization { user: me, password: right }"];
         const guarded = await NatsServers.start(count, { settings });
         try {
@@ -98,7 +98,7 @@ if (natsProgram() === undefined) {
         }
       });
 
-      it("servers that start together open a new log", async (t) => {
+      it("servers that start concurrently open the same new log", async (t) => {
         for (let round = 0; round < 5; round++) {
           const url = servers.url(`together-${round}`);
           const agreed = [1, 2, 3].map(async (number) => {
@@ -109,7 +109,7 @@ if (natsProgram() === undefined) {
         }
       });
 
-      it("a stream that has disappeared is missed, and not created again", async (t) => {
+      it("a stream that has disappeared is reported and not recreated", async (t) => {
         for (const lost of ["entries", "files"]) {
           const url = servers.url(`lost-${lost}`);
           const store = await openFor(t, url);
@@ -118,7 +118,7 @@ if (natsProgram() === undefined) {
           await assert.rejects(openNatsEntries(url), new RegExp(`lost-${lost}-${lost} .*has disappeared`));
           if (lost === "files") continue;
           await assert.rejects(appendTo(log), /lost-entries-entries has disappeared/);
-          // So that the command line tells what to do about a shared log, and not about a directory.
+          // This makes the CLI show the advice for a shared log instead of that for a data directory.
           await assert.rejects(
             store.range(),
             (error) => error instanceof LogCorruptError && error.report.file === SHARED_LOG,
@@ -126,7 +126,7 @@ if (natsProgram() === undefined) {
         }
       });
 
-      it("a stream that forgets by itself is refused", async () => {
+      it("a stream that discards old messages is rejected", async () => {
         await manager.streams.add({
           name: "forgetful-entries",
           subjects: ["forgetful.entries"],
@@ -138,7 +138,7 @@ if (natsProgram() === undefined) {
         );
       });
 
-      it("appends go on when the server that orders them was killed", async (t) => {
+      it("appends continue after the stream's leader is killed", async (t) => {
         const store = await openFor(t, servers.url("killed"));
         const log = await leading(store);
         const killed = await leaderOf("killed-entries");
@@ -146,7 +146,7 @@ if (natsProgram() === undefined) {
         const tail = log.tail();
         await killed.kill();
         const waiting = appendTo(log);
-        // The other two go on without it.
+        // The other two servers continue without it.
         if (count === 3) assert.equal(await waiting, "ok");
         await killed.start();
         assert.equal(await waiting, "ok");
@@ -164,7 +164,7 @@ if (natsProgram() === undefined) {
 
       if (count === 1) return;
 
-      it("a server that is cut off from the others is not believed", async (t) => {
+      it("a server that is partitioned from the others is not trusted", async (t) => {
         const leader = await leaderOf("copies-entries");
         const store = await openFor(t, `nats://127.0.0.1:${leader.port}/copies`);
         const others = servers.all.filter((server) => server !== leader);
@@ -180,7 +180,7 @@ if (natsProgram() === undefined) {
         assert.deepEqual(await store.range(), { first: 1, last: 1 });
       });
 
-      /** Lets this server lead a stream, and returns how many of its first entries it cannot read. */
+      /** Makes this server the stream's leader, and returns how many of the first `entries` entries it cannot read. */
       const lostBy = (server: NatsServer, stream: string, entries: number): Promise<number> => {
         const wish = JSON.stringify({ placement: { preferred: server.name } });
         return until(
@@ -201,13 +201,13 @@ if (natsProgram() === undefined) {
         );
       };
 
-      // The servers report such a copy as healthy, and do not mend it.
+      // NATS reports such a replica as healthy and does not repair it.
       for (const [damage, harm] of [
         ["with a changed bit", changeBit],
         ["that was cut in half", cutInHalf],
         ["without its first file", remove],
       ] as const) {
-        it(`a copy ${damage} leads, and the log is read whole`, async (t) => {
+        it(`the whole log is readable when the leader is a replica ${damage}`, async (t) => {
           const stream = `${harm.name}-entries`;
           const store = await openFor(t, servers.url(harm.name));
           const log = await leading(store);
@@ -223,7 +223,7 @@ if (natsProgram() === undefined) {
 
           assert.equal(await appendTo(log), "ok");
           const other = await openFor(t, servers.url(harm.name));
-          // Others would lose the same entries when they catch up with it.
+          // The damaged leader must step down, or other replicas would lose the same entries when they catch up from it.
           if (harm !== changeBit) {
             assert.deepEqual(await other.range(), { first: 1, last: 102 });
             await until(async () => (await leaderOf(stream).catch(() => damaged)) !== damaged);
@@ -235,7 +235,7 @@ if (natsProgram() === undefined) {
             assert.deepEqual(positions, sequence(1, 102));
           }
 
-          // It gets a new copy as docs/cluster.md says.
+          // Rebuild the replica as docs/cluster.md describes.
           await damaged.stop();
           rmSync(damaged.folder, { recursive: true });
           await damaged.start();
@@ -246,7 +246,7 @@ if (natsProgram() === undefined) {
     });
   }
 
-  it("a login and a certificate are used", async (t) => {
+  it("the login and the certificate from the address are used", async (t) => {
     const file = (name: string): string => join(directory, name);
     const directory = temporaryDirectory(t);
     const { cert, key } = makeCertificate({ names: ["localhost"] });
@@ -269,7 +269,7 @@ if (natsProgram() === undefined) {
     await assert.rejects(openNatsEntries(`tls://me:a%40b@${host}`), /certificate/);
   });
 
-  it("behind a proxy, a server knows its own address", async (t) => {
+  it("the local address is correct behind a proxy", async (t) => {
     const servers = await NatsServers.start(1);
     t.after(() => servers.stop());
     const proxy = createServer((near) => {
@@ -284,7 +284,7 @@ if (natsProgram() === undefined) {
     assert.equal(store.localAddress, "127.0.0.1");
   });
 
-  it("servers without JetStream are refused, with the way out", async (t) => {
+  it("servers without JetStream are rejected with a suggested fix", async (t) => {
     const servers = await NatsServers.start(1, { storage: ["enabled: false"] });
     t.after(() => servers.stop());
     await assert.rejects(
@@ -294,7 +294,7 @@ if (natsProgram() === undefined) {
   });
 }
 
-it("old servers are refused, with the way out", async (t) => {
+it("old servers are rejected with a suggested fix", async (t) => {
   const server = createServer((socket) => {
     socket.write(`INFO ${JSON.stringify({ version: "2.15.2", max_payload: 1_000_000, headers: true })}\r\n`);
     socket.on("data", (data) => data.includes("PING") && socket.write("PONG\r\n"));

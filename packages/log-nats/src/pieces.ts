@@ -1,4 +1,7 @@
-/** Pieces of what is larger than a message, each with a subject of its own. A repeated one has the same bytes, and does no harm. */
+/**
+ * Stores data that is larger than one message as pieces, each with its own subject. A duplicate piece has the same bytes and
+ * is harmless.
+ */
 
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -7,7 +10,7 @@ import type { StreamNames } from "./streams.ts";
 
 const PIECE_BYTES = 1_000_000;
 const WRITE_TRIES = 3;
-/** A copy of the stream may be some milliseconds behind, or damaged. Every request reaches one by chance. */
+/** Every request goes to a random replica, which may be damaged or lag by a few milliseconds. */
 const READ_TRIES = 8;
 
 export class Pieces {
@@ -29,7 +32,7 @@ export class Pieces {
     });
   }
 
-  /** Undefined if it was removed. */
+  /** Returns a piece, or undefined if it was removed. */
   async read(subject: string): Promise<Uint8Array | undefined> {
     for (let tries = 0; tries < READ_TRIES; tries++) {
       if (tries > 0) await sleep(2 ** tries);
@@ -39,14 +42,14 @@ export class Pieces {
     return undefined;
   }
 
-  /** The subjects below this one. */
+  /** Lists the subjects under this prefix. */
   async list(below: string): Promise<readonly string[]> {
     const { filePrefix, files } = this.#names;
     const { state } = await this.#connection.info(files, `${filePrefix}.${below}.>`);
     return Object.keys(state.subjects ?? {}).map((subject) => subject.slice(filePrefix.length + 1));
   }
 
-  /** Removes everything below this subject. */
+  /** Removes all messages under this subject prefix. */
   async remove(below: string): Promise<void> {
     const { filePrefix, files } = this.#names;
     await this.#connection.purge(files, { filter: `${filePrefix}.${below}.>` });

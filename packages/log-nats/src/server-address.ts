@@ -1,14 +1,14 @@
-/** Reads addresses such as nats://user:password@one:4222,two:4222/NAME?replicas=3. */
+/** Parses addresses such as nats://user:password@one:4222,two:4222/NAME?replicas=3. */
 
 import type { ConnectionOptions } from "@nats-io/transport-node";
 
 export type ServerAddress = {
   readonly connection: ConnectionOptions;
-  /** Of the log, so that several can share the servers. */
+  /** The name of the log, which lets several logs share the same servers. */
   readonly name: string;
-  /** Copies of a new log. Undefined: 3 in a cluster, 1 on a single server. */
+  /** The number of replicas of a new log. Defaults to 3 in a cluster and 1 on a single server. */
   readonly replicas: number | undefined;
-  /** Space for the entries of a new log, -1 for no limit. */
+  /** The storage limit for the entries of a new log, in bytes. -1 means no limit. */
   readonly bytesMax: number;
   /** Allows servers that are known to lose entries, for tests. */
   readonly allowOldServers: boolean;
@@ -20,10 +20,10 @@ const NAME = /^[A-Za-z0-9_-]{1,64}$/;
 const HOSTS = /^(?:(?:\[[^\]]+\]|[^:,]+)(?::\d+)?(?:,|$))+$/;
 const OPTIONS = ["replicas", "bytes-max", "allow-old-servers", "ca", "cert", "key"];
 
-/** Throws an error that says what is wrong, without the password. */
+/** Parses an address. Errors describe the problem without revealing the password. */
 export function readAddress(text: string): ServerAddress {
   const [, scheme = "", login, hosts = "", path = "", query = ""] = PARTS.exec(text.trim()) ?? [];
-  // Else a part of the password would be taken for something that is looked up, or shown.
+  // Otherwise part of the password could be parsed as a host or name, and then be resolved or displayed.
   if (!HOSTS.test(hosts) || /@/.test(path + query.replaceAll(/=[^&]*/g, ""))) throw malformed();
   const name = path === "" ? DEFAULT_NAME : path;
   if (!NAME.test(name))

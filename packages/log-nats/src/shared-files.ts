@@ -1,6 +1,6 @@
 /**
- * Files as pieces. A file is complete when it has a message with a subject `file.NAME.ID.PIECES`, so that one request lists them. Its
- * pieces are `part.ID.0`, `part.ID.1` ...
+ * Stores files as pieces with the subjects `part.ID.0`, `part.ID.1`, and so on. A file is complete once it has a message
+ * with the subject `file.NAME.ID.PIECES`, so a single request can list all files.
  */
 
 import { randomBytes } from "node:crypto";
@@ -9,7 +9,7 @@ import { partsOf, type SharedFiles } from "@holdfast/storage/shared";
 
 import type { Pieces } from "./pieces.ts";
 
-/** Pieces without a file belong to a writer that has died if they are older than this. Clocks may differ by minutes. */
+/** Pieces without a file that are older than this were left by a crashed writer. The value allows for minutes of clock skew. */
 const ABANDONED_MS = 60 * 60 * 1_000;
 
 type File = { readonly name: string; readonly id: string; readonly pieces: number };
@@ -38,7 +38,7 @@ export function filesIn(pieces: Pieces): SharedFiles {
         await pieces.remove(`part.${id}`).catch(() => undefined);
         throw error;
       }
-      // If this fails, the file may still appear, and then needs its pieces.
+      // Keep the pieces if this write fails, because it may still have been stored.
       await pieces.write(`file.${encode(name)}.${id}.${count}`, new Uint8Array(0));
     },
 
@@ -64,7 +64,7 @@ async function removeAbandoned(pieces: Pieces, files: readonly File[]): Promise<
       await pieces.remove(`part.${id}`);
 }
 
-/** Subjects have no dots and spaces inside their parts. */
+/** Encodes a name as a subject token, which cannot contain dots or spaces. */
 export function encode(name: string): string {
   return Buffer.from(name).toString("base64url");
 }

@@ -1,8 +1,9 @@
 /**
- * A log has two streams. That of the entries has one subject, so that an entry's position is its sequence. The other one keeps values,
- * files, and what did not fit into an entry's message.
+ * A log has two streams. The entry stream has a single subject, so an entry's position is its sequence. The other stream
+ * holds values, files, and the parts of entries that do not fit into one message.
  *
- * They are created when neither exists. A server that has lost one must not bring it back empty: others would write to it from position 1.
+ * The streams are created only if neither exists. A lost stream must not be recreated empty, because servers would then
+ * write to it from position 1.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -19,17 +20,17 @@ const NO_PEERS = 10_005;
 const DISABLED = new Set([10_039, 10_076]);
 const REPLICAS = 3;
 const TRIES = 3;
-/** Servers that have just started do not know all others yet. */
+/** Servers that have just started have not discovered all of their peers yet. */
 const START_MS = 5_000;
 const PAUSE_MS = 50;
-/** NATS drops messages to a stream that has no leader yet: then no answer comes, however long we wait. */
+/** NATS drops messages to a stream that has no leader yet, so a longer wait would never get a response. */
 const ANSWER_MS = 200;
 
 export type StreamNames = {
-  /** Stream of the entries, and its subject. */
+  /** The name of the entry stream, and its subject. */
   readonly entries: string;
   readonly entrySubject: string;
-  /** Stream of everything else, and the beginning of its subjects. */
+  /** The name of the stream for everything else, and the prefix of its subjects. */
   readonly files: string;
   readonly filePrefix: string;
 };
@@ -43,7 +44,7 @@ export function streamNames(name: string): StreamNames {
   };
 }
 
-/** Finds or creates both streams. `bytesMax`: space for the entries, if it is limited. */
+/** Finds or creates both streams. The returned `bytesMax` is the storage limit for entries, if there is one. */
 export async function openStreams(
   connection: Connection,
   address: ServerAddress,
@@ -52,7 +53,7 @@ export async function openStreams(
   const look = async () =>
     [await find(connection, names.entries), await find(connection, names.files)] as const;
   let [entries, files] = await look();
-  // Another server may have created both between the two questions.
+  // Another server may have created both streams between the two requests.
   if (isHalf(entries, files)) [entries, files] = await look();
   if (isHalf(entries, files)) {
     const [lost, left] = files === undefined ? [names.files, names.entries] : [names.entries, names.files];
@@ -69,7 +70,10 @@ export async function openStreams(
   return { names, bytesMax: bytesMax > 0 ? bytesMax : undefined };
 }
 
-/** The first stream has had no entry if its creator died before it had created the second. */
+/**
+ * Returns true if one of the two streams was lost. An entry stream that was never written does not count, because its
+ * creator may have crashed before it created the second stream.
+ */
 function isHalf(entries: StreamInfo | undefined, files: StreamInfo | undefined): boolean {
   return entries === undefined ? files !== undefined : files === undefined && entries.state.last_seq > 0;
 }
@@ -79,7 +83,7 @@ async function find(connection: Connection, stream: string, tries = TRIES): Prom
     return await connection.info(stream);
   } catch (error) {
     if (codeOf(error) === STREAM_NOT_FOUND) return undefined;
-    // Nobody answers for a stream that has no leader yet.
+    // Requests for a stream that has no leader yet get no response.
     if (isTimeout(error) && tries > 1) return find(connection, stream, tries - 1);
     if (DISABLED.has(codeOf(error) ?? 0) || /jetstream is not enabled/i.test(String(error)))
       throw new Error("JetStream is not enabled on the NATS servers: start them with -js", { cause: error });
@@ -100,7 +104,7 @@ function configurationsOf(
   const common = {
     retention: "limits",
     storage: "file",
-    // What is full refuses, and forgets nothing.
+    // A full stream rejects new messages instead of discarding old ones.
     discard: "new",
     max_age: 0,
     max_msgs: -1,
@@ -133,9 +137,9 @@ async function create(
     const code = codeOf(error);
     if (code === NOT_CLUSTERED && replicas === undefined)
       return await create(connection, wanted, 1, deadline);
-    // Another server was faster, with another number of copies.
+    // Another server created the stream first, with a different number of replicas.
     if (code === NAME_IN_USE) return await connection.info(wanted.name);
-    // Creating a stream again changes nothing, if the first request was carried out.
+    // Retrying is safe, because creating the same stream twice has no effect.
     if ((code === NO_PEERS || isTimeout(error)) && performance.now() < deadline) {
       await sleep(PAUSE_MS);
       return await create(connection, wanted, replicas, deadline);
@@ -152,8 +156,8 @@ async function create(
 }
 
 /**
- * Waits until a new stream answers: it elects its first leader after about 100 ms. Publishes a message that the stream always refuses,
- * because of the sequence that it expects.
+ * Waits until a new stream responds, which happens when it has elected a leader, after about 100 ms. The probe is a message
+ * with an impossible expected sequence, so the stream always rejects it.
  */
 async function takesMessages(connection: Connection, subject: string, deadline: number): Promise<void> {
   const question = { expect: { lastSequence: Number.MAX_SAFE_INTEGER }, timeout: ANSWER_MS, retries: 1 };
@@ -168,7 +172,7 @@ async function takesMessages(connection: Connection, subject: string, deadline: 
   }
 }
 
-/** Fails if somebody else's stream has this name, or if one of ours was changed so that it forgets entries. */
+/** Throws if an unrelated stream has this name, or if the stream was reconfigured to discard entries. */
 function requireSame({ config }: StreamInfo, wanted: Configuration): void {
   const kept = [
     "subjects",

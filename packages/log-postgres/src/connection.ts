@@ -1,12 +1,12 @@
 /**
- * One connection to the database that can be written to. It is opened when it is needed, and again after a failure. Every request ends
- * within a few seconds, because a frozen server closes no connection.
+ * A connection to the writable database. It is opened on demand, and reopened after a failure. Every request times out
+ * within a few seconds, because a frozen server never closes its connections.
  *
- * A statement that writes is answered when the synchronous standby has it, and everything before it. If somebody cancels that wait,
- * PostgreSQL reports success with a warning. Such a statement rejects here, like one without an answer.
+ * A write statement returns once the synchronous standby has it and everything before it. If that wait is cancelled,
+ * PostgreSQL reports success with a warning. This class rejects such a statement, as it does one that gets no response.
  *
- * Through a pooler, other programs get the same session between two transactions. Nothing may outlive a transaction there, so each
- * statement carries its own settings, and none is prepared.
+ * Behind a pooler, other programs use the same session between transactions, so no state may outlive a transaction. In that
+ * case each statement carries its own settings, and none is prepared.
  */
 
 import { hash } from "node:crypto";
@@ -18,23 +18,26 @@ import type { DatabaseAddress } from "./database-address.ts";
 
 const CONNECT_MS = 2_000;
 const REQUEST_MS = 5_000;
-/** PostgreSQL takes names of up to 63 characters. */
+/** The length of prepared statement names. PostgreSQL allows up to 63 characters. */
 const NAME_LENGTH = 32;
-/** Set after the login, because PgBouncer leaves a name from the login in its sessions. */
+/** The application name. It is set after login, because PgBouncer leaves a name from the login in its pooled sessions. */
 const APPLICATION = "holdfast";
-/** The primary key decides between writers. Higher levels add failures, and locks that make transactions of others fail. */
+/**
+ * The primary key arbitrates between writers. Stricter levels only add serialization failures, and locks that make other
+ * transactions fail.
+ */
 const ISOLATION = "read committed";
-/** What a statement needs, whatever the defaults of the database, the user and the address are. */
+/** The settings that every statement needs, regardless of the defaults of the database, the user and the address. */
 const SETTINGS = [
-  // An answer means that the entry is durable, unless it comes with a warning.
+  // A response means that the entry is durable, unless it comes with a warning.
   "synchronous_commit = on",
   "client_min_messages = warning",
-  // A statement keeps the plan that it got while its table was small.
+  // Otherwise a prepared statement would keep the plan that it got while its table was small.
   "enable_seqscan = off",
-  // The database ends a wait for a lock before the request times out.
+  // Makes a lock wait fail in the database before the request times out.
   "lock_timeout = '4s'",
 ];
-/** The database ends the sessions of a machine that has died. A pooler does that for its own clients. */
+/** Makes the database close the sessions of a dead machine. A pooler does this for its own clients. */
 const KEEPALIVE = [
   "tcp_keepalives_idle = 10",
   "tcp_keepalives_interval = 5",
@@ -43,7 +46,7 @@ const KEEPALIVE = [
 ];
 const SESSION_SETTINGS = [...SETTINGS, ...KEEPALIVE, `default_transaction_isolation = '${ISOLATION}'`]
   .map((setting) => `SET ${setting}`)
-  // The address may have given another name.
+  // Keep any application name that the address specified.
   .concat(
     `SELECT set_config('application_name', '${APPLICATION}', false) WHERE current_setting('application_name') = ''`,
   )
@@ -56,45 +59,52 @@ const TRANSACTION_SETTINGS = [
 ]
   .map((setting) => `SET LOCAL ${setting}; `)
   .join("");
-/** Clients that have a session to themselves. All others are treated as pooled. */
+/** The clients that have a dedicated session. All others are treated as pooled. */
 const directClients = new WeakSet<Client>();
-/** An empty transaction. It ends only on a database that can make entries durable: one whose standby was promoted cannot. */
+/**
+ * An empty write transaction. It commits only if the database can make entries durable, which a primary cannot once its
+ * standby was promoted.
+ */
 const CONFIRM = "SELECT pg_logical_emit_message(true, 'holdfast', '')";
 /**
- * Whether sessions of any of our servers hang. One that waits for the standby or the disk stays when its connection is closed, so each
- * further attempt would take another one of the database's connections, until no program can log in.
+ * Checks whether sessions of any Holdfast server are stuck. A session that waits for the standby or the disk survives the
+ * closing of its connection. Each further attempt would therefore use up another connection slot, until no program could log
+ * in.
  */
 const IS_STUCK = `SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') > 0
     OR count(*) FILTER (WHERE state = 'active' AND query_start < now() - interval '5s') > 3
   FROM pg_stat_activity
   WHERE usename = session_user AND application_name = current_setting('application_name')
     AND wait_event_type IS DISTINCT FROM 'Client' AND coalesce(query_start < now() - interval '1s', true)`;
-/** Pause between two such questions, ms. */
+/** The interval between `IS_STUCK` checks, in milliseconds. */
 const STUCK_MS = 100;
 const WRITES_NOTHING = "PostgreSQL writes nothing: its synchronous standby does not answer, or its disk";
 const TAKES_NO_WRITES = "This PostgreSQL takes no writes: it is a standby, or set to read-only";
-/** Where PostgreSQL warns that it needs a vacuum. It does so in every transaction, and that says nothing about the commit. */
+/**
+ * The routines in which PostgreSQL warns that it needs a vacuum. These warnings occur in every transaction and are unrelated
+ * to the commit.
+ */
 const VACUUM_WARNERS = new Set(["GetNewTransactionId", "GetNewMultiXactId"]);
 
 /** SQLSTATE codes. */
 export const UNIQUE_VIOLATION = "23505";
-/** Refusals after which another host may be the right one: a lock that is not released, and a database that has become read-only. */
+/** The errors after which another host should be tried: a lock timeout, and a database that has become read-only. */
 const ELSEWHERE = new Set(["55P03", "25006"]);
 
 export type Driver = Pick<typeof import("pg"), "Client">;
 type Value = string | number | boolean | Uint8Array;
 type Notice = { readonly message?: string | undefined; readonly routine?: string | undefined };
 
-/** Values of columns by their place: texts, numbers, or bytes. */
+/** Column values by position: strings, numbers or bytes. */
 export type Row = readonly unknown[];
 
 export class Connection {
   readonly #driver: Driver;
   readonly #address: DatabaseAddress;
-  /** The host that answered last. */
+  /** The index of the host that last responded. */
   #host = 0;
   #client: Promise<Client> | undefined;
-  /** Settles when the newest statement has. The driver takes no second one meanwhile. */
+  /** Settles when the latest statement does. The driver cannot run two statements concurrently. */
   #asked: Promise<unknown> = Promise.resolve();
   localAddress = "127.0.0.1";
   #isClosed = false;
@@ -104,7 +114,7 @@ export class Connection {
     this.#address = address;
   }
 
-  /** One statement after the other. Rejects if the outcome is unknown, and if the database refuses the statement. */
+  /** Runs a statement after all earlier ones. Rejects if the database rejects the statement, or if its outcome is unknown. */
   query(text: string, values: readonly Value[] = [], timeoutMs = REQUEST_MS): Promise<readonly Row[]> {
     const asked = this.#asked.then(() => this.#query(text, values, timeoutMs));
     this.#asked = asked.catch(() => undefined);
@@ -119,7 +129,7 @@ export class Connection {
       const client = await opening;
       return await within(timeoutMs, ask(client, text, values));
     } catch (error) {
-      // A statement that the database refused leaves the connection usable.
+      // A statement that the database rejected leaves the connection usable.
       const code = codeOf(error);
       if (code === undefined || ELSEWHERE.has(code)) this.#drop(opening);
       throw error;
@@ -128,7 +138,7 @@ export class Connection {
 
   #open(): Promise<Client> {
     const opening = this.#connect();
-    // If it breaks between two statements, the next one opens another, and says why if that fails.
+    // If the connection breaks between statements, the next statement opens a new one and reports any error.
     opening.then(
       (client) => client.on("error", () => this.#drop(opening)),
       () => undefined,
@@ -146,7 +156,7 @@ export class Connection {
         this.#host = host;
         return client;
       } catch (error) {
-        // That a standby is one says nothing about why the others have failed.
+        // Prefer any other error, because "this is a standby" does not explain why the other hosts failed.
         if (reason === undefined || (error as Error).message !== TAKES_NO_WRITES) reason = error;
       }
     }
@@ -188,11 +198,10 @@ export class Connection {
   }
 }
 
-/** The code that the database gives for a refusal. Undefined if it has not answered. */
+/** Returns the SQLSTATE code of a rejected statement, or undefined if the database did not respond. */
 export function codeOf(error: unknown): string | undefined {
   const { code, severity } = error as { readonly code?: unknown; readonly severity?: unknown };
-  // A server that stops, or that ends the connection, has not refused the statement.
-  // The severity is in the database's language.
+  // A server that shuts down or closes the connection has not rejected the statement. Note that `severity` is localized.
   const isRefusal = typeof code === "string" && (severity === "ERROR" || code === UNIQUE_VIOLATION);
   return isRefusal ? code : undefined;
 }
@@ -214,14 +223,14 @@ async function ask(client: Client, text: string, values: readonly Value[]): Prom
 
 async function queryDirect(client: Client, text: string, values: readonly Value[]): Promise<readonly Row[]> {
   const sent = values.map((value) => (value instanceof Uint8Array ? bufferOf(value) : value));
-  // With a name, the database reads and plans it once for each connection. That takes longer than storing an entry.
+  // A named statement is parsed and planned only once per connection. That work takes longer than storing an entry.
   const name = values.length === 0 ? "" : hash("sha256", text).slice(0, NAME_LENGTH);
   return (await client.query<unknown[]>({ name, text, values: sent, rowMode: "array" })).rows;
 }
 
 /**
- * A simple query takes no parameters, so the values become literals. With BEGIN and COMMIT around a parameterized statement, a client
- * that freezes in between would hold its locks.
+ * Runs a statement as a simple query, which takes no parameters, so the values become literals. The alternative is BEGIN and
+ * COMMIT around a parameterized statement, but a client that froze in between would keep its locks.
  */
 async function queryPooled(client: Client, text: string, values: readonly Value[]): Promise<readonly Row[]> {
   const literals = values.map((value) =>
@@ -234,19 +243,22 @@ async function queryPooled(client: Client, text: string, values: readonly Value[
   return (results as ReadonlyArray<{ readonly rows: readonly Row[] }>).at(-1)?.rows ?? [];
 }
 
-/** A pooler cannot know which server process a client will get, so it announces a process id of its own at login. */
+/**
+ * Returns true if there is no pooler. A pooler cannot know which backend a client will get, so it reports its own process id
+ * at login.
+ */
 async function isDirect(client: Client): Promise<boolean> {
   const [row] = await queryPooled(client, "SELECT pg_backend_pid()", []);
   return row?.[0] === (client as unknown as { readonly processID: number }).processID;
 }
 
-/** Rejects if this database cannot make anything durable now. */
+/** Rejects if this database cannot currently make writes durable. */
 async function requireWrites(client: Client): Promise<void> {
   const [mode] = await within(CONNECT_MS, ask(client, "SHOW transaction_read_only", []));
   if (mode?.[0] === "on") throw new Error(TAKES_NO_WRITES);
   for (let waitedMs = 0; ; waitedMs += STUCK_MS) {
     const [isStuck] = await within(CONNECT_MS, ask(client, IS_STUCK, [])).catch((error: unknown) => {
-      // Some administrators let nobody see sessions.
+      // Some administrators revoke access to `pg_stat_activity`.
       if (codeOf(error) === undefined) throw error;
       return [];
     });
@@ -259,7 +271,7 @@ async function requireWrites(client: Client): Promise<void> {
   });
 }
 
-/** The driver sends other arrays as texts. */
+/** Wraps bytes in a Buffer, because the driver sends other arrays as text. */
 function bufferOf({ buffer, byteOffset, byteLength }: Uint8Array): Buffer {
   return Buffer.from(buffer, byteOffset, byteLength);
 }

@@ -1,6 +1,6 @@
 /**
- * Reads addresses such as postgres://user:password@one:5432,two:5432/database?schema=name. PostgreSQL's own programs take several
- * hosts, of which one can be written to; the driver takes one at a time.
+ * Parses addresses such as postgres://user:password@one:5432,two:5432/database?schema=name. PostgreSQL's own clients accept
+ * several hosts, of which one is writable. The driver accepts only one at a time.
  */
 
 import { readFileSync } from "node:fs";
@@ -9,29 +9,29 @@ import { getCACertificates, type ConnectionOptions } from "node:tls";
 import { closestName } from "@holdfast/protocol";
 
 export type DatabaseAddress = {
-  /** One for each host. */
+  /** One URL for each host. */
   readonly urls: readonly string[];
-  /** What the log's tables are in, so that several logs can share a database. */
+  /** The schema of the log's tables, which lets several logs share a database. */
   readonly schema: string;
-  /** For `sslrootcert=system`, which the driver takes for the name of a file. It reads all other options itself. */
+  /** Set for `sslrootcert=system`, which the driver would treat as a file name. The driver handles all other options itself. */
   readonly tls?: ConnectionOptions;
 };
 
 const PARTS = /^(postgres(?:ql)?:\/\/)([^@/]*@)?([^/?]*)([^?]*)(?:\?(.*))?$/i;
 const DEFAULT_SCHEMA = "holdfast";
 /**
- * Misspelt, one of these would have no effect: the log of another cluster would be used, or the connection would not be protected.
- * Others are left to the driver, because providers add their own.
+ * The options that are checked for typos. If one were misspelled and ignored, another cluster's log would be used or the
+ * connection would be unprotected. Other options are passed to the driver, because providers add their own.
  */
 const DECISIVE = ["schema", "sslmode", "sslrootcert"];
 const SCHEMA = /^[a-z_][a-z0-9_]{0,62}$/;
 
-/** Throws an error that says what is wrong, without the password. */
+/** Parses an address. Errors describe the problem without revealing the password. */
 export function readAddress(text: string): DatabaseAddress {
   const [, scheme = "", user = "", hosts = "", path = "", query = ""] = PARTS.exec(text.trim()) ?? [];
   if (scheme === "")
     throw new Error("An address of PostgreSQL looks like postgres://user:password@host:5432/database");
-  // Else a part of the password would be taken for the host, which is looked up and shown.
+  // Otherwise part of the password would be parsed as the host, which is resolved and displayed.
   if (/[?#]/.test(user) || /[@#]/.test(hosts + path))
     throw new Error(
       "Special characters of the user and the password have to be percent-encoded: @ is %40, / is %2F",
@@ -51,7 +51,10 @@ export function readAddress(text: string): DatabaseAddress {
   return { schema, urls: hosts.split(",").map((host) => `${scheme}${user}${host}${path}${rest}`), ...trust };
 }
 
-/** Trusts the authorities of this machine and of Node. Removes the options that would make the driver ignore the result. */
+/**
+ * Returns TLS options that trust the system's and Node's certificate authorities. Removes the URL options that would make
+ * the driver ignore them.
+ */
 function takeSystemTls(options: URLSearchParams): ConnectionOptions {
   const mode = options.get("sslmode");
   if (mode === "disable" || mode === "no-verify")

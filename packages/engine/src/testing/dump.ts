@@ -1,6 +1,6 @@
 /**
- * The tables of a partition as text, field by field. Compares two instances. Leaves out whether
- * a journal's entries are in memory or in the store.
+ * Dumps the tables of a partition as text, field by field, so that two instances can be compared. The dump does not show
+ * whether a journal's entries are in memory or in the store.
  */
 import type { BucketRow, DeploymentRow, Invocation, JournalEntry } from "../rows.ts";
 import {
@@ -18,7 +18,7 @@ type FieldTexts = ReadonlyMap<string, string>;
 /** Rows by "table key". */
 export type Dump = ReadonlyMap<string, FieldTexts>;
 
-/** More than any test has. */
+/** More rows than any test has. */
 const ROWS_MAX = 100_000;
 
 export function dumpTables(tables: Tables): Dump {
@@ -43,7 +43,7 @@ export function dumpTables(tables: Tables): Dump {
   return dump;
 }
 
-/** They share the store's table with other rows, which `all` would read as well. */
+/** Returns the document rows. They share a store table with other rows, so `all` cannot be used. */
 export function documentRows(tables: Tables): ReadonlyArray<readonly [string, { readonly text: string }]> {
   return tables.documents.scan(documentKey(""), documentKey("\uffff"), ROWS_MAX);
 }
@@ -52,7 +52,7 @@ export function releaseRows(tables: Tables): ReadonlyArray<readonly [string, obj
   return tables.releases.scan(releaseHistoryKey(""), releaseHistoryKey("\uffff"), ROWS_MAX);
 }
 
-/** Every bucket and every group of calls. The order of turns matters, so turns are a list. */
+/** Returns every bucket and every call group. `turns` is converted to a list because its order matters. */
 export function bucketRows(tables: Tables): Array<readonly [string, object]> {
   const buckets = [ROOT_BUCKET, HANDLERS_BUCKET].flatMap((top) =>
     tables.buckets.scan(top, `${top}0`, ROWS_MAX),
@@ -63,7 +63,7 @@ export function bucketRows(tables: Tables): Array<readonly [string, object]> {
   ];
 }
 
-/** The fields of the first format, and the others where they are set. */
+/** Returns the fields of format 1, plus any other fields that are set. */
 function withoutDefaults({ running, waiting, begun, fresh, ...rest }: Readonly<BucketRow>): object {
   return {
     running,
@@ -74,7 +74,7 @@ function withoutDefaults({ running, waiting, begun, fresh, ...rest }: Readonly<B
   };
 }
 
-/** Empty while no option is overridden. */
+/** Omits `overrides` if it is empty. */
 function withoutNone(row: Readonly<DeploymentRow>): object {
   const { overrides, ...rest } = row;
   return Object.keys(overrides).length === 0 ? rest : row;
@@ -102,7 +102,7 @@ function sorted<Row>(rows: Iterable<readonly [string, Row]>): Array<readonly [st
   return [...rows].sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
 }
 
-/** A row's fields; maps, sets and lists among them entry by entry, everything deeper as one text. */
+/** Flattens a row into its fields. Maps, sets and arrays are expanded by one level, and anything deeper becomes one string. */
 function flatten(row: object): FieldTexts {
   const fields = new Map<string, string>();
   for (const [name, field] of Object.entries(row)) {

@@ -1,4 +1,4 @@
-/** Short ways to write manifests and addresses. */
+/** Shorthands for writing manifests and addresses. */
 import type {
   EndpointManifest,
   FlowControl,
@@ -9,7 +9,7 @@ import type {
   ServiceManifest,
 } from "@holdfast/protocol";
 
-/** What is behind an SDK of Restate. */
+/** The endpoint description of a Restate SDK. */
 export const RESTATE = {
   minProtocolVersion: 5,
   maxProtocolVersion: 7,
@@ -31,7 +31,7 @@ export function service(
   };
 }
 
-/** A virtual object. A handler whose name begins with "shared " is shared. */
+/** A virtual object. A handler whose name starts with "shared " is shared. */
 export function object(
   name: string,
   handlers: readonly string[],
@@ -78,7 +78,7 @@ export type Address = FlowControl & {
   readonly handler: string;
 };
 
-/** Reads "service/handler" or "service/key/handler". */
+/** Parses "service/handler" or "service/key/handler". */
 export function parseAddress(text: string): Address {
   const [serviceName = "", ...rest] = text.split("/");
   const handler = rest.pop() ?? "";

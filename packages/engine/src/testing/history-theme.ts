@@ -1,8 +1,11 @@
-/** What a theme of the simulator adds to random histories. Histories without a theme draw no number for it, and so stay as they are. */
+/**
+ * The hooks by which a simulator theme extends random histories. Histories without a theme draw no numbers for it, so they
+ * are unaffected.
+ */
 import type { RecordBody } from "../record.ts";
 import type { World } from "./world.ts";
 
-/** The numbers of a history, and the way to add a record to it. */
+/** Gives a theme access to the history's random numbers, and lets it apply records. */
 export type Draws = {
   below(limit: number): number;
   oneOf<T>(choices: readonly T[]): T;
@@ -10,8 +13,8 @@ export type Draws = {
 };
 
 export type HistoryTheme = {
-  /** Called before each step of the history. It draws whether it does anything. */
+  /** Called before each step of the history. The theme decides at random whether to do anything. */
   step(world: World, draws: Draws): void;
-  /** Takes away what would keep invocations coming or waiting, before all are ended. */
+  /** Called before all invocations are killed. Removes anything that would keep creating invocations or keep them waiting. */
   end?(world: World): void;
 };

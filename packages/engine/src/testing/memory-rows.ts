@@ -1,4 +1,4 @@
-/** A checkpoint store in memory: what the tables read, and what a checkpoint's writes are put into. */
+/** An in-memory checkpoint store. The tables read from it, and checkpoints are committed to it. */
 import { byCodeUnit } from "../tables/key-order.ts";
 import type { CheckpointWrite } from "../tables/packed-writes.ts";
 import type { RowSource } from "../tables/table.ts";
@@ -17,12 +17,12 @@ export class MemoryRows implements RowSource {
       .map((key) => [key, this.#tables.get(table)?.get(key) as Uint8Array] as const);
   }
 
-  /** In key order. */
+  /** Returns the keys of a table, sorted. */
   keys(table: string): string[] {
     return [...(this.#tables.get(table)?.keys() ?? [])].sort(byCodeUnit);
   }
 
-  /** Puts a checkpoint in place, in the order of its writes. */
+  /** Applies the writes of a checkpoint in order. */
   commit(writes: Iterable<CheckpointWrite>): void {
     for (const { table, key, value } of writes) {
       let rows = this.#tables.get(table);

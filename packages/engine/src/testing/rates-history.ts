@@ -1,4 +1,4 @@
-/** Adds rules for handlers, rates, weights, pauses and the options of calls to random histories, and crowds that have to queue. */
+/** Extends random histories with handler rules, rates, weights, pauses, call options, and bursts of calls that have to queue. */
 import { encodeMessage, MessageType, type Queueing } from "@holdfast/protocol";
 
 import type { LimitRuleChange } from "../record.ts";
@@ -18,7 +18,7 @@ const PATTERNS = [
   "s/a",
   "s/*",
 ];
-/** With those of the history itself, more make it slow. */
+/** The maximum number of in-flight invocations, including the history's own. More would make it slow. */
 const LIVE_MAX = 24;
 const ENDED_MAX = 4;
 
@@ -34,7 +34,7 @@ export const ratesHistory: HistoryTheme = {
     else if (kind < 15) retryRunning(world, draws);
     else if (kind < 16) cancelQueued(world, draws);
   },
-  /** What has expired waits for its timer. */
+  /** Fires the timers that overdue invocations are waiting for. */
   end: (world) => world.fireDue(),
 };
 
@@ -77,7 +77,7 @@ function queueingOf(draws: Draws): Queueing {
   return { ...some(), ...(draws.below(3) === 2 ? some() : {}) };
 }
 
-/** From outside or from a handler, alone or several alike. */
+/** Sends one call or several identical ones, from a client or from a handler. */
 function send(world: World, draws: Draws): void {
   const live = idsWith(world, (status) => status !== "completed");
   const ended = idsWith(world, (status) => status === "completed");
@@ -158,7 +158,7 @@ function retryRunning(world: World, draws: Draws): void {
   }
 }
 
-/** Time passes without the timers, as when the engine was away. Then only the first of them fires. */
+/** Advances the clock without firing timers, as during an outage, and then fires at most the first one. */
 function fireLate(world: World, draws: Draws): void {
   world.now += draws.oneOf([30, 500]);
   const due = [...world.tables.timers.all()].map(([key]) => key).filter((key) => timerDue(key) <= world.now);

@@ -1,7 +1,7 @@
 /**
- * A partition whose log, checkpoint store, clock and timers are played by the test. Every change is one record, encoded when it
- * is applied. So the test can stop the partition at any time and recover it from the newest checkpoint and the records after it.
- * The recovered instance must equal the one that kept running.
+ * A partition whose log, checkpoint store, clock and timers are controlled by the test. Every change is one record, which is
+ * encoded when it is applied. The test can therefore stop the partition at any time and recover it from the latest
+ * checkpoint and the records after it. The recovered instance must equal the one that kept running.
  */
 import {
   encodeMessage,
@@ -35,20 +35,20 @@ import { MemoryRows } from "./memory-rows.ts";
 export type WorldOptions = {
   readonly settings?: Partial<FoldSettings>;
   readonly services?: readonly ServiceManifest[];
-  /** Checks the tables and timers after each record: yes, unless the test is about many. */
+  /** Checks the tables and timers after each record. Defaults to true. Disable it in tests with many invocations. */
   readonly monitored?: boolean;
   /** Keeps every record, for `replayAll`. */
   readonly historic?: boolean;
   readonly watcher?: WorldWatcher;
 };
 
-/** Gets every record and its effects. */
+/** Receives every record and its effects. */
 export interface WorldWatcher {
   applied(record: LogRecord, applied: Applied, tables: Tables): void;
 }
 
 export type InvokeOptions = FlowControl & {
-  /** The invocation's id. Otherwise it is made up, or derived from what is called. */
+  /** The invocation's id. By default it is generated, or derived from the target. */
   readonly as?: string;
   readonly input?: string;
   readonly idempotencyKey?: string;
@@ -61,17 +61,17 @@ export type RegisterOptions = {
   readonly force?: boolean;
   readonly breaking?: boolean;
   readonly dryRun?: boolean;
-  /** Its handlers are behind an SDK of Restate. */
+  /** Set if a Restate SDK serves the handlers. */
   readonly restate?: RestateEndpoint;
 };
 
-/** A record as it is in the log, and the outcome of applying it. */
+/** An encoded log record, and the outcome of applying it. */
 type LoggedRecord = { readonly bytes: Uint8Array; readonly applied: string };
 
 const EPOCH_START = 1_000_000;
 
 export class World {
-  /** The wall clock, which a test may also turn back. */
+  /** The wall clock. A test may also set it back. */
   now = EPOCH_START;
   readonly #writer = new BinaryWriter();
   readonly #rows = new MemoryRows();
@@ -81,7 +81,7 @@ export class World {
   readonly #watcher: WorldWatcher | undefined;
   /** Records since the newest committed checkpoint. */
   #log: LoggedRecord[] = [];
-  /** Every record there was, where a test wants to replay them all. */
+  /** Every record ever applied, if the test needs `replayAll`. */
   readonly #history: LoggedRecord[] | undefined;
   /** How many records of the log a checkpoint in progress covers. */
   #covered: number | undefined;
@@ -126,7 +126,7 @@ export class World {
     return applied;
   }
 
-  /** The tables agree with each other, and the effects have armed exactly the timers that they hold. */
+  /** Checks that the tables are consistent, and that the effects have armed exactly the timers in the tables. */
   #check(): void {
     const { problems } = checkTables(this.tables);
     assert(problems.length === 0, problems.map(describeFields).join("\n"));
@@ -138,7 +138,7 @@ export class World {
     assert(stored === armed, `the timers are ${stored}, and armed are ${armed}`);
   }
 
-  /** As `apply`, of a record that must be accepted. */
+  /** Like `apply`, but asserts that the record is accepted. */
   must(body: RecordBody): Outcome & { readonly ok: true } {
     const { outcome } = this.apply(body);
     assert(outcome.ok, `${describeFields(body)}: ${describeOutcome(outcome)}`);
@@ -163,7 +163,7 @@ export class World {
     }).outcome;
   }
 
-  /** Calls a handler from outside: "service/handler" or "service/key/handler". Returns the invocation's id. */
+  /** Calls a handler as a client would. `address` is "service/handler" or "service/key/handler". Returns the invocation's id. */
   invoke(address: string, options: InvokeOptions = {}): string {
     const outcome = this.tryInvoke(address, options);
     assert(outcome.ok, `invoke ${address}: ${describeOutcome(outcome)}`);
@@ -188,7 +188,7 @@ export class World {
     }).outcome;
   }
 
-  /** The id of what is called: derived where the caller's choice says which invocation is meant, new otherwise. */
+  /** Returns the id for a call. It is derived from the workflow key or idempotency key if there is one, and is new otherwise. */
   idOf(target: Address, idempotencyKey: string | undefined, parent = "i"): string {
     const { service, key, handler, scope } = target;
     const kind = this.tables.service(service)?.handlers.get(handler)?.kind;
@@ -209,25 +209,25 @@ export class World {
     return this.tables.journal(must(this.tables.invocations.get(id), `invocation ${id}`)).map(describeEntry);
   }
 
-  /** An attempt of an invocation: the newest, unless the number is given. */
+  /** Returns the invocation's attempt with the given number, or its latest attempt by default. */
   attempt(id: string, number?: number): Attempt {
     const { attempt } = must(this.tables.invocations.get(id), `invocation ${id}`);
     return new Attempt(this, id, number ?? attempt);
   }
 
-  /** The next completion id of an invocation, as its SDK would count. */
+  /** Allocates the next completion id of an invocation, as its SDK would. */
   takeCompletionId(id: string): number {
     const next = (this.#completionIds.get(id) ?? 0) + 1;
     this.#completionIds.set(id, next);
     return next;
   }
 
-  /** Makes an invocation count on from where another one is: it was restarted from the other's journal. */
+  /** Makes a restarted invocation continue the completion ids of the invocation that it was restarted from. */
   continueCompletionIds(id: string, from: string): void {
     this.#completionIds.set(id, this.#completionIds.get(from) ?? 0);
   }
 
-  /** A new invocation with the id of a deleted one counts from 1 again. */
+  /** Resets the completion ids of deleted invocations, so that a new invocation with the same id starts at 1. */
   #forgetCompletionIds({ body }: LogRecord): void {
     if (body.kind !== "purge" && body.kind !== "expire") return;
     for (const id of body.kind === "purge" ? [body.id] : body.ids) {
@@ -261,7 +261,7 @@ export class World {
 
   // -- time ----------------------------------------------------------------------------------------------------------
 
-  /** Lets time pass; timers that come due fire at their time, all of one time in one record. */
+  /** Advances the clock and fires each timer at its due time. Timers that are due together fire in one record. */
   advance(ms: number): void {
     const until = this.now + ms;
     for (let due = this.nextDue(); due !== undefined && due <= until; due = this.nextDue()) {
@@ -271,7 +271,7 @@ export class World {
     this.now = until;
   }
 
-  /** Such a timer does not fire by itself: the test brings its times. */
+  /** Returns true for a schedule's timer. It does not fire automatically, because the test must supply its occurrences. */
   #isOfSchedule(key: string): boolean {
     return this.tables.timers.get(key)?.kind === "schedule";
   }
@@ -303,12 +303,12 @@ export class World {
     this.tables.freeze();
   }
 
-  /** Encodes up to `limit` rows. True when none is left. */
+  /** Encodes up to `limit` rows. Returns true when none are left. */
   encodeSlice(limit: number): boolean {
     return this.tables.encodeFrozen(limit);
   }
 
-  /** Makes the checkpoint durable. What it covers leaves the log. */
+  /** Makes the checkpoint durable, and removes the records that it covers from the log. */
   commitCheckpoint(): void {
     while (!this.encodeSlice(1000)) continue;
     this.#rows.commit(this.tables.frozenWrites());
@@ -316,7 +316,10 @@ export class World {
     this.#covered = undefined;
   }
 
-  /** A whole checkpoint; `during` happens between freezing and the commit, a row encoded before each of its steps. */
+  /**
+   * Takes a complete checkpoint. The steps in `during` run between the freeze and the commit, and one row is encoded before
+   * each.
+   */
   checkpoint(during: ReadonlyArray<() => void> = []): void {
     this.beginCheckpoint();
     for (const step of during) {
@@ -334,7 +337,7 @@ export class World {
     this.#mustEqual(before, "what the checkpoint stored");
   }
 
-  /** Ends the process and starts another one on what is durable. A checkpoint that was not committed is lost. */
+  /** Simulates a process restart from durable data. An uncommitted checkpoint is lost. */
   restart(): void {
     const before = dumpTables(this.tables);
     this.#covered = undefined;
@@ -348,7 +351,7 @@ export class World {
     this.#reloadTimers();
   }
 
-  /** Applies every record there was to an empty partition: it must end where this one is. */
+  /** Replays every record on an empty partition, and asserts that the result equals this partition. */
   replayAll(): void {
     this.#census.mustMatch(this.tables);
     const partition = new Partition(new Tables(new MemoryRows()));
@@ -371,7 +374,7 @@ export class World {
     this.#timers = new Set(keys);
   }
 
-  /** Checks that every row in the store belongs to something, after all rows are stored. */
+  /** Takes a checkpoint, and checks that the store has no orphaned rows. */
   checkStore(): void {
     this.checkpoint();
     const referred = new Set<string>();
@@ -392,7 +395,7 @@ function describeApplied({ outcome, effects }: Applied): string {
   return [describeOutcome(outcome), ...effects.map(describeEffect)].join("\n");
 }
 
-/** Applies records as a recovery does. Each must have the same outcome as before. */
+/** Applies records as recovery does. Each must have the same outcome as before. */
 function replay(partition: Partition, log: readonly LoggedRecord[]): void {
   const payload = concatenate(log.map(({ bytes }) => bytes));
   for (const [index, record] of decodeRecords(payload).entries()) {
