@@ -1,11 +1,12 @@
 /**
- * The entries of a shared log as rows. The primary key decides between writers, and the row before has to be there, so no position can
- * be left out.
+ * Stores the entries of a shared log as rows. The primary key arbitrates between writers. An insert requires the previous
+ * row to exist, so no position can be skipped.
  *
- * A row that can be seen is not yet durable. PostgreSQL shows what its synchronous standby lacks after a crash, and when the session that
- * waited for the standby was cancelled or ended. A failover then loses it. So each statement that finds something also locks a row, which
- * counts as a write: it is answered when the standby has all that the statement saw. A second statement could not prove that, because it
- * may reach another database.
+ * A visible row is not necessarily durable. PostgreSQL exposes rows that its synchronous standby lacks after a crash, or
+ * after the session that waited for the standby was cancelled or terminated. A failover would lose those rows. Each read
+ * that finds something therefore also locks a row. The lock counts as a write, so the statement returns only once the
+ * standby has everything that it saw. A separate statement could not prove this, because it might reach a different
+ * database.
  */
 
 import type { EntryRange, EntryStore, PutOutcome, SharedFiles, StoredEntry } from "@holdfast/storage/shared";
@@ -17,29 +18,29 @@ import { filesIn } from "./shared-files.ts";
 /** SQLSTATE codes. */
 const FULL = new Set(["53100", "53200", "54000"]);
 
-/** Name of the value with the position of the first entry. */
+/** The name of the value that holds the position of the first entry. */
 const FIRST = "first position";
-/** Name of the value that readers lock. Their locks keep nobody waiting. */
+/** The name of the value that readers lock. These locks do not block anything. */
 const PROOF = "proof";
 const TABLES = ["entry", "value", "file_part", "file"];
 
-/** Entries of one answer, and bytes after which it ends. A single entry may be larger. */
+/** The maximum number of entries in one response, and the size after which it is cut off. A single entry may be larger. */
 const READ_MAX = 32;
 const READ_BYTES = 16 * 1024 * 1024;
 
-/** What is read takes up to this long with entries of the largest size, ms. */
+/** The read timeout in milliseconds. It allows for entries of the maximum size. */
 const READ_MS = 15_000;
 
 /**
- * Connects to the database, and creates the tables if there are none. `address`: see `readAddress`. Rejects with the code
- * ERR_MODULE_NOT_FOUND if the driver is not installed.
+ * Connects to the database, and creates the tables if they do not exist. See `readAddress` for the format of `address`.
+ * Rejects with the code ERR_MODULE_NOT_FOUND if the driver is not installed.
  */
 export async function openPostgresEntries(address: string): Promise<EntryStore> {
   const where = readAddress(address);
   const driver = await loadDriver();
   const [writer, reader] = [new Connection(driver, where), new Connection(driver, where)];
   try {
-    // Quoted, because it may be a word of SQL, such as "user".
+    // Quoted, because the name may be an SQL keyword such as "user".
     const schema = `"${where.schema}"`;
     await createTables(writer, where.schema, schema);
     return new PostgresEntries(writer, reader, schema, await cautionOf(reader));
@@ -49,14 +50,18 @@ export async function openPostgresEntries(address: string): Promise<EntryStore> 
   }
 }
 
-/** A connection for other tables than those of the log, with the same addresses and time limits. It opens with its first statement. */
+/**
+ * Returns a connection for tables other than the log's, with the same address format and timeouts. It connects on its first
+ * statement.
+ */
 export async function openPostgresConnection(address: string): Promise<Pick<Connection, "query" | "close">> {
   const where = readAddress(address);
   return new Connection(await loadDriver(), where);
 }
 
 async function loadDriver(): Promise<Driver> {
-  // In a `try`, or else bundlers refuse every program with `Holdfast.open` in it, because few have the driver.
+  // The import must be inside a `try`. Otherwise bundlers fail on every program that uses `Holdfast.open` without the driver
+  // installed.
   try {
     return (await import("pg")).default;
   } catch (cause) {
@@ -64,7 +69,7 @@ async function loadDriver(): Promise<Driver> {
   }
 }
 
-/** Settings without which a crash of the database's machine loses or damages what was confirmed. */
+/** Returns a warning if a setting is off that protects confirmed writes from a crash of the database's machine. */
 async function cautionOf(connection: Connection): Promise<string | undefined> {
   const off = await connection.query(
     "SELECT name FROM pg_settings WHERE name IN ('fsync', 'full_page_writes') AND setting = 'off' ORDER BY name",
@@ -73,23 +78,26 @@ async function cautionOf(connection: Connection): Promise<string | undefined> {
   return `PostgreSQL runs with ${off.map(([name]) => `${String(name)} = off`).join(" and ")}: it can lose what it has confirmed`;
 }
 
-/** Without EXTENDED storage: batches are compressed by nobody twice, and most are small. */
+/**
+ * Creates the tables if needed. The byte columns use EXTERNAL instead of EXTENDED storage, so PostgreSQL does not compress
+ * them. Most batches are small.
+ */
 async function createTables(connection: Connection, name: string, schema: string): Promise<void> {
-  // With one look: another server may be creating them.
+  // Check all tables in one query, because another server may be creating them.
   const found = await connection.query(
     `SELECT relname FROM pg_class WHERE relnamespace = to_regnamespace('${schema}')
      AND relname IN ('${TABLES.join("', '")}') ORDER BY relname`,
   );
   if (found.length === TABLES.length) return;
-  // They are created together, so these are somebody else's, and rows would be deleted from them.
+  // The log's tables are created together, so these belong to another program. The log would delete rows from them.
   if (found.length > 0) {
     throw new Error(
       `The schema ${schema} has tables of another program with names that the log needs (${found.join(", ")}). ` +
         "Choose another one with ?schema=NAME",
     );
   }
-  // Without a lock, two servers that start together would make the same table, and one of them would fail.
-  // "IF NOT EXISTS" needs the right to create schemas also if this one is there.
+  // Without the lock, two servers that start concurrently would create the same table, and one would fail. `CREATE SCHEMA IF
+  // NOT EXISTS` is avoided because it requires the privilege to create schemas even if the schema exists.
   await connection.query(`DO $$ BEGIN
     PERFORM pg_advisory_xact_lock(hashtext('holdfast ${name}'));
     IF NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = '${name}') THEN CREATE SCHEMA ${schema}; END IF;
@@ -110,7 +118,10 @@ class PostgresEntries implements EntryStore {
   readonly #writer: Connection;
   readonly #reader: Connection;
   readonly #schema: string;
-  /** The last column of a statement for `#proven`. The database evaluates it only if there is a row. */
+  /**
+   * The expression to select as the last column of a statement for `#proven`. The database evaluates it only if there is a
+   * row.
+   */
   readonly #proof: string;
 
   constructor(writer: Connection, reader: Connection, schema: string, caution: string | undefined) {
@@ -126,12 +137,12 @@ class PostgresEntries implements EntryStore {
     return this.#writer.localAddress;
   }
 
-  /** Rows that no failover takes back. */
+  /** Runs a query, and returns rows that are guaranteed to survive a failover. */
   async #proven(...statement: Parameters<Connection["query"]>): Promise<readonly Row[]> {
     for (;;) {
       const rows = await this.#reader.query(...statement);
       if (rows[0]?.at(-1) !== null) return rows;
-      // The first reader of all has found nothing to lock.
+      // The proof row does not exist until the first reader creates it.
       await this.#insert(PROOF, new Uint8Array(0));
     }
   }
@@ -162,7 +173,7 @@ class PostgresEntries implements EntryStore {
 
   async put(position: number, bytes: Uint8Array): Promise<PutOutcome> {
     const schema = this.#schema;
-    // The first entry of all has none before it. The newest one always stays, so the table is never empty again.
+    // The very first entry has no predecessor. The newest entry is never trimmed, so the table never becomes empty again.
     const beginning = `SELECT coalesce((SELECT convert_from(value, 'UTF8') FROM ${schema}.value WHERE name = '${FIRST}')::bigint, 1)`;
     const condition = `EXISTS (SELECT FROM ${schema}.entry WHERE position = $1::bigint - 1)
       OR (NOT EXISTS (SELECT FROM ${schema}.entry) AND $1::bigint = (${beginning}))`;
@@ -203,7 +214,7 @@ class PostgresEntries implements EntryStore {
   async agree(name: string, value: Uint8Array): Promise<Uint8Array> {
     for (;;) {
       await this.#insert(name, value);
-      // A failover in between may have lost the value that was in the way.
+      // A failover between the two statements may have lost the conflicting value.
       const agreed = await this.recall(name);
       if (agreed !== undefined) return agreed;
     }

@@ -32,7 +32,7 @@ test("an address may have several hosts, and a schema", () => {
     assert.throws(() => readAddress(`postgres://me:${password}@one/db`), /percent-encoded/, password);
 });
 
-test("the authorities of the system are no file", () => {
+test("sslrootcert=system is not treated as a file name", () => {
   const { urls, tls } = readAddress("postgres://one/db?sslrootcert=system&sslmode=verify-full&x=1");
   assert.deepEqual(urls, ["postgres://one/db?x=1"]);
   assert.ok(tls.ca.length > 0);
@@ -52,7 +52,7 @@ if (postgresPrograms() === undefined) {
 
     testSharedLogIn("PostgreSQL", (name) => openPostgresEntries(server.url(name)));
 
-    it("a database that takes no writes is not used", async () => {
+    it("a read-only database is rejected", async () => {
       const url = server.url("ro");
       await (await openPostgresEntries(url)).close();
       const readOnly = `${url}${url.includes("?") ? "&" : "?"}options=-cdefault_transaction_read_only%3Don`;
@@ -62,7 +62,7 @@ if (postgresPrograms() === undefined) {
       );
     });
 
-    it("a schema may be a word of SQL, and one that is there needs no right to create schemas", async () => {
+    it("a schema name may be an SQL keyword, and an existing schema needs no privilege to create schemas", async () => {
       server.query('CREATE ROLE tenant LOGIN; CREATE SCHEMA "order" AUTHORIZATION tenant');
       for (const url of [server.url("user"), server.url("order").replace("postgres@", "tenant@")]) {
         const store = await openPostgresEntries(url);
@@ -78,7 +78,7 @@ if (postgresPrograms() === undefined) {
       await assert.rejects(openPostgresEntries(server.url("shop")), /another program .*\(file\)/);
     });
 
-    it("writers get their answers whatever isolation level is the default", async () => {
+    it("concurrent writers get definite results regardless of the default isolation level", async () => {
       const url = `${server.url("strict")}&options=-cdefault_transaction_isolation%3Dserializable`;
       const stores = await Promise.all([1, 2, 3, 4].map(() => openPostgresEntries(url)));
       for (let position = 1; position <= 20; position++) {
@@ -108,7 +108,7 @@ if (postgresPrograms() === undefined) {
       await store.close();
     });
 
-    it("appends go on when the server was killed and is back", async () => {
+    it("appends continue after the server is killed and restarted", async () => {
       const store = await openPostgresEntries(server.url("killed"));
       const log = await leading(store);
       const append = () => log.append({ position: log.tail() + 1, payload: new Uint8Array(100) }, log.tail());
@@ -130,7 +130,7 @@ if (postgresPrograms() === undefined) {
       await store.close();
     });
 
-    it("a database that does not wait for its disk is named", async (t) => {
+    it("a database with fsync turned off causes a warning", async (t) => {
       const hasty = await PostgresServer.start({ settings: ["fsync=off", "full_page_writes=off"] });
       t.after(() => hasty.kill());
       for (const [url, caution] of [

@@ -1,4 +1,4 @@
-/** Files as rows of up to a megabyte. A file is complete when it has a row in the table `file`. */
+/** Stores files as rows of up to one megabyte. A file is complete once it has a row in the `file` table. */
 
 import { partsOf, type SharedFiles } from "@holdfast/storage/shared";
 
@@ -20,7 +20,7 @@ export function filesIn(connection: Connection, schema: string): SharedFiles {
 
     async write(name, contents) {
       await remove(name);
-      // Left by a writer that has died.
+      // Remove the parts that a crashed writer left behind.
       await connection.query(
         `DELETE FROM ${schema}.file_part WHERE name NOT IN (SELECT name FROM ${schema}.file)`,
         [],
@@ -33,7 +33,7 @@ export function filesIn(connection: Connection, schema: string): SharedFiles {
           [name, parts++, part],
           PART_MS,
         );
-      // Another writer may have taken this one for dead, and removed its parts.
+      // Another writer may have assumed that this one crashed, and removed its parts.
       const complete = `SELECT $1::text, $2::int WHERE $2 = (SELECT count(*) FROM ${schema}.file_part WHERE name = $1)`;
       const rows = await connection.query(`INSERT INTO ${schema}.file ${complete} RETURNING true`, [
         name,

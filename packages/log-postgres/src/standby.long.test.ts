@@ -13,14 +13,14 @@ async function startPair(t: TestContext) {
   t.after(() => primary.kill());
   const standby = await PostgresServer.startStandby(primary, {});
   t.after(() => standby.kill());
-  // Without warnings, a wait that was cancelled looks like one that has succeeded.
+  // With warnings suppressed, a cancelled wait looks like a successful one.
   const url = `postgres://postgres@127.0.0.1:${primary.port},127.0.0.1:${standby.port}/postgres?options=-cclient_min_messages%3Derror`;
   const open = async () => {
     const store = await openPostgresEntries(url);
     t.after(() => store.close());
     return store;
   };
-  /** What an administrator does about statements that hang, until `work` has ended. */
+  /** Interrupts stuck statements, as an administrator would, until `work` settles. */
   const interrupting = async (how: string, work: Promise<unknown>) => {
     let outcome;
     work.then(
@@ -35,8 +35,8 @@ async function startPair(t: TestContext) {
 
 const skip = postgresPrograms() === undefined && "needs a server: apt-get install postgresql";
 
-describe("while the synchronous standby is away", { skip }, () => {
-  it("nothing that it lacks is reported, and all servers go on after a failover", async (t) => {
+describe("while the synchronous standby is down", { skip }, () => {
+  it("nothing that the standby lacks is reported, and all servers continue after a failover", async (t) => {
     const { primary, standby, open, interrupting } = await startPair(t);
     const logOn = async (writer: string) => SharedLog.open({ store: await open(), writer, edition: 1 });
     const leader = await logOn("leader");
@@ -77,7 +77,7 @@ describe("while the synchronous standby is away", { skip }, () => {
     assert.equal(Buffer.from(batch.payload).toString(), "a call");
   });
 
-  it("servers that try again and again take no more connections, and go on when it is back", async (t) => {
+  it("retrying servers use no additional connections, and continue when the standby is back", async (t) => {
     const { primary, standby, url, open } = await startPair(t);
     const store = await open();
     await standby.kill();
@@ -89,7 +89,7 @@ describe("while the synchronous standby is away", { skip }, () => {
     await until(async () => (await store.put(2, Buffer.from("b")).catch(() => undefined)) === "stored");
   });
 
-  it("an entry that only one of two databases has is not believed", async (t) => {
+  it("an entry that only the primary has is not trusted", async (t) => {
     const { primary, standby } = await startPair(t);
     const store = await openPostgresEntries(primary.url());
     assert.equal(await store.put(1, Buffer.from("both")), "stored");
@@ -101,7 +101,8 @@ describe("while the synchronous standby is away", { skip }, () => {
     );
     await primary.kill();
     await put;
-    // Its own disk has the entry, and shows it from now on. If this machine is lost as well, the entry is, too.
+    // The primary's disk has the entry, so it is visible after the restart. If this machine were lost too, the entry would
+    // be lost.
     await primary.start();
     await assert.rejects(openPostgresEntries(primary.url()), /standby does not answer/);
     standby.signal("SIGCONT");

@@ -1,4 +1,4 @@
-/** The part of the catalogue for what operators do to invocations. */
+/** The part of the error catalog for operator actions on invocations. */
 import type { ErrorEntry } from "./error-entry.ts";
 
 export const actionErrors = {

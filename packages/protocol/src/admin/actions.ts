@@ -1,4 +1,4 @@
-/** Bodies of the admin API for actions on one invocation, and on many. */
+/** Admin API bodies for actions on single invocations and for bulk actions. */
 
 import type { InvocationAction, InvocationActionRequest } from "../invocation-actions.ts";
 import type { InvocationFilter } from "../invocation-filter.ts";
@@ -13,66 +13,70 @@ export type InvocationActionResponse = {
    * to do.
    */
   readonly outcome: "done" | "requested" | "unchanged";
-  /** restart: the new invocation. */
+  /** For a restart, the id of the new invocation. */
   readonly newInvocationId?: string;
-  /** What there is to know beside the outcome, such as why a restart from the failed step begins where it does. */
+  /** Additional information about the outcome, such as how a restart from the failed step chose its starting point. */
   readonly reason?: string;
-  /** move with `resume`: the invocation was already on the target deployment, so it was resumed but not moved. */
+  /** For a move with `resume`, true if the invocation was already on the target deployment, so it was resumed but not moved. */
   readonly onlyResumed?: boolean;
   /** True after a dry run: nothing has changed. */
   readonly dryRun?: boolean;
-  /** restart with `dryRun`: what it would do. */
+  /** For a restart with `dryRun`, what the restart would do. */
   readonly plan?: RestartPlan;
 };
 
-/** What a restart would keep and do again. Both lists have the first hundred. */
+/** The steps that a restart would keep and those that it would run again. Each list is limited to the first 100. */
 export type RestartPlan = {
-  /** Last command that is kept; 0 for the input. */
+  /** The index of the last command that is kept, or 0 to keep only the input. */
   readonly fromCommand: number;
   readonly keptCount: number;
   readonly kept: readonly RestartStep[];
   readonly againCount: number;
   readonly again: readonly RestartStep[];
-  /** What an edit changes in the input: the first twenty places. */
+  /** The changes that an edit makes to the input, limited to the first 20. */
   readonly changes?: readonly InputChange[];
 };
 
-/** The values are JSON texts, shortened. One is absent if the field is added or removed. */
+/** One change to the input. The values are truncated JSON strings. One of them is absent if the field is added or removed. */
 export type InputChange = { readonly path: string; readonly before?: string; readonly after?: string };
 
-/** How often the restarts of a bulk action would keep a step, and do it again. */
+/** How many restarts of a bulk action would keep a step, and how many would run it again. */
 export type RestartStepCount = {
   readonly name: string;
   readonly kept: number;
   readonly again: number;
-  /** Those among `again` that keep their idempotency key. */
+  /** How many of the restarts counted in `again` keep the step's idempotency key. */
   readonly sameKey: number;
 };
 
-/** A step, call or wait of a journal. */
+/** A step, call or wait in a journal. */
 export type RestartStep = Pick<JournalEntryInfo, "type" | "name" | "detail"> & {
   readonly commandIndex: number;
   readonly succeeded: boolean;
-  /** A step that is executed again with the idempotency key that it had. */
+  /** Set if the step runs again with its original idempotency key. */
   readonly sameKey?: true;
-  /** Message of its failure. */
+  /** The failure message, if the step failed. */
   readonly failure?: string;
 };
 
 /**
- * `POST /invocations/bulk`. The response comes at once, with the progress so far; `/invocations/bulk/{id}` has later progress.
+ * The body of `POST /invocations/bulk`. The server responds immediately with the progress so far. Poll
+ * `/invocations/bulk/{id}` for later progress.
  */
 export type BulkRequest = Omit<InvocationActionRequest, "input"> & {
   readonly action: InvocationAction;
-  /** Needs at least one condition. */
+  /** Must contain at least one condition. */
   readonly filter: InvocationFilter;
   /** Report what the action would do, and change nothing. */
   readonly dryRun?: boolean;
-  /** Largest number of invocations to change. */
+  /** The maximum number of invocations to change. */
   readonly limit?: number;
-  /** restart: also restart invocations that another restarted one calls again, and those that were restarted before. */
+  /**
+   * For a restart, also includes invocations that were already restarted, and those that another restarted invocation will
+   * call again.
+   */
   readonly repeat?: boolean;
-  /** restart: also restart what was cancelled or killed. A filter with `ids` does that anyway. */
+  /** For a restart, also includes invocations that were cancelled or killed. A filter with `ids` always includes them. */
   readonly includeCancelled?: boolean;
 };
 
@@ -80,29 +84,35 @@ export type BulkProgress = {
   readonly id: string;
   readonly action: InvocationAction;
   readonly filter?: InvocationFilter;
-  /** Who ordered it. */
+  /** The identity that requested the action. */
   readonly by?: Identity;
   readonly reason?: string;
   readonly dryRun: boolean;
   readonly startedAt: string;
   readonly matched: number;
-  /** In a dry run: the number of invocations that would be changed, and of those that would be refused. */
+  /** The number of invocations that were changed, and the number that were rejected. In a dry run, the numbers that would be. */
   readonly done: number;
   readonly failedCount: number;
   /** The first hundred failures. */
   readonly failed: ReadonlyArray<{ readonly id: string; readonly code: string; readonly message: string }>;
-  /** Number of matching invocations that were skipped, so that nothing is done twice. For a move: those that were already on the target. */
+  /**
+   * The number of matching invocations that were skipped to avoid repeating work. For a move, those that were already on the
+   * target.
+   */
   readonly leftOutCount: number;
   /** The first hundred skipped invocations. */
   readonly leftOut: ReadonlyArray<{ readonly id: string; readonly reason: string }>;
-  /** restart from the failed step: why they begin where they do, and how many. The most frequent first, up to a hundred. */
+  /**
+   * For a restart from the failed step, the reasons for the chosen starting points, with counts. Most frequent first, up to
+   * 100.
+   */
   readonly reasons?: ReadonlyArray<{ readonly reason: string; readonly count: number }>;
-  /** restart with `dryRun`: what would be kept and done again, for the first hundred names. */
+  /** For a restart with `dryRun`, how often each step would be kept or run again. Limited to the first 100 step names. */
   readonly steps?: readonly RestartStepCount[];
-  /** restart: the first hundred restarted invocations, with the new ones. */
+  /** For a restart, the first 100 restarted invocations, each with the id of its new invocation. */
   readonly restarted?: ReadonlyArray<{ readonly id: string; readonly newInvocationId: string }>;
   readonly finished: boolean;
   readonly finishedAt?: string;
-  /** Reason for an early end: an operator stopped it, or this error occurred. */
+  /** The reason why the action ended early: an operator stopped it, or an error occurred. */
   readonly stopped?: string;
 };

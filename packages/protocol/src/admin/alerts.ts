@@ -13,7 +13,7 @@ export const ALERT_FORMATS = [
 export type AlertFormat = (typeof ALERT_FORMATS)[number];
 
 export type AlertTestRequest = {
-  /** Name of the only receiver to test. Default: all receivers. */
+  /** The name of a single receiver to test. Defaults to all receivers. */
   readonly receiver?: string;
 };
 
@@ -22,7 +22,7 @@ export type AlertTestResponse = {
   readonly request: "message" | "trigger" | "resolve";
   /** HTTP status. Absent if there was no response. */
   readonly status?: number;
-  /** The beginning of the response body, without the receiver's secrets. */
+  /** The start of the response body, with the receiver's secrets removed. */
   readonly body?: string;
   /** Why the request failed, and what to check. Absent if the receiver accepted it. */
   readonly error?: string;

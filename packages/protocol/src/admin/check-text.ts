@@ -1,4 +1,4 @@
-/** The sentences of a check's report. A report from an older server lacks the newer fields. */
+/** Formats a check report as sentences. A report from an older server lacks the newer fields. */
 
 import { counted, numberText } from "../counted.ts";
 import type { CheckGroup, CheckReport, ScheduleFinding } from "./check.ts";
@@ -6,12 +6,12 @@ import type { CheckGroup, CheckReport, ScheduleFinding } from "./check.ts";
 type AnyReport = Pick<CheckReport, "total" | "goOn" | "stop" | "cannotTell" | "otherServices"> &
   Partial<CheckReport>;
 
-/** True if the check has judged an invocation or a schedule. */
+/** Returns true if the check evaluated at least one invocation or schedule. */
 export function hasVerdicts({ total, schedules }: AnyReport): boolean {
   return total > 0 || (schedules?.total ?? 0) > 0;
 }
 
-/** For a registration, which does not affect the services of other deployments. */
+/** Removes the services of other deployments from a report, because a registration does not affect them. */
 export function withoutOtherServices(report: CheckReport): CheckReport {
   const { schedules } = report as AnyReport;
   return {
@@ -57,7 +57,7 @@ function sumOf(counts: Readonly<Record<string, number>>): number {
 
 const IDS_SHOWN = 3;
 
-/** What "compatible" does not cover in this report. */
+/** Returns notes on the limits of the "compatible" verdicts in this report. */
 export function checkNotes({
   upToWait = 0,
   valuesNotCompared = 0,
@@ -106,7 +106,7 @@ export function scheduleSentence(finding: ScheduleFinding): string {
 
 function findingText({ kind, cause, at, place, reason }: CheckGroup | ScheduleFinding): string {
   const where = `${at === undefined ? "" : ` at ${at}`}${place === undefined ? "" : ` (${place})`}`;
-  // No code has replayed the invocations of a deployment that is gone.
+  // If the deployment is gone, its invocations were never replayed, so they are not called incompatible.
   const stopped = cause === "unreachable" || cause === "removed" ? "stopped" : "incompatible";
   return `${kind === "stops" ? stopped : "unknown"}${where}: ${reason}.`;
 }

@@ -1,4 +1,4 @@
-/** Bodies of the admin API about checks of new code, and how verdicts become a report. */
+/** Admin API bodies for replay checks of new code, and the aggregation of verdicts into a report. */
 
 import type { Baseline } from "../baseline.ts";
 import type { InvocationFilter } from "../invocation-filter.ts";
@@ -6,18 +6,18 @@ import type { EndpointManifest } from "../manifest.ts";
 import { declaredScheduleName } from "../schedules.ts";
 import type { Objection, TrialSubject, Verdict } from "../verdict.ts";
 
-/** `POST /check`. Exactly one of `deployment` and `url`. */
+/** The body of `POST /check`. Specify exactly one of `deployment` and `url`. */
 export type CheckRequest = {
   readonly deployment?: string;
-  /** An endpoint, which need not be registered. */
+  /** The URL of an endpoint, which does not have to be registered. */
   readonly url?: string;
   readonly additionalHeaders?: Readonly<Record<string, string>>;
-  /** Default: all open invocations. */
+  /** Defaults to all in-flight invocations. */
   readonly filter?: InvocationFilter;
 };
 
 export type CheckReport = {
-  /** Open invocations that were judged: the sum of the next three. */
+  /** The number of in-flight invocations that were checked. It is the sum of the next three fields. */
   readonly total: number;
   readonly compatible: number;
   readonly incompatible: number;
@@ -26,21 +26,24 @@ export type CheckReport = {
   readonly goOn: number;
   readonly stop: number;
   readonly cannotTell: number;
-  /** Compatible invocations that were judged only up to a wait whose value is unknown. */
+  /** The number of compatible invocations that were checked only up to a wait whose value is unknown. */
   readonly upToWait: number;
-  /** Compatible invocations whose completed steps could not all be compared with the current code for the values that they used. */
+  /**
+   * The number of compatible invocations for which not all values used by completed steps could be compared with the current
+   * code.
+   */
   readonly valuesNotCompared: number;
   /** Compatible invocations that fail in the same way with their current code. At most 1,000 are listed. */
   readonly alreadyFailing: { readonly count: number; readonly invocations: readonly CheckedInvocation[] };
   readonly schedules: ScheduleReport;
   /** Incompatible groups come first, then larger ones. */
   readonly groups: readonly CheckGroup[];
-  /** Numbers of open invocations that were not judged, because the code does not serve their service. By service. */
+  /** The number of in-flight invocations that were not checked because the code does not serve their service, by service. */
   readonly otherServices: Readonly<Record<string, number>>;
 };
 
 export type ScheduleReport = {
-  /** Schedules that were judged: the sum of the next three. */
+  /** The number of schedules that were checked. It is the sum of the next three fields. */
   readonly total: number;
   readonly compatible: number;
   readonly incompatible: number;
@@ -49,12 +52,12 @@ export type ScheduleReport = {
   readonly alreadyFailing: { readonly count: number; readonly names: readonly string[] };
   /** At most 1,000 incompatible schedules, then at most 1,000 unknown ones. */
   readonly findings: readonly ScheduleFinding[];
-  /** Numbers of schedules that were not judged, because the code does not serve their service. By service. */
+  /** The number of schedules that were not checked because the code does not serve their service, by service. */
   readonly otherServices: Readonly<Record<string, number>>;
 };
 
 type Finding = Objection & {
-  /** `kind` in the words that users see. */
+  /** The user-facing form of `kind`. */
   readonly verdict: "incompatible" | "unknown";
   readonly service: string;
   readonly handler: string;
@@ -62,7 +65,7 @@ type Finding = Objection & {
 
 export type ScheduleFinding = Finding & { readonly name: string };
 
-/** Invocations of one handler with the same objection. Its `detail` is that of the first one. */
+/** The invocations of one handler that have the same objection. `detail` comes from the first of them. */
 export type CheckGroup = Finding & {
   readonly count: number;
   /** At most 1,000. */
@@ -70,7 +73,7 @@ export type CheckGroup = Finding & {
   readonly tags: TagCounts;
 };
 
-/** For each tag its values, the most frequent first, and at most 1,000. `distinct` counts them all. */
+/** The values of each tag, most frequent first and limited to 1,000. `distinct` counts all values. */
 export type TagCounts = ReadonlyArray<{
   readonly name: string;
   readonly distinct: number;
@@ -79,15 +82,18 @@ export type TagCounts = ReadonlyArray<{
 
 export type CheckedInvocation = {
   readonly id: string;
-  /** Of an object or a workflow. */
+  /** The key, for an object or workflow. */
   readonly key?: string;
   readonly tags?: Readonly<Record<string, string>>;
 };
 
-/** A line of `POST /journals`: an open invocation with all that a trial needs. The last line is `JOURNALS_END`. */
+/**
+ * A line in the response of `POST /journals`: an in-flight invocation with everything that a replay check needs. The last
+ * line is `JOURNALS_END`.
+ */
 export type JournalLine = CheckedInvocation &
   TrialSubject & {
-    /** Frames of the Start and of the journal's entries, in base64. */
+    /** The frames of the Start message and the journal entries, in base64. */
     readonly frames: string;
     readonly baseline?: Baseline;
   };
@@ -98,11 +104,11 @@ export type JournalsOptions = {
   readonly lookAhead?: boolean;
   /** Replays each journal on its current deployment, and adds the result as `baseline`. */
   readonly baselines?: boolean;
-  /** Sends only these schedules, and no invocation. */
+  /** Returns only these schedules, and no invocations. */
   readonly schedules?: readonly string[];
 };
 
-/** True for a declared schedule that ends when this code is registered, because the code no longer declares it. */
+/** Returns true for a declared schedule that would end if this code were registered, because the code no longer declares it. */
 export function isReplacedSchedule(manifest: EndpointManifest, subject: TrialSubject): boolean {
   const { service, handler, schedule } = subject;
   if (schedule?.isDeclared !== true) return false;
@@ -123,7 +129,7 @@ type Gathered = Finding & {
   readonly tags: TagTally;
 };
 
-/** Gathers verdicts. */
+/** Aggregates verdicts into a report. */
 export class CheckTally {
   #compatible = 0;
   #upToWait = 0;

@@ -1,4 +1,4 @@
-/** Bodies of the admin API about deployments and services. */
+/** Admin API bodies for deployments and services. */
 
 import type { HandlerDurations, RetryPolicy, Versioning } from "../handler-options.ts";
 import type { EndpointManifest, HandlerKind, ServiceKind } from "../manifest.ts";
@@ -7,27 +7,27 @@ export type Wire = EndpointManifest["wires"][number];
 
 export type DeploymentInfo = {
   readonly id: string;
-  /** Address; absent for handlers in the server's own process. */
+  /** The address of the deployment. Absent for handlers in the server's own process. */
   readonly url?: string;
   readonly wire: Wire;
-  /** Name of the release that it serves, if it has one. */
+  /** The name of the release that the deployment serves, if it has one. */
   readonly release?: string;
   /** E.g. "holdfast-sdk-typescript/0.1.0". */
   readonly sdk: string;
   /** E.g. "node/24.21.0". */
   readonly runtime: string;
   readonly createdAt: string;
-  /** `draining`: only old invocations use it. `drained`: none does, so it can be removed. */
+  /** `draining`: only existing invocations use the deployment. `drained`: no invocation uses it, so it can be removed. */
   readonly status: "active" | "draining" | "drained";
   readonly services: ReadonlyArray<{
     readonly name: string;
     readonly revision: number;
     readonly handlers: readonly string[];
   }>;
-  /** Number of invocations that are bound to it and have not completed. */
+  /** The number of in-flight invocations that are pinned to the deployment. */
   readonly activeInvocations: number;
   readonly reachability: DeploymentReachability;
-  /** Names of the additional headers of every request to it. Their values are never shown. */
+  /** The names of the additional headers sent with every request to the deployment. Their values are never returned. */
   readonly additionalHeaders?: readonly string[];
   readonly metadata?: Readonly<Record<string, string>>;
 };
@@ -46,7 +46,7 @@ export type RegisterDeploymentRequest = {
   readonly additionalHeaders?: Readonly<Record<string, string>>;
   /** Replace the deployment that is registered for this URL. */
   readonly force?: boolean;
-  /** Accept changes that would otherwise be refused as `breaking-change`. */
+  /** Accept changes that would otherwise be rejected with `breaking-change`. */
   readonly breaking?: boolean;
   /** Report what would happen, and change nothing. */
   readonly dryRun?: boolean;
@@ -58,7 +58,7 @@ export type RegisterDeploymentResponse = {
   readonly deployment?: DeploymentInfo;
   /** False if the same deployment was already registered, and after a dry run. */
   readonly created: boolean;
-  /** The address was registered before, and the history now has a new release for it. */
+  /** Set if the address was already registered and this registration added a new release for it. */
   readonly replaced?: true;
   readonly dryRun: boolean;
   readonly changes: readonly ServiceChange[];
@@ -71,7 +71,7 @@ export type ServiceChange = {
   readonly revision: number;
   readonly handlersAdded: readonly string[];
   readonly handlersRemoved: readonly string[];
-  /** Handlers that take over the open invocations that fit them. Absent if there are none. */
+  /** The handlers that take over compatible in-flight invocations. Absent if there are none. */
   readonly takingOver?: readonly string[];
   /** Changes that can cause errors for callers or running invocations. */
   readonly warnings: readonly string[];
@@ -83,15 +83,13 @@ export type ServiceInfo = {
   readonly name: string;
   readonly kind: ServiceKind;
   readonly revision: number;
-  /** Deployment that new invocations go to. */
+  /** The deployment that new invocations are routed to. */
   readonly deployment: string;
   readonly public: boolean;
   readonly documentation?: string;
   readonly metadata?: Readonly<Record<string, string>>;
   readonly handlers: readonly HandlerInfo[];
-  /**
-   * Every deployment that serves it, the newest first, with the number of active invocations that are bound to that deployment.
-   */
+  /** Every deployment that serves the service, newest first, with the number of in-flight invocations pinned to each. */
   readonly deployments: ReadonlyArray<{
     readonly id: string;
     readonly revision: number;
@@ -99,7 +97,7 @@ export type ServiceInfo = {
   }>;
 };
 
-/** A handler with its options as they apply, including defaults. */
+/** A handler with its effective options, including defaults. */
 export type HandlerInfo = Omit<HandlerDurations, "workflowRetentionMs"> & {
   readonly name: string;
   readonly kind: HandlerKind;
@@ -107,13 +105,13 @@ export type HandlerInfo = Omit<HandlerDurations, "workflowRetentionMs"> & {
   readonly documentation?: string;
   readonly metadata?: Readonly<Record<string, string>>;
   readonly inputSchema?: unknown;
-  /** Media type that a handler of Restate's SDKs asks for, such as "application/*". */
+  /** The media type that a Restate SDK handler expects, such as "application/*". */
   readonly inputContentType?: string;
   readonly outputSchema?: unknown;
   readonly promises?: Readonly<Record<string, unknown>>;
   readonly workflowRetentionMs?: number;
   readonly lazyState: boolean;
   readonly retryPolicy: RetryPolicy;
-  /** Absent: "pinned". */
+  /** Defaults to "pinned". */
   readonly versioning?: Versioning;
 };

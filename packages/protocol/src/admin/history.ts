@@ -1,11 +1,15 @@
-/** What the server remembers of its own past, for plots. Times are milliseconds since the Unix epoch. */
+/** The server's historical metrics, for charts. Times are in epoch milliseconds. */
 
-/** The values of one interval, from `at` on: how many there were, and their sum. */
+/** One interval, starting at `at`, with the count and the sum of its values. */
 export type HistoryPoint = readonly [at: number, count: number, sum: number];
 
 /**
- * Only counted: "calls" that were accepted, "failed" ones that ended so, and "retries", the executions that failed and were not the
- * end. In ms: the "duration" of calls and that of each "step". The length of a key's "queue". In bytes: "disk-free" and "disk-used".
+ * The kinds of series:
+ * - Counts only: "calls" (accepted calls), "failed" (calls that completed with a failure) and "retries" (non-terminal
+ *   failures).
+ * - In milliseconds: "duration" (of calls) and "step" (of each step).
+ * - "queue": the length of a key's queue.
+ * - In bytes: "disk-free" and "disk-used".
  */
 export const SERIES_KINDS = [
   "calls",
@@ -27,15 +31,21 @@ export type HistorySeries = {
   readonly step?: string;
   readonly key?: string;
   readonly scope?: string;
-  /** The oldest first. An interval in which nothing happened has none. */
+  /** Oldest first. Intervals without activity have no point. */
   readonly points: readonly HistoryPoint[];
-  /** The release since which it takes clearly longer, with the means before and after it. */
+  /**
+   * Set if durations have been clearly longer since a release. Contains the time of the release and the means before and
+   * after it.
+   */
   readonly slower?: { readonly since: number; readonly beforeMs: number; readonly afterMs: number };
-  /** For "disk-free": when nothing is left, if it goes on as in this time. */
+  /** For "disk-free", the projected time at which the disk is full if the trend of this period continues. */
   readonly emptyAt?: number;
 };
 
-/** New calls of a service began to go to this deployment. A rollback counts too. `name` is absent for times that release 0.1.0 recorded. */
+/**
+ * The moment at which a service's new calls were routed to a deployment, including by a rollback. `name` is absent in
+ * entries that version 0.1.0 recorded.
+ */
 export type Release = {
   readonly at: number;
   readonly service: string;
@@ -53,7 +63,7 @@ export type HistoryInfo = {
 };
 
 export type HistoryFilter = {
-  /** A duration, up to "30d". Default "24h". */
+  /** The period to return, as a duration of up to "30d". Defaults to "24h". */
   readonly last?: string;
   readonly kinds?: readonly SeriesKind[];
   readonly service?: string;

@@ -1,4 +1,4 @@
-/** `GET /incidents`: what is wrong, in sentences that the console, the command line and alerts all show. */
+/** `GET /incidents`: current problems, described in sentences that the console, the CLI and alerts all display. */
 
 import type { InvocationFilter } from "../invocation-filter.ts";
 
@@ -56,11 +56,14 @@ export type IncidentAcknowledgement = {
 /** Body of `POST /incidents/{id}/acknowledge`. */
 export type AcknowledgeRequest = {
   readonly note?: string;
-  /** The incident's `calls` as the operator saw them. An incident that an acknowledgement would close is rejected if it has more now. */
+  /**
+   * The incident's `calls` as the operator saw it. An acknowledgement that would close the incident is rejected if the count
+   * has grown.
+   */
   readonly calls?: number;
 };
 
-/** Open incidents, without notes. `urgent` and `canWait` count the pages and tickets that are not acknowledged. */
+/** Counts of open incidents, excluding notes. `urgent` and `canWait` count the unacknowledged pages and tickets. */
 export type IncidentCounts = {
   readonly urgent: number;
   readonly canWait: number;
@@ -71,11 +74,11 @@ export type IncidentCounts = {
 export type HitTag = {
   readonly name: string;
   readonly distinct: number;
-  /** The most frequent ones, each with the page that lists its invocations. */
+  /** The most frequent values, each with the console page that lists its invocations. */
   readonly values: ReadonlyArray<{ readonly value: string; readonly count: number; readonly page: string }>;
 };
 
-/** `title`, `impact` and `outlook` name times as "2030-01-31T21:41Z": see `withClockTimes`. */
+/** An incident. Times in `title`, `impact` and `outlook` have the form "2030-01-31T21:41Z". See `withClockTimes`. */
 export type Incident = {
   readonly id: string;
   readonly kind: IncidentKind;
@@ -100,9 +103,9 @@ export type Incident = {
   readonly title: string;
   /** "90 calls from 20 customers are failing; 90 calls to orders are blocked by them" */
   readonly impact?: string;
-  /** The error, or who blocks whom. */
+  /** The error, or the chain of invocations that block each other. */
   readonly cause?: string;
-  /** What happens if nobody acts. */
+  /** What will happen if no action is taken. */
   readonly outlook?: string;
   /** Affected invocations, including the ones that they block. For a schedule: affected occurrences. */
   readonly calls: number;
@@ -111,7 +114,7 @@ export type Incident = {
   /** The names of up to 20 affected schedules. */
   readonly schedules?: readonly string[];
   readonly tags: readonly HitTag[];
-  /** The page that shows them. */
+  /** The console page that shows the affected calls. */
   readonly page?: string;
   /** The most likely fix comes first. */
   readonly actions: readonly IncidentAction[];
@@ -129,12 +132,15 @@ export type IncidentReport = {
 
 const MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
-/** A time as the sentences of incidents have it. */
+/** Formats a time as it appears in incident text. */
 export function sentenceTime(time: number): string {
   return new Date(time).toISOString().replace(/:\d\d\.\d+Z$/, "Z");
 }
 
-/** A sentence of an incident with its times in the reader's time zone: "21:41", and on another day than `now` "31 Jan 21:41". */
+/**
+ * Converts the times in incident text to the local time zone, such as "21:41", or "31 Jan 21:41" if the day differs from
+ * `now`.
+ */
 export function withClockTimes(sentence: string, now: number): string {
   return sentence.replaceAll(/\b\d{4}-\d\d-\d\dT\d\d:\d\dZ/g, (time) => {
     const date = new Date(time);
@@ -145,13 +151,13 @@ export function withClockTimes(sentence: string, now: number): string {
   });
 }
 
-/** "from 21:41 to 23:10", before `withClockTimes`. */
+/** Returns text such as "from 21:41 to 23:10". Pass the result to `withClockTimes`. */
 export function incidentTimes({ since, healedAt }: Pick<Incident, "since" | "healedAt">): string {
   const from = sentenceTime(Date.parse(since));
   return healedAt === undefined ? `since ${from}` : `from ${from} to ${sentenceTime(Date.parse(healedAt))}`;
 }
 
-/** Why an incident that has ended is "Closed" instead of "Resolved". Undefined if it is resolved. */
+/** Returns the reason why an incident ended as "Closed" instead of "Resolved", or undefined if it was resolved. */
 export function closureText({ continuedIn, wasCancelled }: Incident): string | undefined {
   if (continuedIn !== undefined) return `Some of its calls are still affected. See incident ${continuedIn}`;
   return wasCancelled && "Its calls were cancelled or killed. The cause may not be fixed";
@@ -170,7 +176,7 @@ export function incidentCountsText(counts: IncidentCounts | undefined): string |
   return `${list} ${urgent + canWait + acknowledged === 1 ? "incident" : "incidents"}`;
 }
 
-/** "Acknowledged by ada at 21:41: refunded by hand", before `withClockTimes`. */
+/** Returns text such as "Acknowledged by ada at 21:41: refunded by hand". Pass the result to `withClockTimes`. */
 export function acknowledgementText({ at, by, note }: IncidentAcknowledgement): string {
   const who = by === undefined ? "" : ` by ${by}`;
   return `Acknowledged${who} at ${sentenceTime(Date.parse(at))}${note === undefined ? "" : `: ${note}`}`;

@@ -1,4 +1,4 @@
-/** Bodies of the admin API about invocations: in lists and in full, what they wait for, and their journals. */
+/** Admin API bodies for invocations: summaries, details, waits and journals. */
 
 import type { InvocationStatus, WaitReason } from "../invocation-filter.ts";
 import type { QueueOptions } from "../queue-options.ts";
@@ -8,7 +8,7 @@ import type { Tags } from "../tags.ts";
 export type FailureInfo = {
   readonly code: number;
   readonly message: string;
-  /** Code of the error catalogue, if the failure has one. */
+  /** The code from the error catalog, if the failure has one. */
   readonly errorCode?: string;
   readonly hint?: string;
   readonly stacktrace?: string;
@@ -19,10 +19,13 @@ export type FailureInfo = {
     readonly index: number;
     readonly type: string;
     readonly name?: string;
-    /** In the details of an invocation: position in the journal. Its length, if the command was not recorded. */
+    /**
+     * The position in the journal, or the journal's length if the command was not recorded. Present only in invocation
+     * details.
+     */
     readonly entryIndex?: number;
   };
-  /** True if a text is shortened, or a part of the metadata is left out. */
+  /** True if a string was truncated or part of the metadata was omitted. */
   readonly truncated?: boolean;
 };
 
@@ -42,18 +45,18 @@ export type WaitInfo = {
     | "operator";
   readonly detail: string;
   readonly since: string;
-  /** Time at which the wait ends by itself, if it does. */
+  /** The time at which the wait ends automatically, if there is one. */
   readonly until?: string;
   /** Journal entry of the wait. */
   readonly entryIndex?: number;
-  /** Invocation that is waited for: the callee, or the holder of the lock. */
+  /** The invocation being waited for: the callee, or the holder of the lock. */
   readonly invocationId?: string;
   readonly awakeableId?: string;
   /** Name of the promise. */
   readonly name?: string;
 };
 
-/** The reason in one sentence, with times as of the answer: "waits for promise `approval` since 2h". */
+/** The wait reason in one sentence, with times relative to the response, such as "waits for promise `approval` since 2h". */
 export type InvocationReason = { readonly kind: WaitReason; readonly text: string };
 
 export type InvokedBy =
@@ -76,14 +79,14 @@ export type InvocationSummary = {
   readonly handler: string;
   readonly key?: string;
   /**
-   * Scope of the call: keys and idempotency keys are separate in each scope, and limit rules bound how many invocations run in
-   * it.
+   * The scope of the call. Keys and idempotency keys are separate in each scope, and limit rules bound how many invocations
+   * run in it.
    */
   readonly scope?: string;
   readonly limitKey?: string;
-  /** Its options for its wait: those of the call, and those that rules gave it. */
+  /** The queueing options of the call, including defaults from limit rules. */
   readonly queue?: QueueOptions;
-  /** Fields of its input by which it is found: `{ customer: "ada" }`. */
+  /** Input fields by which the invocation can be searched, such as `{ customer: "ada" }`. */
   readonly tags?: Tags;
   readonly status: InvocationStatus;
   readonly createdAt: string;
@@ -97,41 +100,41 @@ export type InvocationSummary = {
   readonly retryCount: number;
   readonly nextRetryAt?: string;
   readonly lastFailure?: FailureInfo;
-  /** Absent if it has completed, or runs and waits for nothing. */
+  /** Absent if the invocation has completed, or is running and not waiting for anything. */
   readonly reason?: InvocationReason;
-  /** What it waits for: the first 100 in a list, the first 1,000 in its details. */
+  /** What the invocation is waiting for. Limited to 100 entries in lists and 1,000 in details. */
   readonly waitingFor?: readonly WaitInfo[];
-  /** Number of all waits, if there are more. */
+  /** The total number of waits. Present only if `waitingFor` is truncated. */
   readonly waitingForCount?: number;
   readonly idempotencyKey?: string;
   readonly invokedBy?: InvokedBy;
   readonly restartedFrom?: string;
-  /** The newest invocation as which it was restarted. */
+  /** The id of the invocation's latest restart. */
   readonly restartedAs?: string;
   readonly result?: "success" | "failure";
-  /** The failure with which it ended. */
+  /** The failure that the invocation completed with. */
   readonly failure?: FailureInfo;
   readonly journalEntries: number;
   readonly cancelRequested?: boolean;
 };
 
-/** The beginning of a stored value, or all of a small one. */
+/** A preview of a stored value: its beginning, or the whole value if it is small. */
 export type ValuePreview = {
   readonly bytes: number;
   /** The parsed JSON; absent if the value is not JSON or too large. */
   readonly json?: unknown;
-  /** The text if there is no `json`, possibly shortened. */
+  /** The value as text if there is no `json`, possibly truncated. */
   readonly text?: string;
-  /** The bytes if they are not text, possibly shortened. */
+  /** The value's bytes if they are not text, possibly truncated. */
   readonly base64?: string;
-  /** True if `text` or `base64` is shortened. */
+  /** True if `text` or `base64` is truncated. */
   readonly truncated?: boolean;
-  /** True if the role of the token may not see it: then there is only the number of bytes. */
+  /** True if the token's role may not see the value. Only `bytes` is included then. */
   readonly hidden?: boolean;
 };
 
 export type JournalEntryInfo = {
-  /** Position in the journal, over commands and notifications. */
+  /** The position in the journal, counting both commands and notifications. */
   readonly index: number;
   /** Position among the commands, as a replay counts them. */
   readonly commandIndex?: number;
@@ -154,14 +157,17 @@ export type JournalEntryInfo = {
   readonly failure?: FailureInfo;
   /** Origin of a notification: the operator, caller or invocation. */
   readonly cause?: string;
-  /** The invocation that was called, sent, or signalled. */
+  /** The invocation that the command called, sent or signaled. */
   readonly invocationId?: string;
   readonly inputHash?: number;
-  /** For a step: what its function gets. Absent with Restate's SDKs. */
+  /** For a step, the idempotency key that its function receives. Absent with Restate's SDKs. */
   readonly idempotencyKey?: string;
-  /** For a step: how often this invocation is known to have executed it. 0 if a restart has kept its result. */
+  /** For a step, the number of known executions in this invocation. 0 if a restart kept its result. */
   readonly executions?: number;
-  /** For a step: attempts that broke off while it may have been running. Each can have executed it once more. */
+  /**
+   * For a step, the number of attempts that were interrupted while it may have been running. Each may have executed it once
+   * more.
+   */
   readonly executionsUnknown?: number;
   /** Number of failed executions of a run so far, and the last failure. */
   readonly stepFailures?: number;
@@ -188,7 +194,7 @@ export type InvocationEvent = {
     | "restarted"
     | "completed";
   readonly detail: string;
-  /** Number of times that it happened in a row; absent for one. */
+  /** The number of consecutive occurrences. Absent if the event occurred once. */
   readonly count?: number;
   /** Length of the journal at that time. */
   readonly afterEntry?: number;
@@ -198,63 +204,66 @@ export type InvocationEvent = {
 
 /** One invocation that others wait for. */
 export type Blocker = {
-  /** What the one before it waits for: the key that this one holds, or its result. */
+  /** What the previous invocation in the chain waits for: the key that this one holds, or this one's result. */
   readonly via: "key" | "call";
   readonly invocation: InvocationSummary;
 };
 
-/** Why an invocation does not go on, if it waits for another one. */
+/** The reason why an invocation is blocked by another one. */
 export type BlockedBy = {
   /** "`cart/ada` is held by cart/ada/pay, which waits for bank/charge, whose step `charge` failed 5 times, …" */
   readonly text: string;
-  /** From the invocation that is waited for to the real cause. */
+  /** The chain from the directly awaited invocation to the root cause. */
   readonly chain: readonly Blocker[];
-  /** In a deadlock: the place in the chain for which its last one waits. */
+  /** In a deadlock, the index in `chain` of the invocation that the last one waits for. */
   readonly circleFrom?: number;
 };
 
-/** An open promise or awakeable that an invocation waits for. Someone outside settles it. */
+/** An unsettled promise or awakeable that an invocation waits for, and that must be settled externally. */
 export type DecisionInfo = {
-  /** Name of the promise, or id of the awakeable: one of the two. */
+  /** The name of the promise or the id of the awakeable. Exactly one is present. */
   readonly promise?: string;
   readonly awakeable?: string;
   readonly since: string;
-  /** The wait ends by itself at this time. */
+  /** The time at which the wait ends automatically. */
   readonly until?: string;
   /** JSON Schema of the value, if the workflow declares one. */
   readonly schema?: unknown;
 };
 
-/** One in `GET /decisions`, with the invocation that waits. A promise belongs to its workflow. */
+/** An item of `GET /decisions`, with the waiting invocation. A promise belongs to that invocation's workflow. */
 export type OpenDecision = DecisionInfo & { readonly invocation: InvocationSummary };
 
 export type InvocationDetail = InvocationSummary & {
-  /** Absent if it waits for no other invocation. */
+  /** Absent if the invocation is not waiting for another one. */
   readonly blockedBy?: BlockedBy;
-  /** While it waits for a slot of a limit: up to ten of those that hold one, those that began first. */
+  /** While the invocation waits for a concurrency slot, up to ten of the invocations that hold one, oldest first. */
   readonly slotHolders?: readonly InvocationSummary[];
-  /** What it waits for that someone outside has to settle. */
+  /** The promises and awakeables that the invocation waits for, which must be settled externally. */
   readonly decisions?: readonly DecisionInfo[];
-  /** True for the open run of a workflow that declares promises. */
+  /** True for an in-flight run of a workflow that declares promises. */
   readonly hasPromises?: boolean;
-  /** Empty if the journal is no longer kept. A long one continues at `GET /invocations/{id}/journal?from=`. */
+  /** Empty if the journal is no longer retained. Fetch the rest of a long journal with `GET /invocations/{id}/journal?from=`. */
   readonly journal: readonly JournalEntryInfo[];
   readonly journalKept: boolean;
   readonly journalBytes: number;
   readonly events: readonly InvocationEvent[];
-  /** When it had no attempt, since it began. `to` is absent while it lasts. Of very many, some are joined. */
+  /**
+   * The periods without an attempt since the invocation started. `to` is absent for an ongoing break. When there are many,
+   * some are merged.
+   */
   readonly breaks?: ReadonlyArray<{
     readonly why: "suspended" | "ready" | "backing-off" | "paused";
     readonly from: string;
     readonly to?: string;
   }>;
-  /** The first 10,000. */
+  /** Limited to the first 10,000. */
   readonly callees: ReadonlyArray<{
     readonly id: string;
     readonly target: string;
     readonly entryIndex: number;
   }>;
-  /** Number of all callees, if there are more. */
+  /** The total number of callees. Present only if `callees` is truncated. */
   readonly calleeCount?: number;
   readonly retentionUntil?: string;
   readonly headers?: ReadonlyArray<readonly [name: string, value: string]>;

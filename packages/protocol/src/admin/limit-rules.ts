@@ -1,17 +1,17 @@
-/** Bodies of the admin API about limit rules. */
+/** Admin API bodies for limit rules. */
 
 import type { LimitRuleOptions } from "../limit-rule.ts";
 
 /**
- * A limit rule: how many invocations may run at the same time, and how fast they start. It holds for each scope, or part of a scope by
- * limit key, that the pattern matches; or for all callers of a service, handler or key together.
+ * A limit rule, which bounds the concurrency and the start rate of invocations. A scope rule applies separately to each
+ * scope or limit key that its pattern matches. A rule for a service, handler or key applies to all callers together.
  */
 export type LimitRuleInfo = LimitRuleOptions & {
-  /** "s", "s/a" or "s/a/b", where "*" matches any single part. Or "handler:" and `handler`. */
+  /** "s", "s/a" or "s/a/b", where "*" matches any single part. For a handler rule, "handler:" followed by `handler`. */
   readonly pattern: string;
   /** "mail/*", "mail/send" or "cart/ada/*". */
   readonly handler?: string;
-  /** In a pause: the limits that apply after it; `null` if the rule goes then. */
+  /** During a pause, the limits that apply when it ends. `null` if the rule is then removed. */
   readonly afterPause?: LimitRuleOptions | null;
   readonly description?: string;
   /** A disabled rule is ignored: the next less specific one applies. */
@@ -23,29 +23,32 @@ export type LimitRuleInfo = LimitRuleOptions & {
   readonly warning?: string;
 };
 
-/** A rule with the invocations under it. Of several matching rules, only the most specific one applies. */
+/** A rule with its current usage. If several rules match, only the most specific one applies. */
 export type LimitRuleUse = LimitRuleInfo & {
-  /** Number of scopes, or parts of scopes by limit key, that it limits and in which invocations run or wait. For a handler: that take turns. */
+  /**
+   * The number of scopes or limit keys under this rule that have running or waiting invocations. For a handler rule, the
+   * number of scopes in its round-robin.
+   */
   readonly lanes: number;
-  /** Number of invocations that run there, and of those that wait for a concurrency slot. */
+  /** The number of invocations under this rule that are running, and the number that are waiting for a concurrency slot. */
   readonly running: number;
   readonly waiting: number;
 };
 
-/** Which rule: see `LimitRuleInfo`. */
+/** Identifies a rule. See `LimitRuleInfo`. */
 export type RuleName =
   | { readonly pattern: string; readonly handler?: string }
   | { readonly pattern?: string; readonly handler: string };
 
 /** `POST /limits/rules/pause` */
 export type PauseRequest = RuleName & {
-  /** Shown with everything that waits. */
+  /** The reason for the pause. It is shown with every waiting invocation. */
   readonly because: string;
-  /** Callers from outside get 503 with the reason. Default: their calls queue. */
+  /** Rejects external calls with status 503 and the reason. By default they are queued. */
   readonly refuse?: boolean;
 };
 
-/** `POST /limits/rules/resume`: the rule that applies now, if there is one. */
+/** The response of `POST /limits/rules/resume`: the rule that now applies, if there is one. */
 export type ResumeResponse = { readonly rule?: LimitRuleInfo };
 
 /** `PUT /limits/rules`: replaces the rule with this pattern, or creates it. */
@@ -53,7 +56,7 @@ export type LimitRuleRequest = LimitRuleOptions &
   RuleName & {
     readonly description?: string;
     readonly disabled?: boolean;
-    /** Refuse the change if the rule has another version; 0: if it exists. */
+    /** Rejects the change if the rule has a different version. 0 requires that the rule does not exist. */
     readonly expectedVersion?: number;
   };
 

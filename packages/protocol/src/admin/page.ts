@@ -1,6 +1,7 @@
 /**
- * This folder has the bodies of the admin API, the HTTP API for operators and the command line. Unsuccessful responses have a
- * `ProblemJson` body. Times are ISO dates in UTC with milliseconds; durations are whole milliseconds with the unit in the name.
+ * This directory defines the bodies of the admin API, the HTTP API for operators and the CLI. Error responses have a
+ * `ProblemJson` body. Times are ISO dates in UTC with milliseconds. Durations are whole milliseconds, with the unit in the
+ * field name.
  */
 
 /** One page of a list. Pass `nextCursor` as `cursor` to get the next page. It is absent on the last page. */

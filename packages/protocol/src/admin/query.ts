@@ -1,17 +1,17 @@
-/** Bodies of the admin API for SQL. */
+/** Admin API bodies for SQL queries. */
 
 /** `POST /query`: one SELECT over the documented views. */
 export type QueryRequest = {
   readonly query: string;
-  /** Values for the question marks in the query. */
+  /** The values for the `?` placeholders in the query. */
   readonly parameters?: ReadonlyArray<string | number | null>;
 };
 
-/** With `accept: application/vnd.holdfast.table+json`. */
+/** The response to a request with `accept: application/vnd.holdfast.table+json`. */
 export type QueryResponse = {
   readonly columns: readonly string[];
   readonly rows: ReadonlyArray<readonly QueryValue[]>;
 };
 
-/** Times and durations are texts in ISO 8601, bytes are hexadecimal. */
+/** Times and durations are ISO 8601 strings, and bytes are hexadecimal strings. */
 export type QueryValue = string | number | boolean | null | ReadonlyArray<string | number>;

@@ -1,8 +1,10 @@
-/** Bodies of the admin API about the release history of a service. */
+/** Admin API bodies for the release history of a service. */
 
 /**
- * Why new calls began to go to a release. "replacement": new code at a registered address. "removal": the current deployment was
- * removed or stopped serving the service. "reconstructed": it happened before the server kept a history.
+ * The reason why new calls were routed to a release.
+ * - "replacement": new code was registered at an existing address.
+ * - "removal": the current deployment was removed or stopped serving the service.
+ * - "reconstructed": the change happened before the server kept a history.
  */
 export type ReleaseCause =
   | "registration"
@@ -12,7 +14,10 @@ export type ReleaseCause =
   | "removal"
   | "reconstructed";
 
-/** "unproven": too few calls have run on it to tell. "rolled-back": an operator has returned from it to an earlier release. */
+/**
+ * "unproven": too few calls have run on the release to judge it. "rolled-back": an operator rolled back from it to an
+ * earlier release.
+ */
 export type ReleaseHealth = "healthy" | "failing" | "unproven" | "rolled-back";
 
 /** One version of a service's code at one deployment. */
@@ -28,11 +33,11 @@ export type ReleaseInfo = {
   /** "standby": still registered, but new calls go elsewhere. "overwritten": other code was registered at its address. */
   readonly status: "current" | "standby" | "overwritten" | "removed";
   readonly health: ReleaseHealth;
-  /** The evidence for `health`, as text for people. */
+  /** The evidence for `health`, as human-readable text. */
   readonly healthReason: string;
-  /** `stalled`: had a retryable error and did not recover on this release. */
+  /** `stalled` counts the calls that had a retryable error and did not recover on this release. */
   readonly calls: { readonly succeeded: number; readonly failed: number; readonly stalled: number };
-  /** Derived from a deployment that was registered before the server kept a history. */
+  /** Set if the release was derived from a deployment that was registered before the server kept a history. */
   readonly reconstructed?: true;
 };
 
@@ -40,7 +45,7 @@ export type ReleaseInfo = {
 export type ReleaseHistory = {
   readonly service: string;
   readonly releases: readonly ReleaseInfo[];
-  /** From `at` on, new calls went to the release with the ID `release`. */
+  /** Each entry records that new calls were routed to the release with the ID `release`, starting at `at`. */
   readonly changes: ReadonlyArray<{
     readonly at: string;
     readonly release: string;

@@ -1,4 +1,4 @@
-/** Bodies of the admin API about rollbacks, and the text with which the CLI and the console describe one. */
+/** Admin API bodies for rollbacks, and the text that the CLI and the console use to describe one. */
 
 import { counted, numberText } from "../counted.ts";
 import { capitalized } from "../shown-text.ts";
@@ -10,15 +10,18 @@ import type { ReleaseInfo } from "./releases.ts";
 
 /** `POST /services/{service}/roll-back` */
 export type RollBackRequest = {
-  /** For the audit. Only a dry run needs none. */
+  /** The reason, for the audit log. Required except in a dry run. */
   readonly because?: string;
   /** Alias of `because`. */
   readonly reason?: string;
-  /** A release's name or ID, or a deployment's ID. Default: the last healthy release; after a rollback, the same release again. */
+  /**
+   * The target: a release's name or ID, or a deployment's ID. Defaults to the last healthy release or, after a rollback, to
+   * the same release again.
+   */
   readonly to?: string;
   /** The release or deployment that the plan showed as current. The request is rejected if another one was registered since. */
   readonly from?: string;
-  /** Allow handlers to disappear. */
+  /** Allow handlers to be removed. */
   readonly breaking?: boolean;
   /** Also move invocations whose verdict is unknown. */
   readonly unchecked?: boolean;
@@ -28,59 +31,68 @@ export type RollBackRequest = {
 export type RollBack = {
   readonly dryRun: boolean;
   readonly to: { readonly id: string; readonly url: string; readonly createdAt: string };
-  /** About the service that was named. Servers that predate the release history omit it. */
+  /** The releases of the requested service. Servers that predate the release history omit this field. */
   readonly releases?: {
     readonly to: ReleaseInfo;
     readonly from: ReleaseInfo;
-    /** Why `to` is the target, as text for people. */
+    /** The reason why `to` is the target, as human-readable text. */
     readonly why: string;
     /** The releases between the two, newest first. */
     readonly skipped: readonly ReleaseInfo[];
-    /** The releases whose open invocations move if they are compatible. */
+    /** The releases whose in-flight invocations are moved if they are compatible. */
     readonly sources: readonly ReleaseInfo[];
-    /** The target's address reported the release's name. Otherwise only its manifest could be compared. */
+    /** True if the target's address reported the release's name. Otherwise only its manifest could be compared. */
     readonly isVerified: boolean;
   };
-  /** The one that was named, then the others that `to` serves and that go back with it. `wasBack`: new calls went to `to` already. */
+  /**
+   * The requested service, followed by the other services of `to` that are rolled back with it. `wasBack` is true if new
+   * calls were already routed to `to`.
+   */
   readonly services: ReadonlyArray<{
     readonly service: string;
     readonly from: string;
     readonly wasBack: boolean;
   }>;
-  /** Handlers that disappear, or change their kind. */
+  /** The handlers that are removed or change their kind. */
   readonly breaks: readonly string[];
   readonly warnings: readonly string[];
-  /** Open invocations that fit, and go back. */
+  /** The compatible in-flight invocations, which are moved to `to`. */
   readonly going: {
     readonly count: number;
-    /** Of these: they sleep or wait, and do so again after a replay. */
+    /** How many of them are sleeping or waiting. They continue to wait after a replay. */
     readonly waiting: number;
-    /** They have an attempt in flight, and move when its current step ends. */
+    /** How many have an attempt in flight. They move when its current step ends. */
     readonly running: number;
-    /** An operator has paused them, and they stay paused. The rest is tried at once. */
+    /** How many were paused by an operator. They stay paused. All remaining invocations are retried immediately. */
     readonly held: number;
-    /** Their verdict is unknown, or the values of their completed steps were not all compared. */
+    /** How many have an unknown verdict, or completed steps whose values were not all compared. */
     readonly unchecked: number;
     readonly tags: TagCounts;
   };
-  /** Queued calls that have had no attempt yet, and whose handler `to` has. They begin on `to`. */
+  /** The number of queued calls that have not had an attempt yet and whose handler exists on `to`. They start on `to`. */
   readonly notBegun: number;
-  /** Delayed calls that were sent since `to` was replaced. They start on `to`. Servers of version 0.1.0 omit it. */
+  /**
+   * The number of delayed calls that were sent since `to` was replaced. They start on `to`. Servers of version 0.1.0 omit
+   * this field.
+   */
   readonly delayed?: number;
-  /** Open invocations that stay where they are, and why. */
+  /** The in-flight invocations that are not moved, grouped by reason. */
   readonly staying: readonly CheckGroup[];
-  /** What has failed permanently since the release. Where a caller has failed with it, that one stands in its place. */
+  /**
+   * The invocations that have failed permanently since the release. If a caller failed as a result, the caller is listed
+   * instead of its callee.
+   */
   readonly failed: {
     readonly count: number;
     /** At most 1,000, for a restart from the failed step. */
     readonly ids: readonly string[];
     readonly tags: TagCounts;
-    /** The failure of one of them. */
+    /** The failure message of one of them. */
     readonly example?: string;
     /** The most common errors, with one message for each. Business errors are included. */
     readonly errors?: ReadonlyArray<{ readonly message: string; readonly count: number }>;
   };
-  /** Pauses of these services, which go on. */
+  /** The pauses of these services. They remain in effect. */
   readonly pauses: readonly LimitRuleInfo[];
   /** The requests that undo this one, in order. `to` is a deployment, and `release` identifies its release. */
   readonly undo: ReadonlyArray<{ readonly service: string; readonly to: string; readonly release?: string }>;
@@ -88,7 +100,7 @@ export type RollBack = {
 
 const VALUES_SHOWN = 10;
 
-/** The plan or its result, in the present tense. It leaves out the details of `staying`, `failed` and `undo`. */
+/** Describes a rollback plan or result in the present tense. Omits the details of `staying`, `failed` and `undo`. */
 export function rollBackSentences(rollBack: RollBack, now: number): readonly string[] {
   return [...targetSentences(rollBack, now), ...invocationSentences(rollBack)].filter(
     (each) => each !== false,
@@ -144,7 +156,10 @@ function invocationSentences({
   ];
 }
 
-/** The field `from` of the request that confirms this plan: the release that was current when the plan was made. */
+/**
+ * Returns the `from` field for the request that confirms this plan, which is the release that was current when the plan was
+ * made.
+ */
 export function confirmedFrom({ releases, services: [named] }: RollBack): string {
   if (releases === undefined) return named?.from ?? "";
   return named?.wasBack === true ? releases.to.id : releases.from.id;
@@ -171,7 +186,7 @@ export function rollBackCautions(rollBack: RollBack): readonly string[] {
   ];
 }
 
-/** Undefined if nothing has failed. */
+/** Describes the invocations that failed permanently. Returns undefined if there are none. */
 export function rollBackFailures({ failed }: RollBack): string | undefined {
   const { count, tags, example, errors = [] } = failed;
   if (count === 0) return undefined;

@@ -1,4 +1,4 @@
-/** `/schedules`. */
+/** Admin API bodies for `/schedules`. */
 
 import type {
   Overlap,
@@ -14,68 +14,74 @@ export const SCHEDULE_STATUSES = ["active", "paused", "ended"] as const;
 export type ScheduleInfo = ScheduleSettings & {
   readonly name: string;
   readonly status: (typeof SCHEDULE_STATUSES)[number];
-  /** Why it is paused, or has ended. */
+  /** The reason why the schedule is paused or has ended. */
   readonly reason?: string;
-  /** When it runs, in English: "At 02:00 every day (Europe/Berlin)". For people; the wording may change. */
+  /** A human-readable description of the timing, such as "At 02:00 every day (Europe/Berlin)". The wording may change. */
   readonly meaning?: string;
-  /** Options that another scheduler reads differently, or that a new schedule can no longer use. Absent if there are none. */
+  /**
+   * Warnings about options that other schedulers interpret differently, or that new schedules can no longer use. Absent if
+   * there are none.
+   */
   readonly warnings?: readonly string[];
-  /** True if code declares it, or did. */
+  /** True if the schedule is, or was, declared in code. */
   readonly declared: boolean;
-  /** Options of a declared schedule that an operator has set, in place of the code's. */
+  /** The options of a declared schedule that an operator has overridden. */
   readonly overridden: ReadonlyArray<keyof ScheduleFields>;
-  /** The next time in a list; the next ten otherwise. Without jitter. */
+  /** The next ten occurrences, without jitter. Lists include only the next one. */
   readonly next: readonly string[];
-  /** Ids of its runs that have not ended. */
+  /** The ids of the schedule's in-flight runs. */
   readonly running: readonly string[];
-  /** Number of times that wait for those. */
+  /** The number of occurrences that are waiting for those runs. */
   readonly waiting: number;
-  /** Since it was created. */
+  /** Totals since the schedule was created. */
   readonly counts: { readonly ran: number; readonly skipped: number; readonly missed: number };
   readonly lastMissedAt?: string;
-  /** Newest first. In a list, only the newest. */
+  /** The history of occurrences, newest first. Lists include only the newest entry. */
   readonly times: readonly ScheduleTime[];
   readonly createdAt: string;
   readonly modifiedAt: string;
 };
 
-/** What became of a due time, or of several in a row that did not run for the same reason. */
+/** The outcome of one occurrence, or of several consecutive occurrences that did not run for the same reason. */
 export type ScheduleTime = {
   readonly due: string;
-  /** Of several: the last, and their number. With `countIsMinimum` there were more, which were not counted. */
+  /**
+   * For several occurrences, the last due time and their count. If `countIsMinimum` is set, there were more that were not
+   * counted.
+   */
   readonly lastDue?: string;
   readonly count?: number;
   readonly countIsMinimum?: true;
   readonly outcome: "ran" | "waiting" | "skipped" | "missed";
-  /** Completes "skipped because" and "missed because". */
+  /** The reason, phrased to follow "skipped because" or "missed because". */
   readonly reason?: string;
   /** When the outcome was decided. */
   readonly at: string;
-  /** Absent for a time that came by itself. */
+  /** Absent for a regular occurrence. */
   readonly by?: "run" | "backfill";
   readonly invocationId?: string;
-  /** Absent until the run has ended. "cancelled" is also for a run that was killed. */
+  /** Absent until the run has completed. "cancelled" also covers runs that were killed. */
   readonly result?: "succeeded" | "failed" | "cancelled";
 };
 
 /** `GET /schedules`. All given conditions must match. */
 export type ScheduleFilter = {
-  /** How the name begins. */
+  /** Matches schedules whose name starts with this prefix. */
   readonly prefix?: string;
   readonly service?: string;
   readonly scope?: string;
   readonly status?: ScheduleInfo["status"];
-  /** Only those that have missed a time. */
+  /** Matches only schedules that have missed an occurrence. */
   readonly missed?: boolean;
 };
 
-/** In the body of `POST /schedules`, beside name and settings. */
+/** The options in the body of `POST /schedules`, in addition to the name and the settings. */
 export type ScheduleCreation = {
-  /** Takes the place of a schedule with this name. Its history stays, and so does a pause. */
+  /** Replaces an existing schedule with this name. Its history and its pause state are kept. */
   readonly replace?: boolean;
   /** Creates the schedule paused. If the schedule already exists, pauses it. */
   readonly paused?: boolean;
-  /** Checks it and answers with its next times, and creates nothing. */
+  /** Validates the schedule and returns its next occurrences, without creating it. */
   readonly dryRun?: boolean;
 };
 
@@ -93,42 +99,53 @@ export type BackfillRequest = {
 };
 
 export type BackfillResponse = {
-  /** The times that were handed to the schedule, oldest first. */
+  /** The occurrences that were submitted to the schedule, oldest first. */
   readonly times: readonly string[];
-  /** Number of times that were left out, because they ran or wait already. */
+  /** The number of occurrences that were omitted because they already ran or are waiting. */
   readonly leftOut: number;
 };
 
-/** A handler of a definition, such as `reports.nightly`, or its names. */
+/** A handler from a service definition, such as `reports.nightly`, or its service and handler names. */
 export type ScheduleTarget = { readonly service: string; readonly handler: string };
 
-/** Schedules at run time: `admin.schedules` of the client, and `schedules` of an embedded or test engine. */
+/**
+ * Manages schedules at run time. Available as `admin.schedules` on the client, and as `schedules` on an embedded or test
+ * engine.
+ */
 export interface Schedules {
   /**
-   * Creates a schedule. Repeating this with the same settings changes nothing; with others it throws `schedule-exists`.
+   * Creates a schedule. Repeating the call with the same settings changes nothing. With different settings it throws
+   * `schedule-exists`.
    *
-   * @example await schedules.create("report.acme", reports.nightly, { cron: "0 2 * * *", zone: "Europe/Berlin", scope: "acme" });
+   * @example await schedules.create("report.acme", reports.nightly, { cron: "0 2 * * *", zone: "Europe/Berlin", scope:
+   * "acme" });
    */
   create(
     name: string,
     target: ScheduleTarget,
     options: ScheduleOptions & ScheduleCreation,
   ): Promise<ScheduleInfo>;
-  /** With its next ten times and its history. */
+  /** Returns a schedule, with its next ten occurrences and its history. */
   get(name: string): Promise<ScheduleInfo>;
-  /** One page: the declared schedules, then the others, by name. */
+  /** Returns one page of schedules. Declared schedules come first, and each group is sorted by name. */
   list(
     filter?: ScheduleFilter & { readonly limit?: number; readonly cursor?: string },
   ): Promise<Page<ScheduleInfo>>;
-  /** Changes the options that are named. Of a declared schedule they stay so, whatever code is deployed. */
+  /** Changes the given options. For a declared schedule, the changes persist across deployments. */
   update(name: string, changes: ScheduleChanges): Promise<ScheduleInfo>;
-  /** Its times are skipped until `resume`, also those that wait. Runs that have begun go on. */
+  /**
+   * Pauses a schedule. Its occurrences are skipped until `resume`, including those that are waiting. In-flight runs
+   * continue.
+   */
   pause(name: string, reason?: string): Promise<ScheduleInfo>;
   resume(name: string): Promise<ScheduleInfo>;
-  /** Runs it now, also if it is paused or has ended. The rule for overlaps holds, so look at the outcome. */
+  /**
+   * Runs a schedule now, even if it is paused or has ended. The overlap policy still applies, so check the returned
+   * `outcome`.
+   */
   run(name: string, options?: { readonly overlap?: Overlap }): Promise<ScheduleTime>;
   /** Runs the past occurrences of the current settings that have not run. */
   backfill(name: string, request: BackfillRequest): Promise<BackfillResponse>;
-  /** Removes it with its history, and returns it. Runs that have begun go on. */
+  /** Deletes a schedule and its history, and returns the schedule. In-flight runs continue. */
   delete(name: string): Promise<ScheduleInfo>;
 }
