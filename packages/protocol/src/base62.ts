@@ -1,6 +1,7 @@
 /**
- * The number form inside ids: base 62 with the alphabet 0-9a-zA-Z, fixed width, of the bytes read as a little-endian
- * integer. Works on 32-bit limbs, three characters at a time: a remainder below 62^3 times 2^32 still fits a double.
+ * The number encoding used in ids: fixed-width base 62 with the alphabet 0-9a-zA-Z, where the bytes are read as a
+ * little-endian integer. It works on 32-bit limbs, three characters at a time, because a remainder below 62^3 times 2^32
+ * still fits in a double.
  */
 
 const CHARACTERS = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
@@ -19,7 +20,7 @@ for (let index = 0; index < 62; index++) {
 /** Least significant limb first; four are enough for 128 bits. Shared by all calls, because they are synchronous. */
 const limbs = new Float64Array(4);
 
-/** Writes `width` characters that stand for `length` bytes (8 or 16) of `raw` from `start` into `output` at `at`. */
+/** Encodes `length` bytes (8 or 16) of `raw`, starting at `start`, as `width` characters into `output` at `at`. */
 export function writeBase62(
   raw: Uint8Array,
   start: number,
@@ -48,7 +49,7 @@ export function writeBase62(
   }
 }
 
-/** Reverses `writeBase62` for the characters from `at` on. Returns false if they do not encode that many bytes. */
+/** Reverses `writeBase62` for the characters starting at `at`. Returns false if they do not encode `length` bytes. */
 export function readBase62(
   text: string,
   at: number,

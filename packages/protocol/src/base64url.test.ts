@@ -16,7 +16,7 @@ test("both alphabets agree with Node's", () => {
   );
 });
 
-test("what another encoder would not have written is refused", () => {
+test("non-canonical encodings are rejected", () => {
   for (const text of ["A", "AB=", "AB+/", "A B", "AB\n", "éAAA", "AR", "AAB"]) {
     assert.equal(decodeBase64Url(text), undefined, JSON.stringify(text));
   }

@@ -1,6 +1,6 @@
 /**
- * Base64 in both alphabets. Written by hand, because `atob` works on strings, and not every runtime has `Uint8Array.fromBase64`
- * yet.
+ * Base64 with the standard and URL-safe alphabets. It is implemented here because `atob` works on strings, and not every
+ * runtime has `Uint8Array.fromBase64` yet.
  */
 
 const LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
@@ -10,17 +10,17 @@ const urlAlphabet = alphabetOf(`${LETTERS}-_`);
 const standardAlphabet = alphabetOf(`${LETTERS}+/`);
 const asciiDecoder = new TextDecoder();
 
-/** The URL-safe alphabet without padding. */
+/** Encodes with the URL-safe alphabet, without padding. */
 export function encodeBase64Url(bytes: Uint8Array): string {
   return encode(bytes, urlAlphabet.codes, false);
 }
 
-/** Reverses `encodeBase64Url`. Undefined for padding, other characters, and set bits after the last byte. */
+/** Reverses `encodeBase64Url`. Returns undefined for padding, invalid characters, and nonzero bits after the last byte. */
 export function decodeBase64Url(text: string): Uint8Array | undefined {
   return decode(text, text.length, urlAlphabet.values);
 }
 
-/** The standard alphabet with padding, as in JSON documents. */
+/** Encodes with the standard alphabet and padding, as used in JSON documents. */
 export function encodeBase64(bytes: Uint8Array): string {
   return encode(bytes, standardAlphabet.codes, true);
 }

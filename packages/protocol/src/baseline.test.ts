@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { conclude } from "./baseline.ts";
 
-it("does not call an error after a timeout compatible if the current code cannot replay the journal", () => {
+it("does not report an error after a timeout as compatible if the current code cannot replay the journal", () => {
   const outlook = {
     end: "error",
     isPartial: true,

@@ -1,6 +1,6 @@
 /**
- * Compares the look-ahead of new code with a baseline: the same trial on the invocation's current code. An error that the current code
- * also throws is not caused by the change.
+ * Compares the look-ahead of new code with a baseline, which is the same replay check on the invocation's current code. An
+ * error that the current code also throws is not caused by the change.
  */
 import type { Detour, Outlook, OutlookFailure } from "./outlook.ts";
 import { compareStepValues } from "./step-values.ts";
@@ -12,11 +12,14 @@ import { olderSdk, type Objection, type Verdict } from "./verdict.ts";
  */
 export type Baseline = Outlook | "incompatible" | "unreachable";
 
-/** Next to the error, `ctx.since` would be true for an invocation that is still waiting before it. */
+/**
+ * The guard must be at the start of the handler. Placed next to the error, `ctx.since` would return true for an invocation
+ * that is still waiting before that point.
+ */
 export const GUARD_ERROR: string =
   'To spare invocations that have started, begin the handler with const isNew = ctx.since("…"), and throw only if isNew';
 
-/** Undefined if the current code gave no usable result. */
+/** Converts a verdict on the current code to a baseline. Returns undefined if the verdict is not usable. */
 export function baselineOf(verdict: Verdict): Baseline | undefined {
   if (verdict.outlook !== undefined || verdict.kind === "goes-on") return verdict.outlook;
   if (verdict.kind === "stops") return "incompatible";
@@ -30,10 +33,10 @@ export function needsBaseline({ outlook }: Verdict): boolean {
 }
 
 /**
- * The final verdict of a trial that was asked to look ahead. The SDK's verdict holds if there is no baseline.
+ * Returns the final verdict of a replay check with look-ahead. The SDK's verdict stands if there is no baseline.
  *
- * @param isSchedule No run of a schedule is waiting yet, so its waits are not compared.
- * @param repeated A second trial of the new code, after a conclusion with `valuesDiffer`. See `compareStepValues`.
+ * @param isSchedule True for a schedule. None of its runs is waiting yet, so its waits are not compared.
+ * @param repeated A second replay check of the new code, run after a verdict with `valuesDiffer`. See `compareStepValues`.
  */
 export function conclude(
   verdict: Verdict,
@@ -140,7 +143,7 @@ function failureObjection(
     if (before?.end === "wait")
       return thrown("cannot-tell", " after a timeout, where the current code keeps waiting");
   }
-  // The look-ahead of the current code has ended inside the block, which may rethrow the same error.
+  // The look-ahead of the current code ended inside the block, which may rethrow the same error.
   if (now.isTerminal && before?.detour !== undefined && before.detour.kind !== "repeat")
     return thrown("cannot-tell", `, and the current code continues in a ${before.detour.kind} block`);
   const failsToo = old !== undefined && old.timers <= now.timers && (now.isTerminal || !old.isTerminal);
@@ -149,12 +152,12 @@ function failureObjection(
     : thrown("stops", ", and the current code does not");
 }
 
-/** A date, a time of day or a Unix time. The message of an error may contain the time of its trial. */
+/** Matches a date, a time of day or a Unix time. An error message may contain the time at which its replay check ran. */
 const TIME = /\d{4}-\d\d-\d\d|\d\d?:\d\d:\d\d(?:\.\d+)?|\b1\d{9}(?:\d{3})?\b/g;
 
 function isSameFailure(now: OutlookFailure, old: OutlookFailure): boolean {
   if (now.name !== old.name || now.isTerminal !== old.isTerminal) return false;
-  // Outside input could still have prevented the old error.
+  // External input could still have prevented the old error.
   if (old.followsTimeout && !now.followsTimeout) return false;
   if (now.message === undefined || old.message === undefined) return now.timers === old.timers;
   return now.message.replace(TIME, "") === old.message.replace(TIME, "");

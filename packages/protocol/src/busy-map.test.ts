@@ -7,7 +7,7 @@ import fc from "fast-check";
 
 import { BusyMap } from "./busy-map.ts";
 
-test("it equals a Map", () => {
+test("behaves like a Map", () => {
   const step = fc.record({
     kind: fc.constantFrom("set", "set", "set", "delete", "clear"),
     key: fc.nat(5),
@@ -31,7 +31,7 @@ test("it equals a Map", () => {
   );
 });
 
-test("what was deleted does not survive a collection of the young generation", () => {
+test("deleted values do not survive a young-generation collection", () => {
   v8.setFlagsFromString("--expose-gc");
   const collect = vm.runInNewContext("gc") as (options: { readonly type: "minor" | "major" }) => void;
   const LIVE = 20;
@@ -47,14 +47,14 @@ test("what was deleted does not survive a collection of the young generation", (
     }
   };
   churn(0, LIVE);
-  // The map and its table are old after this.
+  // Promote the map and its table to the old generation.
   collect({ type: "major" });
   const before = process.memoryUsage().heapUsed;
   churn(LIVE, VALUES);
   collect({ type: "minor" });
   collect({ type: "minor" });
   assert.equal(map.size, LIVE);
-  // All values together are 32 MB. A `Map` keeps a third of them.
+  // The values total 32 MB. A plain `Map` retains a third of them.
   const keptBytes = process.memoryUsage().heapUsed - before;
   assert.ok(keptBytes < 4_000_000, `${keptBytes}`);
 });

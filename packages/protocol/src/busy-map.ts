@@ -1,12 +1,12 @@
 type Box<Value> = { value: Value | undefined };
 
 /**
- * A map that lives long and whose entries come and go all the time, like the attempts of a connection.
+ * A long-lived map with high entry churn, such as the attempts of a connection.
  *
- * When V8's `Map` moves its entries to another table, the old table keeps them, and points to the next one for the sake of running
- * iterators. Once such a table is in the old generation, whatever was in it and in all later ones survives every collection of the
- * young generation, long after it was deleted: thousands of ended attempts, in pauses of 20 ms. So the entries here are boxes, which
- * a deletion empties.
+ * When V8's `Map` rehashes into a new table, the old table keeps its entries and points to the new one, to support live
+ * iterators. Once such a table is in the old generation, the values in it and in all later tables survive every
+ * young-generation collection, long after they were deleted. In practice this retained thousands of finished attempts and
+ * caused pauses of 20 ms. This map therefore stores each value in a box, which is emptied on deletion.
  */
 export class BusyMap<Key, Value extends object> {
   readonly #boxes = new Map<Key, Box<Value>>();
@@ -42,7 +42,7 @@ export class BusyMap<Key, Value extends object> {
     this.#boxes.clear();
   }
 
-  /** In the order in which the keys were added. Entries may be deleted meanwhile. */
+  /** Yields the values in insertion order. Entries may be deleted during the iteration. */
   *values(): IterableIterator<Value> {
     for (const { value } of this.#boxes.values()) if (value !== undefined) yield value;
   }

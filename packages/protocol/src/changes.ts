@@ -1,12 +1,15 @@
-/** `GET /changes`: the lines of its answer, each a JSON document. */
+/** The response of `GET /changes`, which is a stream of lines that each contain a JSON document. */
 
-/** A number that is larger than in the line before says that something has changed since. The first line comes at once. */
+/**
+ * One line of the stream. A counter that is larger than in the previous line indicates a change. The first line is sent
+ * immediately.
+ */
 export type ChangeLine = {
-  /** Of anything. */
+  /** The counter for all changes. */
   readonly changes: number;
-  /** Of the invocation in `?invocation=`, or of what it waits for. */
+  /** The counter for changes to the invocation in `?invocation=`, or to what it waits for. */
   readonly invocation?: number;
 };
 
-/** A line comes at least this often, ms. */
+/** The maximum interval between lines, in milliseconds. */
 export const CHANGES_ALIVE_MS = 10_000;

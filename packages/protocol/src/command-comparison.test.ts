@@ -27,7 +27,7 @@ const sameCommand = (recorded: Command, now: Command) => commandDifference(recor
 
 const FAILURE: Failure = { code: 500, message: "no" };
 
-test("a command is the same as itself after a round trip, wherever it was issued", () => {
+test("a command equals itself after a round trip, regardless of its call site", () => {
   for (const arbitrary of Object.values(commandArbitraries)) {
     fc.assert(
       fc.property(arbitrary, fc.string(), fc.nat(), (command, callSite, inputHash) => {
@@ -40,12 +40,12 @@ test("a command is the same as itself after a round trip, wherever it was issued
   }
 });
 
-test("an empty name is the same as none, which it is stored as", () => {
+test("an empty name equals no name, because that is how it is stored", () => {
   const command: Command = { type: MessageType.Run, completionId: 1, name: "" };
   assert.ok(sameCommand(decodeMessage(command.type, encodeMessage(command)) as Command, command));
 });
 
-test("values are the same as the first release stored them", () => {
+test("a value equals the form in which the first release stored it", () => {
   const stored = { ...CALL, parameter: utf8.encode('{"file":{"$bytes":"aGk="},"version":1}') };
   const now = { ...CALL, parameter: encodeValue({ file: Buffer.from("hi"), version: 1 }) };
   assert.ok(sameCommand(stored, now));
@@ -54,7 +54,7 @@ test("values are the same as the first release stored them", () => {
   );
 });
 
-/** Pairs that differ in one field each. The field is what the difference must name. */
+/** Pairs of commands that differ in one field, with the field name that the difference must report. */
 const DIFFERENT: ReadonlyArray<readonly [field: string, recorded: Command, now: Command]> = [
   ["type", CALL, { type: MessageType.Run, completionId: 2 }],
   [
@@ -124,7 +124,7 @@ for (const [field, recorded, now] of DIFFERENT) {
   });
 }
 
-/** What may differ without harm. */
+/** Pairs of commands whose differences are harmless. */
 const SAME: ReadonlyArray<readonly [what: string, recorded: Command, now: Command]> = [
   [
     "the time a sleep ends",
@@ -164,7 +164,7 @@ for (const [what, recorded, now] of SAME) {
   });
 }
 
-test("the order of fields and headers is not compared, and that of list items is", () => {
+test("the order of fields and headers is ignored, but the order of array items is not", () => {
   const call = (value: unknown, headers = []) => ({ ...CALL, parameter: encodeValue(value), headers });
   const recorded = call({ to: "ada", items: [{ a: 1, b: 2 }, 3], at: new Date(0) });
   assert.ok(sameCommand(recorded, call({ at: new Date(0), items: [{ b: 2, a: 1 }, 3], to: "ada" })));
@@ -174,7 +174,7 @@ test("the order of fields and headers is not compared, and that of list items is
   assert.ok(sameCommand(call(1, headers), call(1, headers.toReversed())));
 });
 
-test("a difference shows both values for people", () => {
+test("a difference shows both values in readable form", () => {
   assert.deepEqual(commandDifference(CALL, { ...CALL, parameter: utf8.encode('{"version":2}') }), {
     field: "parameter",
     recorded: '{"version":1}',
@@ -187,7 +187,7 @@ test("a difference shows both values for people", () => {
   });
 });
 
-test("a difference deep in long values is cut to where it is", () => {
+test("a difference deep in long values is shown as an excerpt", () => {
   const long = (version: number): Uint8Array =>
     utf8.encode(`${"a".repeat(5000)}${version}${"b".repeat(5000)}`);
   const difference = commandDifference({ ...CALL, parameter: long(1) }, { ...CALL, parameter: long(2) });
@@ -195,7 +195,7 @@ test("a difference deep in long values is cut to where it is", () => {
   assert.match(difference?.now ?? "", /^…a{40}2b{79}…$/);
 });
 
-test("bytes that are no text differ all the same", () => {
+test("a difference in bytes that are not text is detected", () => {
   const difference = commandDifference(
     { ...CALL, parameter: Uint8Array.of(0xff) },
     { ...CALL, parameter: Uint8Array.of(0xfe) },

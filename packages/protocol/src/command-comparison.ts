@@ -1,7 +1,8 @@
 /**
- * The replay comparison: is the command that the code issues now the recorded one? All fields count that decide what a command
- * does. These do not: times that depend on the clock (starts and wake-ups), answers of the engine (eager reads), the input, and
- * fields that are only informative (call site, input hash). The order of an object's fields and of headers does not count either.
+ * Compares the command that the code issues during a replay with the recorded one. Every field that determines what a
+ * command does is compared. The comparison ignores clock-dependent times (starts and wakeups), results from the engine
+ * (eager reads), the input, and informational fields (call site, input hash). It also ignores the order of object fields and
+ * of headers.
  */
 
 import { messageTypeName } from "./message-codec.ts";
@@ -18,13 +19,13 @@ import { withoutMarks } from "./value-marks.ts";
 /** The first field in which two commands differ, with both values as text. */
 export type CommandDifference = { readonly field: string; readonly recorded: string; readonly now: string };
 
-/** Long texts are shortened to the place where they differ. */
+/** Long strings are truncated to the part around the difference. */
 const SHOWN_CHARACTERS_MAX = 120;
 const SHOWN_CONTEXT_CHARACTERS = 40;
 
 const previewDecoder = new TextDecoder();
 
-/** Undefined if the commands are the same for a replay. */
+/** Returns the first difference, or undefined if the commands are equivalent for replay. */
 export function commandDifference(recorded: Command, now: Command): CommandDifference | undefined {
   if (recorded.type !== now.type) {
     return { field: "type", recorded: messageTypeName(recorded.type), now: messageTypeName(now.type) };
@@ -142,7 +143,7 @@ function differentBytes(field: string, a: Uint8Array, b: Uint8Array): CommandDif
   return differentText(field, recorded, now);
 }
 
-/** True if both texts are JSON, and only the order of the fields of objects differs. */
+/** Returns true if both strings are JSON and differ only in the order of object fields. */
 function differInFieldOrder(a: string, b: string): boolean {
   if (a.length !== b.length) return false;
   try {
@@ -185,7 +186,7 @@ function showFailure(failure: Failure): string {
   return JSON.stringify([failure.code, failure.message, failure.metadata ?? []]);
 }
 
-/** Unambiguous, because it is compared and not only shown. */
+/** Formats a target. The result must be unambiguous, because it is compared as well as displayed. */
 function showTarget(target: InvocationTarget): string {
   if (target.kind === "invocation") return target.id;
   const { service, key, scope } = target;
@@ -193,7 +194,7 @@ function showTarget(target: InvocationTarget): string {
   return JSON.stringify(["idempotent", service, key, target.handler, target.idempotencyKey, scope]);
 }
 
-/** Index from which two long texts are shown, so that the difference is visible. */
+/** Returns the index at which to start the excerpts of two long strings, so that the difference is visible. */
 function excerptStart(a: string, b: string): number {
   if (a.length <= SHOWN_CHARACTERS_MAX && b.length <= SHOWN_CHARACTERS_MAX) return 0;
   let common = 0;

@@ -48,7 +48,7 @@ import {
   type ResultFields,
 } from "./result-codec.ts";
 
-/** The command of that type, or undefined when there is no such command. */
+/** Decodes a command of the given type. Returns undefined if the type is not a command. */
 export function readCommand(reader: ProtobufReader, type: number): Command | undefined {
   switch (type) {
     case MessageType.Run:

@@ -1,4 +1,7 @@
-/** Bodies of commands. Field numbers are those of the Restate service protocol; 100 and above are ours. */
+/**
+ * Encodes the bodies of commands. Field numbers follow the Restate service protocol. Numbers from 100 upward are Holdfast
+ * extensions.
+ */
 
 import {
   MessageType,
@@ -12,9 +15,9 @@ import type { ProtobufWriter } from "./protobuf-writer.ts";
 import { queueText } from "./queue-options.ts";
 import { EMPTY_BYTES, writeMeta, writePairs, writeResult, type ResultFields } from "./result-codec.ts";
 
-/** Of all commands that name a time: that time as a duration. */
+/** In every command that specifies a time, the field that holds that time as a duration. */
 export const AFTER_FIELD = 100;
-/** Ours: the options of a call for its wait, as text. */
+/** A Holdfast extension: the queueing options of a call, as a string. */
 export const QUEUE_FIELD = 130;
 
 export const OUTPUT_RESULT: ResultFields = { void: 0, value: 14, failure: 15 };
@@ -83,7 +86,7 @@ function writeFields(writer: ProtobufWriter, command: Command): void {
   }
 }
 
-/** 0 is a duration too. */
+/** Writes the field even if it is 0, which is a valid duration. */
 function writeAfter(writer: ProtobufWriter, { afterMs }: { readonly afterMs?: number }): void {
   if (afterMs !== undefined) writer.presentUint64(AFTER_FIELD, afterMs);
 }

@@ -1,4 +1,4 @@
-/** Bodies of control messages: those that begin and end an attempt, and those about its steps. */
+/** Encodes and decodes control messages, which start and end an attempt or report on its steps. */
 
 import { formatInvocationId, parseInvocationId, RAW_INVOCATION_ID_BYTES } from "./ids.ts";
 import { readKeptKeys, writeKeptKeys } from "./kept-keys-codec.ts";
@@ -32,10 +32,10 @@ import {
 } from "./result-codec.ts";
 import { readNestedTags, readTags, writeTags } from "./tags-codec.ts";
 
-/** Version of the Restate service protocol whose fields the native wire has in Start, beside its own. */
+/** The Restate service protocol version whose Start fields the native protocol includes alongside its own. */
 const NATIVE_RESTATE_VERSION = 6;
 
-/** Field of Start. */
+/** The Start field that holds the number of entries in a replay check. */
 const TRIAL_ENTRIES = 140;
 
 type StartFlag = "takesSchemaNotes" | "isCodeReplaced" | "isMetered";
@@ -77,7 +77,7 @@ export function writeControl(writer: ProtobufWriter, message: ControlMessage): v
   }
 }
 
-/** The control message of that type, or undefined when there is none. */
+/** Decodes a control message of the given type. Returns undefined if the type is not a control message. */
 export function readControl(reader: ProtobufReader, type: number): ControlMessage | undefined {
   switch (type) {
     case MessageType.ProposeRunCompletion:
@@ -110,8 +110,8 @@ export function readControl(reader: ProtobufReader, type: number): ControlMessag
 }
 
 /**
- * Only the fields of Start that the Restate protocol has, in its versions 5 to 7. Up to version 5, SDKs derive their random
- * numbers from the invocation's id.
+ * Writes only the Start fields of Restate protocol versions 5 to 7. Up to version 5, SDKs derive their random numbers from
+ * the invocation id.
  */
 export function writeRestateStart(writer: ProtobufWriter, start: StartMessage, version: number): void {
   const id = parseInvocationId(start.invocationId);
@@ -119,7 +119,8 @@ export function writeRestateStart(writer: ProtobufWriter, start: StartMessage, v
     throw new RangeError(`Start cannot be encoded: ${start.invocationId} is not an invocation id`);
   writer.presentBytes(1, id);
   writer.presentString(2, start.invocationId);
-  // An SDK that knows no trials would execute steps. It refuses a Start without entries, so a trial has their number elsewhere.
+  // An SDK without replay checks would execute steps. It rejects a Start without entries, so a replay check sends the count
+  // in a different field.
   writer.uint32(start.isTrial === true ? TRIAL_ENTRIES : 3, start.knownEntries);
   for (const [key, value] of start.state) {
     const mark = writer.begin(4);
@@ -248,7 +249,7 @@ function readStart(reader: ProtobufReader): StartMessage {
   return start;
 }
 
-/** Skips a field that is no flag. */
+/** Reads a flag field, or skips the field if it is not a flag. */
 function readStartFlag(
   reader: ProtobufReader,
   start: Mutable<StartMessage>,
@@ -258,7 +259,7 @@ function readStartFlag(
   else if (reader.bool()) start[flag] = true;
 }
 
-/** The raw id and its text are the same id; the text is restored if it was left out. */
+/** Checks that the raw id and the string id match, and returns the string. An omitted string is restored from the raw id. */
 function invocationIdOf(raw: Uint8Array, text: string): string {
   if (raw.length !== RAW_INVOCATION_ID_BYTES) {
     throw new ProtocolError(

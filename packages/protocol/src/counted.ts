@@ -1,4 +1,4 @@
-/** Numbers in sentences. */
+/** Formats numbers for use in sentences. */
 
 /** "1,200" */
 export function numberText(count: number): string {
@@ -6,7 +6,7 @@ export function numberText(count: number): string {
   return `${numberText(Math.floor(count / 1_000))},${String(count % 1_000).padStart(3, "0")}`;
 }
 
-/** "1 call", "1,200 calls". The words may go on with a verb: `counted(n, "call waits", "calls wait")`. */
+/** Returns text such as "1 call" or "1,200 calls". The nouns may include a verb: `counted(n, "call waits", "calls wait")`. */
 export function counted(count: number, one: string, many = `${one}s`): string {
   return `${numberText(count)} ${count === 1 ? one : many}`;
 }

@@ -37,7 +37,7 @@ for (const [text, ms] of DURATIONS) {
   });
 }
 
-test("parseDuration() refuses everything else", () => {
+test("parseDuration() rejects everything else", () => {
   const wrong = [
     "",
     " ",
@@ -68,7 +68,7 @@ test("parseDuration() refuses everything else", () => {
   for (const text of wrong) assert.equal(parseDuration(text), undefined, text);
 });
 
-test("a unit that can mean months is rejected with both spellings, and keeps its meaning where it is stored", () => {
+test("a unit that can mean months is rejected with both alternatives, but stored values keep their meaning", () => {
   for (const [text, storedMs, advice] of [
     ["1M", 60_000, /"1m" for minutes.*"30d"/],
     [" 3 M ", 180_000, /"3m" for minutes.*"90d"/],
@@ -91,7 +91,7 @@ test("parseDuration() reads back what formatDuration() writes", () => {
   );
 });
 
-test("parseDuration() ends in time on any text", () => {
+test("parseDuration() terminates promptly on any string", () => {
   fc.assert(
     fc.property(
       fc.string({ unit: fc.constantFrom(..."0123456789.hmsPTdw ".split("")), maxLength: 200 }),
@@ -103,7 +103,7 @@ test("parseDuration() ends in time on any text", () => {
   );
 });
 
-test("formatDuration() names the largest units, and as many as asked for", () => {
+test("formatDuration() uses the largest units, up to the requested number", () => {
   assert.equal(formatDuration(0), "0ms");
   assert.equal(formatDuration(5_400_000), "1h 30m");
   assert.equal(formatDuration(93_784_005), "1d 2h 3m 4s 5ms");

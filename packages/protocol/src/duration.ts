@@ -45,9 +45,9 @@ const unitMs = new Map<string, number>([
 ]);
 
 /**
- * Milliseconds of "90s", "1h30m", "1h 30m", "60 sec", "1.5d" or ISO-8601 ("PT1H", "P1DT12H", "P2W"). Undefined for
- * everything else: a bare number, a negative duration, units without a fixed length (months, years), a unit that may mean
- * months ("1M"), more than 2^53 ms.
+ * Parses "90s", "1h30m", "1h 30m", "60 sec", "1.5d" or ISO 8601 ("PT1H", "P1DT12H", "P2W") into milliseconds. Returns
+ * undefined for anything else, including a bare number, a negative duration, a unit without a fixed length (months, years),
+ * a unit that may mean months ("1M"), and more than 2^53 ms.
  */
 export function parseDuration(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
@@ -56,12 +56,15 @@ export function parseDuration(text: string | undefined): number | undefined {
 }
 
 /**
- * Many libraries write months as "M". It can only mean minutes after another unit ("1H30M") or before seconds ("1M30S").
- * A leading "m" before days or weeks ("1m 15d") is in the position of months too.
+ * Many libraries write months as "M". It is unambiguously minutes only after another unit ("1H30M") or before seconds
+ * ("1M30S"). A leading "m" before days or weeks ("1m 15d") could also mean months.
  */
 const MAYBE_MONTHS = /^\s*([\d.]+)\s*(?:(M)(?![a-zA-Z]|\s*[\d.]+\s*(?:[mM]?[sS]))|(m)\s*[\d.]+\s*[dDwW])/;
 
-/** Why `parseDuration` rejects a text that could mean minutes or months, and what to write instead. Otherwise undefined. */
+/**
+ * If a string could mean minutes or months, explains why `parseDuration` rejects it and what to write instead. Otherwise
+ * returns undefined.
+ */
 export function durationAmbiguity(text: unknown): string | undefined {
   if (typeof text !== "string" || parseStoredDuration(text) === undefined) return undefined;
   const [, count, upper, lower] = MAYBE_MONTHS.exec(text) ?? [];
@@ -75,7 +78,7 @@ export function durationAmbiguity(text: unknown): string | undefined {
 export function parseStoredDuration(text: string): number | undefined {
   const trimmed = text.trim();
   if (trimmed === "" || trimmed.length > TEXT_LENGTH_MAX) return undefined;
-  if (trimmed === "0") return 0; // The one number that needs no unit.
+  if (trimmed === "0") return 0; // The only number that needs no unit.
   const isIso = trimmed.startsWith("P") || trimmed.startsWith("p");
   const total = isIso ? parseIso(trimmed) : parseFriendly(trimmed);
   if (total === undefined) return undefined;
@@ -83,7 +86,10 @@ export function parseStoredDuration(text: string): number | undefined {
   return Number.isSafeInteger(rounded) ? rounded : undefined;
 }
 
-/** E.g. "1h 30m", exact to the millisecond; with `parts`, only that many of the largest units. `parseDuration` reads it back. */
+/**
+ * Formats a duration, such as "1h 30m", exact to the millisecond. `parts` limits the output to that many of the largest
+ * units. `parseDuration` can parse the result.
+ */
 export function formatDuration(ms: number, parts: number = Number.POSITIVE_INFINITY): string {
   let rest = Math.max(0, Math.round(ms));
   const texts: string[] = [];

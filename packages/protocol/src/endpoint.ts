@@ -1,6 +1,6 @@
 /**
- * The interface between the engine, which drives handlers, and an SDK, which runs them. It does not depend on the wire: the
- * in-process wire is exactly this interface, and the native wire carries it over one multiplexed connection.
+ * The interface between the engine, which drives handlers, and an SDK, which runs them. It is independent of the transport:
+ * the in-process transport is exactly this interface, and the native transport carries it over one multiplexed connection.
  */
 
 import type { EndpointManifest } from "./manifest.ts";
@@ -17,7 +17,8 @@ export interface EngineEnd {
 /** The SDK's end of one session, as the engine sees it. Calls never throw and never re-enter the engine synchronously. */
 export interface SdkEnd {
   /**
-   * The stored journal follows Start at once. Notifications, acknowledgements and suspend requests follow when they are durable.
+   * Receives a message. The stored journal follows Start immediately. Notifications, acknowledgements and suspend requests
+   * follow once they are durable.
    */
   receive(message: EngineMessage): void;
   /**
@@ -32,20 +33,20 @@ export interface HandlerEndpoint {
   readonly manifest: EndpointManifest;
   /** Opens a session for one attempt. `start` is delivered by this call; journal messages follow through `receive`. */
   open(start: StartMessage, engine: EngineEnd): SdkEnd;
-  /** In the same process: the attempt whose handler the calling code belongs to. Undefined inside of a step. */
+  /** In-process only. Returns the attempt whose handler is running the calling code, or undefined inside a step. */
   callingAttempt?(): StartMessage | undefined;
 }
 
 export interface EndpointClock {
   /** Milliseconds since the Unix epoch. */
   now(): number;
-  /** Milliseconds since some moment. Setting the wall clock does not change it. */
+  /** Monotonic milliseconds since an arbitrary moment. Changes to the wall clock do not affect it. */
   elapsed(): number;
   /** Calls `wake` once after `ms`. The returned function cancels it. */
   after(ms: number, wake: () => void): () => void;
 }
 
-/** A log message of a handler, or one about a failed attempt. */
+/** A log message from a handler, or about a failed attempt. */
 export interface LogEntry {
   readonly level: "debug" | "info" | "warn" | "error";
   readonly message: string;
@@ -61,23 +62,26 @@ export type LogSink = (entry: LogEntry) => void;
 
 /** What an embedded server provides to its handlers. */
 export interface EndpointHost {
-  /** Clock for retries of steps and the like. Default: the system's. Tests set a virtual one. */
+  /** The clock for step retries and similar timing. Defaults to the system clock. Tests set a virtual one. */
   readonly clock?: EndpointClock;
-  /** Receives the log. Default: the console. */
+  /** Receives log entries. Defaults to the console. */
   readonly log?: LogSink;
-  /** The endpoint keeps here what it awaits outside of steps, such as asynchronous schemas, so that a virtual clock can wait. */
+  /**
+   * The endpoint adds whatever it awaits outside of steps, such as asynchronous schemas, so that a virtual clock can wait
+   * for it.
+   */
   readonly awaitedSchemas?: Set<unknown>;
-  /** With `clock`: the host asks `callingAttempt`, which is then undefined inside of a schema too. */
+  /** Set together with `clock` if the host calls `callingAttempt`, which then also returns undefined inside a schema. */
   readonly isWatched?: boolean;
 }
 
 /**
- * Property with which every definition can make an endpoint. An embedded server calls `definitions[0][endpointOf](definitions)`,
- * so it does not import the SDK.
+ * The property through which every definition can create an endpoint. An embedded server calls
+ * `definitions[0][endpointOf](definitions)`, so it does not have to import the SDK.
  */
 export const endpointOf: unique symbol = Symbol.for("holdfast.endpointOf") as never;
 
-/** A definition made by `service()`, `object()` or `workflow()` of an SDK, as an embedding server sees it. */
+/** A definition created by an SDK's `service()`, `object()` or `workflow()`, as an embedded server sees it. */
 export interface Servable {
   readonly [endpointOf]: (definitions: readonly Servable[], host?: EndpointHost) => HandlerEndpoint;
 }
@@ -86,15 +90,15 @@ export interface Servable {
 export const ABORT_TIMEOUT = "abort timeout";
 /** Reason for `SdkEnd.abort` when the invocation was killed. Later steps do not wait for functions that are still running. */
 export const KILLED = "killed";
-/** Reason for `SdkEnd.abort` when the server stops as planned. Running functions go on, and the next attempt takes their results. */
+/** Reason for `SdkEnd.abort` during a graceful shutdown. Running functions continue, and the next attempt uses their results. */
 export const HANDED_OVER = "the server stops, and the next one continues";
 
-/** The SDK runs the undo of a step as a step whose name begins with this. */
+/** The name prefix of the step in which the SDK runs another step's undo. */
 export const UNDO_PREFIX = "undo ";
 
-/** The SDK precedes the step of a transaction by one whose name begins with this, and ends with the name of the transaction. */
+/** The name prefix of the step that the SDK runs before a transaction's step. The name of the transaction follows the prefix. */
 export const TICKET_PREFIX = "transaction ticket: ";
-/** Message of the failure after which a transaction takes a new ticket. Replays compare it, so it never changes. */
+/** The message of the failure after which a transaction takes a new ticket. Replays compare it, so it must never change. */
 export const TICKET_USED = "the ticket of this transaction is used up, so it takes a new one";
 
 export function isUndoName(step: string): boolean {

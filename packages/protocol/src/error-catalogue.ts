@@ -1,11 +1,13 @@
 /**
- * Every error that users can get, in one table. The code is stable; the message may improve. `docs/errors.md` is generated from
- * this file, `action-errors.ts`, `limit-errors.ts` and `execution-errors.ts`.
+ * The catalog of all errors that users can receive. Codes are stable, but messages may change. `docs/errors.md` is generated
+ * from this file, `action-errors.ts`, `limit-errors.ts` and `execution-errors.ts`.
  *
- * Grammar: a message begins with a capital, has no final period, says what failed and quotes values ("{service}" is replaced by
- * the error's detail of that name). A hint is a sentence that says what to do. A status of 5xx means that the server is at fault
- * or unavailable; errors that the caller can correct are 4xx. In a command of a hint, <id> and <deployment> are replaced by the
- * error's own. `packages/cli/src/ways-out.long.test.ts` tries such commands.
+ * A message starts with a capital letter, has no final period, states what failed, and quotes values. A placeholder such as
+ * "{service}" is replaced by the error detail of that name. A hint is a sentence that says what to do. In a hint's command,
+ * <id> and <deployment> are replaced by the error's own values. `packages/cli/src/ways-out.long.test.ts` runs these
+ * commands.
+ *
+ * A 5xx status means that the server is at fault or unavailable. Errors that the caller can correct are 4xx.
  */
 
 import { actionErrors } from "./action-errors.ts";

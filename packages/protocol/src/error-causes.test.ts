@@ -5,7 +5,7 @@ import { reasonOf } from "./error-causes.ts";
 
 const caused = (message, cause) => new Error(message, { cause });
 
-test("the causes of an error are named from the outside in, each once", () => {
+test("the causes of an error are listed outermost first, each once", () => {
   const both = new AggregateError([new Error("refused at ::1"), new Error("refused at 127.0.0.1")], "");
   const expired = Object.assign(new Error("certificate has expired"), {
     code: "CERT_HAS_EXPIRED",
@@ -27,7 +27,7 @@ test("the causes of an error are named from the outside in, each once", () => {
     assert.equal(reasonOf(error), reason);
 });
 
-test("causes that are endless, large or unreadable give a short text", () => {
+test("endless, large or unreadable causes produce a short message", () => {
   const circle = new Error("round");
   circle.cause = caused("and round", circle);
   assert.equal(reasonOf(circle), "round (cause: and round)");

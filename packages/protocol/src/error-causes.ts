@@ -1,28 +1,33 @@
 /**
- * Many errors say why only in their `cause`, as that of `fetch` does, or in their `errors`: a connection to a name with two addresses fails
- * with an AggregateError that has no message at all.
+ * Formats errors together with their causes. Many errors, such as those from `fetch`, give the reason only in `cause` or
+ * `errors`. For example, connecting to a host name with two addresses fails with an AggregateError that has no message at
+ * all.
  */
 
 const CAUSES_MAX = 8;
-/** Characters of each cause. */
+/** The maximum length of each cause, in characters. */
 const CAUSE_LENGTH_MAX = 300;
 
-/** The message of an error with its causes, or the text of anything else that was thrown. */
+/** Returns the message of an error with its causes, or the string form of any other thrown value. */
 export function reasonOf(error: unknown): string {
   return error instanceof Error ? withCauses(error.message, error) : String(error);
 }
 
-/** `message`, and behind it the causes of the error that it does not name yet. */
+/** Returns `message`, followed by any causes of the error that it does not already mention. */
 export function withCauses(message: string, error: object): string {
   const causes = causesOf(message, error);
   if (causes === undefined) return message;
   return message === "" ? causes : `${message} (cause: ${causes})`;
 }
 
-/** The causes that `message` does not name, from the outside in. It never throws, whatever user code has put there. */
+/**
+ * Returns the causes that `message` does not mention, outermost first. Never throws, whatever user code has put in the
+ * error.
+ */
 export function causesOf(message: string, error: object): string | undefined {
   const texts: string[] = [];
-  // A Set visits what is added meanwhile, and each once: an error may be its own cause.
+  // Iterating a Set also visits items added during the loop, each only once. That matters because an error may be its own
+  // cause.
   const found = new Set<unknown>([error]);
   for (const each of found) {
     try {
@@ -30,7 +35,7 @@ export function causesOf(message: string, error: object): string | undefined {
       if (![message, ...texts].some((said) => said.includes(text))) texts.push(text);
       for (const inner of innerOf(each)) if (found.size <= CAUSES_MAX) found.add(inner);
     } catch {
-      // A getter has thrown, or the value has no text. The other causes still help.
+      // A getter threw, or the value cannot be converted to a string. The other causes are still useful.
     }
   }
   return texts.length === 0 ? undefined : texts.join("; ");
@@ -39,19 +44,22 @@ export function causesOf(message: string, error: object): string | undefined {
 function innerOf(error: unknown): readonly unknown[] {
   if (typeof error !== "object" || error === null) return [];
   const { cause, errors } = error as { readonly cause?: unknown; readonly errors?: unknown };
-  // Validators list plain objects under that name, with the values that they refused.
+  // Validators put plain objects in `errors`, which contain the rejected values, so those are skipped.
   const listed = Array.isArray(errors) ? (errors as readonly unknown[]).slice(0, CAUSES_MAX) : [];
   const all = error instanceof AggregateError ? listed : listed.filter((each) => each instanceof Error);
   return [...all, cause].filter((each) => each !== undefined && each !== null);
 }
 
-/** Of an error only message and code are shown: its other fields often hold a request with its credentials. */
+/**
+ * Formats one cause. Only an error's message and code are shown, because its other fields often hold a request with
+ * credentials.
+ */
 function textOf(cause: unknown): string {
   if (typeof cause !== "object" || cause === null) return String(cause);
   const { message, code, status } = cause as Readonly<Record<string, unknown>>;
   if (typeof message !== "string") {
     const json = JSON.stringify(cause);
-    // A Response has no fields of its own.
+    // A Response has no own properties.
     return json === "{}" && typeof status === "number" ? `status ${status}` : json;
   }
   const isCodeNew = typeof code === "string" && message !== "" && !message.includes(code);

@@ -1,4 +1,4 @@
-/** Registry of error classes, so that errors from the journal are instances of their own class again. */
+/** A registry of error classes, so that errors from the journal are restored as instances of their original class. */
 
 type ErrorConstructor = abstract new (...args: never[]) => Error;
 
@@ -7,11 +7,11 @@ interface Registry {
   readonly names: WeakMap<object, string>;
 }
 
-/** Registered with any installed copy of this package: a library may register its classes with a copy of its own. */
+/** The classes registered with any installed copy of this package. A library may register its classes with its own copy. */
 const shared = sharedRegistry();
-/** Registered with this copy, which has precedence over the other copies. */
+/** The classes registered with this copy. They take precedence over those of other copies. */
 const own = new Map<string, ErrorConstructor>();
-/** The classes of the language itself. Their errors are stored under `error.name`. */
+/** The built-in error classes. Their errors are stored under `error.name`. */
 const languageNames = new Map<unknown, string>();
 
 function sharedRegistry(): Registry {
@@ -21,11 +21,12 @@ function sharedRegistry(): Registry {
 }
 
 /**
- * Makes stored errors of a class arrive as instances of that class again: as the failure that a caller catches, and inside stored
- * values. The constructor is not called for them. Errors of subclasses arrive as instances of the nearest registered class.
+ * Registers an error class, so that stored errors are restored as instances of it. This applies both to failures that a
+ * caller catches and to errors inside stored values. The constructor is not called. Errors of unregistered subclasses are
+ * restored as instances of the nearest registered class.
  *
- * @param name Name of the class in the journal. Default: its own name. Pass one if a bundler shortens names: of two classes with the
- *   same name, the one that was registered last counts.
+ * @param name The name of the class in the journal. Defaults to the class's own name. Pass a name if a bundler minifies
+ * class names. If two classes have the same name, the last one registered wins.
  * @example registerErrorClass(OutOfStockError); // class OutOfStockError extends TerminalError { … }
  */
 export function registerErrorClass(errorClass: ErrorConstructor, name: string = errorClass.name): void {

@@ -37,7 +37,7 @@ The caller can correct a 4xx. With a 5xx the server is at fault or unavailable, 
 This page is generated from \`packages/protocol/src/error-catalogue.ts\`.
 `;
 
-/** The whole page. */
+/** Returns the complete page as Markdown. */
 export function errorDocumentation(): string {
   const entries: ReadonlyArray<readonly [string, ErrorEntry]> = Object.entries(errorCatalogue);
   let text = INTRODUCTION;

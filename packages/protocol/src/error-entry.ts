@@ -1,6 +1,6 @@
 /** Types of the error catalogue. */
 
-/** Where an error comes from: the call itself, the handler that was called, or the operator's API. */
+/** The origin of an error: the call itself, the handler that was called, or the admin API. */
 export type ErrorSource = "ingress" | "invocation" | "admin";
 
 export type ErrorEntry = {

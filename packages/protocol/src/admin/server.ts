@@ -1,4 +1,4 @@
-/** Bodies of the admin API about the server itself, and those that share its log. */
+/** Admin API bodies for the server itself, and for the servers that share its log. */
 
 import type { InvocationStatus } from "../invocation-filter.ts";
 import type { IncidentCounts } from "./incidents.ts";
@@ -8,15 +8,18 @@ export type VersionInfo = {
   readonly version: string;
   readonly commit?: string;
   readonly runtime: string;
-  /** Supported versions of the native wire, the Restate protocol and the admin API. */
+  /** The supported versions of the native protocol, the Restate protocol and the admin API. */
   readonly nativeWire: readonly number[];
   readonly restateProtocol: readonly number[];
   readonly adminApi: number;
-  /** "" for an engine inside a program. */
+  /** "" for an embedded engine. */
   readonly ingressUrl: string;
-  /** Public key for the signatures of requests to handlers: for `identityKeys` of `serve`. Absent if requests are not signed. */
+  /**
+   * The public key that verifies the signatures of requests to handlers. Pass it to `identityKeys` of `serve`. Absent if
+   * requests are not signed.
+   */
   readonly identityKey?: string;
-  /** The same key, in the form that Restate's SDKs take. */
+  /** The same key, in the format that Restate's SDKs expect. */
   readonly restateIdentityKey?: string;
 };
 
@@ -37,7 +40,7 @@ export type ConfigEntryInfo = {
   /** "(secret)" for secrets. */
   readonly value: string;
   readonly default?: string;
-  /** Of a number. */
+  /** The unit, for a numeric setting. */
   readonly unit?: "bytes" | "ms" | "count";
   readonly source: "default" | "file" | "environment" | "argument";
   readonly meaning: string;
@@ -48,16 +51,19 @@ export type HealthInfo = {
   readonly startedAt: string;
   readonly partitions: readonly PartitionInfo[];
   readonly runningAttempts: number;
-  /** Only with `?counts=true`, because counting takes time if there are very many. */
+  /** Present only with `?counts=true`, because counting is slow when there are many invocations. */
   readonly invocations?: Readonly<Partial<Record<InvocationStatus, number>>>;
   readonly deployments: { readonly total: number; readonly unreachable: number };
   readonly disk?: { readonly usedBytes: number; readonly freeBytes: number; readonly logBytes: number };
   readonly memory: { readonly residentBytes: number };
-  /** The first pauses of services, handlers, keys and scopes. They are no problems: someone has asked for them. */
+  /** The first few pauses of services, handlers, keys and scopes. Pauses are intentional, so they do not count as problems. */
   readonly pauses?: readonly LimitRuleInfo[];
-  /** As of the last check for incidents. They do not change `status`. Absent if the engine does not check. */
+  /**
+   * The incident counts as of the last check. They do not affect `status`. Absent if the engine does not check for
+   * incidents.
+   */
   readonly incidents?: IncidentCounts;
-  /** Also problems around the server, such as handlers that cannot be reached. Those do not change `status`. */
+  /** Includes problems outside the server, such as unreachable handlers. Those do not affect `status`. */
   readonly problems: ReadonlyArray<{
     readonly code: string;
     readonly message: string;
@@ -73,28 +79,31 @@ export type HealthInfo = {
 
 /** The servers that share a log. */
 export type ClusterInfo = {
-  /** How many times a server has begun to lead. */
+  /** The number of times that a server has become the leader. */
   readonly epoch: number;
-  /** Newest entry of the log. */
+  /** The position of the newest log entry. */
   readonly position: number;
   /** The newest checkpoint that all servers can read; 0 if there is none yet. */
   readonly checkpointPosition: number;
-  /** The leading one first. */
+  /** The leader comes first. */
   readonly servers: readonly ClusterServerInfo[];
 };
 
 export type ClusterServerInfo = {
   readonly name: string;
-  /** At which the other servers reach it. */
+  /** The address at which the other servers reach this one. */
   readonly address: string;
   readonly role: "leading" | "following";
-  /** When it began to lead or follow, by its own clock. */
+  /** The time at which the server took on its role, by its own clock. */
   readonly since: string;
   readonly position: number;
-  /** Entries that it has not read yet. */
+  /** The number of entries that the server has not read yet. */
   readonly behind: number;
   readonly version: string;
-  /** Why it cannot lead well, as part of a sentence. It then leads only while no other one can. */
+  /**
+   * The reason why the server is a poor choice as leader, as a sentence fragment. Such a server leads only if no other
+   * server can.
+   */
   readonly unfit?: string;
 };
 

@@ -1,17 +1,20 @@
-/** Bodies of the admin API about the keys of objects and workflows: their state, queues and promises. */
+/** Admin API bodies for the keys of objects and workflows: their state, queues and promises. */
 
 import type { BlockedBy, FailureInfo, InvocationSummary, ValuePreview } from "./invocations.ts";
 
-/** State of one object or workflow, in its stored JSON form. Every change increases `version`; 0 if there was never any state. */
+/**
+ * The state of one object or workflow, in its stored JSON form. Every change increments `version`, which is 0 if there never
+ * was any state.
+ */
 export type StateInfo = {
   readonly service: string;
   readonly key: string;
-  /** Scope of the key. The same key in another scope has other state. */
+  /** The scope of the key. The same key in a different scope has separate state. */
   readonly scope?: string;
   readonly version: number;
   /**
-   * A value that is not JSON has the form `{"$raw": "<base64>"}`, also in requests. One that the role of the token may not see is
-   * `{"$hidden": <number of bytes>}`.
+   * A value that is not JSON has the form `{"$raw": "<base64>"}`, in both responses and requests. A value that the token's
+   * role may not see has the form `{"$hidden": <number of bytes>}`.
    */
   readonly entries: Readonly<Record<string, unknown>>;
   /** Invocation that holds the key's lock. */
@@ -22,7 +25,7 @@ export type StateInfo = {
 
 /** `PUT` replaces the whole state. `PATCH` sets the given entries, and removes those in `remove`. */
 export type StateChangeRequest = {
-  /** Refuse the change if the state has another version. */
+  /** Rejects the change if the state has a different version. */
   readonly expectedVersion?: number;
   readonly entries?: Readonly<Record<string, unknown>>;
   /** `PATCH` only. */
@@ -50,9 +53,9 @@ export type PromiseInfo = {
   readonly value?: ValuePreview;
   readonly failure?: FailureInfo;
   readonly completedAt?: string;
-  /** The workflow has not started. The promise is deleted at this time if the workflow does not start before. */
+  /** Set if the workflow has not started. The promise is deleted at this time unless the workflow starts first. */
   readonly unclaimedUntil?: string;
-  /** Invocations that wait for it. */
+  /** The ids of the invocations that are waiting for the promise. */
   readonly waiting: readonly string[];
 };
 
@@ -60,24 +63,24 @@ export type PromiseInfo = {
 export type ObjectInfo = StateKeyInfo & {
   readonly service: string;
   readonly scope?: string;
-  /** The handler that has the lock, and since when. */
+  /** The handler that holds the lock, and the time at which it acquired it. */
   readonly heldBy?: string;
   readonly heldSince?: string;
 };
 
-/** Keys that have state, or that an invocation holds: the longest queues first. */
+/** The keys that have state or are locked by an invocation, longest queue first. */
 export type ObjectList = { readonly items: readonly ObjectInfo[]; readonly hasMore: boolean };
 
-/** Who holds a key, and who waits for it. */
+/** The lock holder of a key, and the invocations that wait for it. */
 export type KeyQueue = {
   readonly service: string;
   readonly key: string;
   readonly scope?: string;
-  /** Begins with the invocation that holds the key's lock. Absent if the lock is free. */
+  /** The blocking chain, starting with the invocation that holds the key's lock. Absent if the lock is free. */
   readonly blockedBy?: BlockedBy;
   /** Number of invocations that wait for the key. */
   readonly queued: number;
-  /** The first of them, in their order. */
+  /** The first few waiting invocations, in queue order. */
   readonly queue: readonly InvocationSummary[];
   /** Version of the state. */
   readonly version: number;

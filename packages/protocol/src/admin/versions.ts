@@ -1,19 +1,19 @@
-/** Bodies of the admin API about open invocations and the code that they need. */
+/** Admin API bodies for in-flight invocations and the code versions that they need. */
 
 import { counted, numberText } from "../counted.ts";
 import { type CheckReport } from "./check.ts";
 import type { RegisterDeploymentResponse } from "./deployments.ts";
 
-/** A name that the newest code passes to `ctx.since`. Its calls can be deleted if both numbers are 0. */
+/** A name that the newest code passes to `ctx.since`. Those calls can be deleted once `neededBy` and `cannotTell` are both 0. */
 export type SinceName = {
   readonly name: string;
-  /** Those that ask for it, as "service/handler". */
+  /** The handlers that use the name, as "service/handler". */
   readonly handlers: readonly string[];
-  /** Open invocations for which it is false. */
+  /** The number of in-flight invocations for which `ctx.since` returns false. */
   readonly neededBy: number;
-  /** Open invocations whose replay ended before it could tell. */
+  /** The number of in-flight invocations whose replay ended before the result was known. */
   readonly cannotTell: number;
-  /** Ids of some that need it. */
+  /** The ids of some invocations that need the name. */
   readonly examples: readonly string[];
 };
 
@@ -35,12 +35,12 @@ export function unservedHeadline(count: number): string {
   return `${who} for a version that nobody serves`;
 }
 
-/** True if a registration, as its dry run tells, may put other code before open invocations. */
+/** Returns true if, according to its dry run, a registration may change the code that in-flight invocations run on. */
 export function mayConcernOpenWork({ changes }: RegisterDeploymentResponse, isForced: boolean): boolean {
   return changes.some(({ change }) => change === "updated" || (change === "unchanged" && isForced));
 }
 
-/** What becomes of the open invocations that a check has judged, if the registration of this dry run is made. */
+/** Describes what will happen to the checked in-flight invocations if the registration from this dry run is performed. */
 export function takeOverSentences(
   { changes, deployment }: RegisterDeploymentResponse,
   { total, stop, cannotTell }: CheckReport,
