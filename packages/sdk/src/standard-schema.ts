@@ -1,6 +1,6 @@
 /**
- * The part of Standard Schema (version 1) that this package uses. zod, valibot, arktype and others implement it, so no library is a
- * dependency.
+ * The subset of Standard Schema (version 1) that this package uses. zod, valibot, arktype and others implement it, so the
+ * SDK does not depend on any schema library.
  */
 export interface StandardSchema<Input = unknown, Output = Input> {
   readonly "~standard": StandardSchemaProps<Input, Output>;
@@ -8,8 +8,8 @@ export interface StandardSchema<Input = unknown, Output = Input> {
 
 export interface StandardSchemaProps<Input = unknown, Output = Input> {
   /**
-   * Returns a `StandardResult` or a promise of one. Typed as `unknown`, because comparing the real type would double the cost of
-   * a schema for the type checker.
+   * Returns a `StandardResult` or a promise of one. It is typed as `unknown`, because the precise type would double the
+   * type-checking cost of a schema.
    */
   readonly validate: (value: unknown) => unknown;
   readonly types?: { readonly input: Input; readonly output: Output } | undefined;
@@ -24,16 +24,16 @@ export interface StandardIssue {
   readonly path?: ReadonlyArray<PropertyKey | { readonly key: PropertyKey }> | undefined;
 }
 
-/** What a caller passes to a schema. */
+/** The type that a schema accepts as input. */
 export type InputOf<Schema extends StandardSchema> = NonNullable<Schema["~standard"]["types"]>["input"];
 
-/** What the schema turns it into. */
+/** The type that a schema produces as output. */
 export type OutputOf<Schema extends StandardSchema> = NonNullable<Schema["~standard"]["types"]>["output"];
 
-/** Schemas by name: a workflow's promises, an object's state. */
+/** Schemas by name, for a workflow's promises or an object's state. */
 export type SchemaRecord = Readonly<Record<string, StandardSchema>>;
 
-/** Validates a value: returns the schema's output or its issues. A promise only if the schema is asynchronous. */
+/** Validates a value, and returns the schema's output or its issues. Returns a promise only if the schema is asynchronous. */
 export function validate(
   schema: StandardSchema,
   value: unknown,
@@ -41,7 +41,7 @@ export function validate(
   return schema["~standard"].validate(value) as StandardResult<unknown> | Promise<StandardResult<unknown>>;
 }
 
-/** E.g. "items[2].price: expected number". */
+/** Formats issues, e.g. "items[2].price: expected number". */
 export function describeIssues(issues: readonly StandardIssue[]): string {
   return issues
     .map(({ message, path }) =>

@@ -6,13 +6,12 @@
  * Each command therefore records the positions that the handler has reached (`CommandMeta.positions`), and a replay compares
  * them:
  *
- * | key | value | recorded |
- * | ----------------------------- | ------------------------------------------------------- |
- * --------------------------------- |
- * | `uuid`, `random`, `awakeable` | number of calls | with every command, unless zero |
- * | `order` | hash of the order of the calls of `uuid` and `random` | likewise, if both were called |
- * | `labels METHOD` | the labels of the calls since the last such entry | from the second call on |
- * | `signal NAME` | number of signals of that name that waits have received | if changed |
+ * | key                           | value                                       | recorded                          |
+ * | ----------------------------- | ------------------------------------------- | --------------------------------- |
+ * | `uuid`, `random`, `awakeable` | number of calls                             | with every command, unless zero   |
+ * | `order`                       | hash of the order of `uuid`/`random` calls  | likewise, if both were called     |
+ * | `labels METHOD`               | labels of the calls since the last entry    | from the second call on           |
+ * | `signal NAME`                 | number of received signals with that name   | if changed                        |
  *
  * A sequence that the command does not mention is not compared, because the invocation had not used any of its values.
  */

@@ -458,10 +458,7 @@ export class Session implements SdkEnd {
     return mismatch === undefined ? recorded : undefined;
   }
 
-  /**
-   * Starts an operation that has its own command. The operation is rejected immediately if a cancellation is pending, and it
-   * never settles if the attempt has ended.
-   */
+  /** Starts an operation with its own command. A pending cancellation rejects it. It never settles if the attempt is over. */
   request<Value>(
     kind: OperationKind,
     name: string,
@@ -662,10 +659,7 @@ export class Session implements SdkEnd {
   beforeOutput: (() => Promise<void>) | undefined = undefined;
   /** Steps with an undo function, in the order in which they started. */
   readonly #undoables: Array<Undoable<RunStep>> = [];
-  /**
-   * True once the handler has returned and its result is being recorded. Abandoned branches of the handler can no longer
-   * issue commands.
-   */
+  /** True while the handler's result is being recorded. Abandoned branches of the handler can no longer issue commands. */
   #isFinishing = false;
   /** True if the handler has finished and will not be retried, and no later `ctx` call has been logged yet. */
   #reportsLateCall = false;
@@ -698,10 +692,7 @@ export class Session implements SdkEnd {
     }
   }
 
-  /**
-   * The handler has no remaining wait at which it could receive a cancellation. If its result cannot be recorded, the
-   * cancellation therefore takes effect here.
-   */
+  /** The handler has no waits left, so a cancellation takes effect here if the result cannot be recorded. */
   async #succeedOrCancel(value: unknown): Promise<void> {
     try {
       // An undo that has started continues, even if the result is now valid.
@@ -776,10 +767,7 @@ export class Session implements SdkEnd {
   #isDecisionScheduled = false;
   #stopPatience: (() => void) | undefined = undefined;
 
-  /**
-   * Call when a wait starts. `until` is its end time on the `Environment.elapsed` clock. A long wait is a reason to end the
-   * attempt.
-   */
+  /** Call when a wait starts. `until` is its end, on the `elapsed` clock. A long wait is a reason to end the attempt. */
   #noteWait(until: number): void {
     const { elapsed, suspendSleepMs } = this.environment;
     if (until - elapsed() >= suspendSleepMs) this.#noteReasonToEnd();
@@ -807,10 +795,7 @@ export class Session implements SdkEnd {
     });
   }
 
-  /**
-   * True if the replay is over, all notifications have been delivered, no schema is running, and no step is waiting for a
-   * note to be acknowledged.
-   */
+  /** True if the replay is over, and no notification, schema or note acknowledgement is pending. */
   get #isUpToDate(): boolean {
     if (!this.#steps.mayStart || this.#hasUndelivered || this.#holds > 0) return false;
     return !(this.notes.holdsSteps && this.environment.acknowledges);
@@ -925,10 +910,7 @@ export class Session implements SdkEnd {
     this.#close(new Error(error.message));
   }
 
-  /**
-   * Fails the attempt because the engine violated the protocol. The failure is deferred, because the engine is the caller
-   * and must not be called back from here.
-   */
+  /** Fails the attempt with a protocol violation. Deferred, because the engine is the caller and must not be reentered. */
   #refuse(what: string): void {
     queueMicrotask(() => this.#fail(protocolViolation(what)));
   }

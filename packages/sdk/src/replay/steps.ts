@@ -215,23 +215,14 @@ type StepState =
 
 export type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout"> & {
   readonly undo?: StepUndo;
-  /**
-   * If true, a timeout of the last of the step's `attempts` is not its outcome. The function is called once more, without a
-   * timeout, to determine the outcome.
-   */
+  /** If the last of the `attempts` times out, calls the function once more, without a timeout, to determine the outcome. */
   readonly asksAfterTimeout?: boolean;
 };
 
-/**
- * A property that marks an error as ending the attempt regardless of the step's `retry` policy, because the step must not
- * fail permanently yet.
- */
+/** Marks an error that ends the attempt regardless of the step's `retry`, because the step must not fail permanently yet. */
 export const ENDS_ATTEMPT = Symbol.for("holdfast.ends-attempt");
 
-/**
- * The defaults for `stopTimeout`, in milliseconds. It is longer for a step with an undo, because an undo that cannot start
- * needs an operator.
- */
+/** The default `stopTimeout` in milliseconds. It is longer with an undo, because a blocked undo needs an operator. */
 const STOP_TIMEOUT_MS = 10_000;
 const STOP_TIMEOUT_BEFORE_UNDO_MS = 30_000;
 
@@ -269,10 +260,7 @@ export class RunStep {
   retryAt = 0;
   /** While backing off, the error of the last execution. */
   lastError: unknown = undefined;
-  /**
-   * In the "failed" state, the message that will end the attempt, and the time of the failure on the `Environment.elapsed`
-   * clock.
-   */
+  /** In the "failed" state, the message that will end the attempt, and the failure time on the `elapsed` clock. */
   failure: { readonly error: ErrorMessage; readonly since: number } | undefined = undefined;
   /** The number of failed executions across all attempts. */
   failures: number;
@@ -351,10 +339,7 @@ export class RunStep {
     else this.#startAfter(blocking, undone);
   }
 
-  /**
-   * Returns the executions that must finish first: earlier executions of this step, and those of earlier calls for the same
-   * object key.
-   */
+  /** Returns the executions that must finish first: earlier ones of this step, and those of earlier calls for the key. */
   #blocking(): readonly Execution[] {
     const { environment, group, invocationId } = this.#steps;
     const now = environment.elapsed();
@@ -364,10 +349,7 @@ export class RunStep {
     return [...this.#left, ...earlierCalls].filter((one) => isExecuting(one) && one.blocksUntil > now);
   }
 
-  /**
-   * Adopts an execution from an earlier attempt that ended for an unrelated reason. The function's result becomes this
-   * step's result.
-   */
+  /** Adopts an execution from an earlier attempt that ended for an unrelated reason, and uses its result for this step. */
   #adopt(execution: Execution): void {
     const { left, elapsed } = this.#steps.environment;
     left.take(execution);
@@ -540,10 +522,7 @@ export class RunStep {
     this.#steps.changed(this);
   }
 
-  /**
-   * Marks the step as failed without ending the attempt immediately. Other steps may be about to finish, and the handler may
-   * no longer need this one.
-   */
+  /** Defers the end of the attempt, because other steps may be about to finish and the handler may not need this one. */
   #endAttempt(error: unknown, behavior: ErrorBehavior, nextRetryDelayMs?: number): void {
     this.state = "failed";
     const since = this.#steps.environment.elapsed();

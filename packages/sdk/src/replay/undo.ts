@@ -1,4 +1,4 @@
-/** Turns the `undo` option of a step into the steps that take it back. */
+/** Converts a step's `undo` option into the steps that reverse it. */
 import { UNDO_PREFIX, type NotificationResult } from "@holdfast/protocol";
 
 import type { RunOptions, StepContext, Undo } from "../context.ts";
@@ -7,17 +7,17 @@ import type { ValuePlace } from "./environment.ts";
 import { didNothing } from "./failure.ts";
 import type { StoredValues } from "./stored-values.ts";
 
-/** Runs one step of an undo. It begins when the functions of the step to undo have ended. */
+/** Runs one step of an undo. It starts after the executions of the step being undone have finished. */
 export type RunUndoStep = (
   name: string,
   run: (step: StepContext) => unknown,
   options: RunOptions<unknown> & { readonly asksAfterTimeout?: boolean },
 ) => Promise<unknown>;
 
-/** Key of an undo that runs its steps itself, as that of a transaction does. All installed copies of the SDK share it. */
+/** The key for an undo that runs its own steps, such as the undo of a transaction. All installed copies of the SDK share it. */
 export const OWN_STEPS: unique symbol = Symbol.for("holdfast.undo-steps");
 
-/** Begins the name of the step that takes a ticket for the undo of a transaction. */
+/** The name prefix of the step that issues a ticket for the undo of a transaction. */
 export const UNDO_TICKET_PREFIX = `${UNDO_PREFIX}ticket: `;
 
 export type StepUndo =
@@ -36,13 +36,13 @@ export interface Undoable<Step = DoneStep> {
   readonly undo: StepUndo;
 }
 
-/** The recorded names of the steps that undo this one. The undo of a transaction takes a ticket first. */
+/** Returns the recorded names of the steps that undo this step. The undo of a transaction first issues a ticket. */
 export function undoNamesOf({ step, undo }: Undoable): string[] {
   const name = step.name.toWellFormed();
   return OWN_STEPS in undo ? [UNDO_PREFIX + name, UNDO_TICKET_PREFIX + name] : [UNDO_PREFIX + name];
 }
 
-/** Undoes steps, the last one first. Resolves with a line for each step whose undo function threw a TerminalError. */
+/** Undoes steps in reverse order. Resolves with one message for each step whose undo function threw a TerminalError. */
 export async function undoAll<Step extends DoneStep>(
   undoables: ReadonlyArray<Undoable<Step>>,
   values: StoredValues,
@@ -72,7 +72,7 @@ function runUndo(
   const { run: take, ...options } = typeof undo === "function" ? { run: undo } : undo;
   const run = (execution: StepContext): unknown => {
     const { outcome } = step;
-    if (didNothing(outcome)) return undefined; // The step's function ended in the meantime, and its failure was recorded.
+    if (didNothing(outcome)) return undefined; // The step function has finished in the meantime, and its failure was recorded.
     const result =
       outcome === undefined || outcome.kind === "failure" ? undefined : values.reader(step.place)(outcome);
     return (take as Undo<unknown>)(result, execution);

@@ -11,8 +11,8 @@ import { systemTimers, type Environment } from "../replay/environment.ts";
 import { LeftExecutions } from "../replay/executions.ts";
 
 /**
- * Adds the function with which an embedded server makes an endpoint. Not enumerable, so that a printed definition shows only its
- * handlers.
+ * Adds the function that an embedded server uses to create an endpoint. It is not enumerable, so a printed definition shows
+ * only its handlers.
  */
 export function servable<Parts extends object>(parts: Parts): Parts & Servable {
   return Object.defineProperty(parts, endpointOf, { value: endpointIn }) as Parts & Servable;
@@ -25,8 +25,8 @@ function endpointIn(
   return inProcessEndpoint(
     definitions,
     log === undefined ? {} : { log },
-    // With a simulated clock, the end of the process is simulated too: a restarted engine must not find executions of the one
-    // before.
+    // With a simulated clock, process exit is also simulated, so a restarted engine must not see the previous engine's
+    // executions.
     clock === undefined ? {} : { ...timeOf(clock), left: new LeftExecutions(), awaitedSchemas, isWatched },
   );
 }

@@ -15,9 +15,15 @@ import type { References } from "../definition/references.ts";
 import type { SchemaRecord } from "../standard-schema.ts";
 import { servable } from "./servable.ts";
 
-/** What `service` returns: pass it to an endpoint or an embedded server, and its handlers (`mail.send`) to callers. */
+/**
+ * The return type of `service`. Pass the definition to an endpoint or an embedded server, and use its handlers (`mail.send`)
+ * in calls.
+ */
 export type ServiceDefinition<Handlers> = References<Handlers, []> & Servable;
-/** What `object` returns: pass it to an endpoint or an embedded server, and its handlers (`counter.add`) to callers. */
+/**
+ * The return type of `object`. Pass the definition to an endpoint or an embedded server, and use its handlers
+ * (`counter.add`) in calls.
+ */
 export type ObjectDefinition<Handlers> = References<Handlers, [key: string]> & Servable;
 
 type ServiceHandlers = Readonly<Record<string, AnyHandler<Context> | HandlerFunction<Context>>>;
@@ -32,11 +38,11 @@ type ObjectHandlers<Schemas extends SchemaRecord> = Readonly<
 >;
 
 /**
- * Defines a service: handlers without a key and without state. Any number of calls run at the same time.
+ * Defines a service, which is a set of handlers with no key and no state. Any number of calls can run concurrently.
  *
- * @param name Part of the address: `POST /{name}/{handler}`. Renaming it makes a new service.
- * @param handlers Async functions, or what `handler` returned, by name.
- * @throws TypeError for an invalid name. Options are checked when an endpoint or server is started with the definition.
+ * @param name The name in the address: `POST /{name}/{handler}`. Changing it creates a new service.
+ * @param handlers The handlers by name. Each is an async function or the result of `handler`.
+ * @throws TypeError for an invalid name. Options are validated when an endpoint or server starts with the definition.
  * @example
  * export const mail = service("mail", {
  *   send: async (ctx, to: string) => ctx.run("send", () => smtp.send(to)),
@@ -58,18 +64,19 @@ export function service(name: string, first: object, second?: object): object {
 
 export interface ObjectOptions<Schemas extends SchemaRecord> extends ExecutionOptions {
   /**
-   * Schemas of the state, by name: they type `ctx.state`. Without them, state has any names and any values that can be stored.
+   * The state schemas by name, which determine the types of `ctx.state`. Without them, state can have any names and any
+   * storable values.
    */
   readonly state?: Schemas;
 }
 
 /**
- * Defines a virtual object: handlers and state for each key. For each key one handler runs at a time, in the order of the calls;
- * handlers made with `shared` run beside it and only read state.
+ * Defines a virtual object, which has handlers and separate state for each key. One handler runs at a time per key, in call
+ * order. Handlers defined with `shared` run concurrently with it and can only read state.
  *
- * @param name Part of the address: `POST /{name}/{key}/{handler}`.
- * @param handlers Async functions, or what `handler` or `shared` returned, by name.
- * @throws TypeError for an invalid name. Options are checked when an endpoint or server is started with the definition.
+ * @param name The name in the address: `POST /{name}/{key}/{handler}`.
+ * @param handlers The handlers by name. Each is an async function or the result of `handler` or `shared`.
+ * @throws TypeError for an invalid name. Options are validated when an endpoint or server starts with the definition.
  * @example
  * export const counter = object("counter", { state: { count: z.number() } }, {
  *   add: async (ctx, amount: number) => {

@@ -15,7 +15,7 @@ import type { InputArgs, References } from "../definition/references.ts";
 import type { SchemaRecord } from "../standard-schema.ts";
 import { servable } from "./servable.ts";
 
-/** Name of a workflow's main handler in addresses: `POST /{workflow}/{key}/run`. */
+/** The name of a workflow's main handler in addresses: `POST /{workflow}/{key}/run`. */
 export const MAIN_HANDLER = "run";
 
 export interface WorkflowOptions<
@@ -26,9 +26,9 @@ export interface WorkflowOptions<
   Promises,
   Schemas,
 > extends HandlerSpec<CallerInput, Input, Output, CallerOutput> {
-  /** Schemas of the workflow's durable promises, by name. */
+  /** The schemas of the workflow's durable promises, by name. */
   readonly promises?: Promises;
-  /** Schemas of the state, by name. */
+  /** The state schemas, by name. */
   readonly state?: Schemas;
 }
 
@@ -52,8 +52,8 @@ type SharedHandlers<Promises, Schemas extends SchemaRecord> = Readonly<
 >;
 
 /**
- * What `workflow` returns: pass it to an endpoint or an embedded server, and to callers as the reference to the main handler. The
- * other handlers are in `handlers`.
+ * The return type of `workflow`. Pass the definition to an endpoint or an embedded server. Callers use it as the reference
+ * to the main handler. The other handlers are in `handlers`.
  */
 export type WorkflowDefinition<Args extends readonly unknown[], Output, Promises, Handlers> = WorkflowRef<
   Args,
@@ -63,14 +63,15 @@ export type WorkflowDefinition<Args extends readonly unknown[], Output, Promises
   Servable & { readonly handlers: References<Handlers, [key: string]> };
 
 /**
- * Defines a workflow: a main handler that runs once for each key, with durable promises and state of its own, and other handlers
- * that read its state and settle its promises.
+ * Defines a workflow. Its main handler runs once per key and has its own durable promises and state. Its other handlers can
+ * read that state and settle those promises.
  *
- * @param name Part of the address: `POST /{name}/{key}/run`.
- * @param options Schemas, promises, retries, retention; `key` derives the key from the input.
+ * @param name The name in the address: `POST /{name}/{key}/run`.
+ * @param options Schemas, promises, retries and retention. `key` derives the key from the input.
  * @param run The main handler.
- * @param handlers Run beside the main handler and after it. They may read state, settle promises and wait for them.
- * @throws TypeError for an invalid name. Options are checked when an endpoint or server is started with the definition.
+ * @param handlers Handlers that run concurrently with the main handler, or after it. They can read state, settle promises
+ * and wait for them.
+ * @throws TypeError for an invalid name. Options are validated when an endpoint or server starts with the definition.
  * @example
  * export const release = workflow("release", { input: Release, promises: { approval: z.object({ by: z.string() }) } },
  *   async (ctx, release) => {

@@ -1,4 +1,4 @@
-/** One handler against a fake engine, for tests of how a session behaves. */
+/** Runs one handler against a fake engine, for tests of session behavior. */
 import { decodeValue, MessageType, type Failure, type LogEntry, type SdkMessage } from "@holdfast/protocol";
 
 import type { Context } from "../context.ts";
@@ -11,7 +11,7 @@ import { FakeEngine, type AttemptEnd, type FakeEngineOptions } from "./fake-engi
 export interface Driven {
   readonly engine: FakeEngine;
   readonly logged: LogEntry[];
-  /** What was asked of the timers, in milliseconds. */
+  /** The delays that were requested from the timers, in milliseconds. */
   readonly delays: number[];
 }
 
@@ -21,7 +21,7 @@ export interface DriveOptions {
   readonly environment?: Partial<Environment>;
 }
 
-/** An engine for a plain handler. Timers fire soon, whatever they were set to. */
+/** Creates an engine for a plain handler. Timers fire almost immediately, regardless of their delay. */
 export function drive(run: (ctx: Context, input: string) => unknown, options: DriveOptions = {}): Driven {
   const logged: LogEntry[] = [];
   const delays: number[] = [];
@@ -49,7 +49,7 @@ export function drive(run: (ctx: Context, input: string) => unknown, options: Dr
   };
 }
 
-/** The value of a completed invocation. Fails the test for every other end. */
+/** Returns the value of a completed invocation. Fails the test for any other result. */
 export function valueOf(end: AttemptEnd): unknown {
   if (end.kind === "completed" && end.result.kind === "value") return decodeValue(end.result.value);
   throw new Error(`not completed with a value: ${JSON.stringify(end)}`);
@@ -60,7 +60,7 @@ export function failureIn(end: AttemptEnd): Failure {
   throw new Error(`not completed with a failure: ${JSON.stringify(end)}`);
 }
 
-/** The message of an attempt that ended with an error. */
+/** Returns the error message of a failed attempt. */
 export function errorIn(end: AttemptEnd): Extract<AttemptEnd, { readonly kind: "failed" }>["error"] {
   if (end.kind === "failed") return end.error;
   throw new Error(`not failed: ${JSON.stringify(end)}`);

@@ -1,6 +1,7 @@
 /**
- * The engine's side of a session, for tests: keeps a journal, answers what it can, and lets the test choose the order. It checks
- * what a real engine relies on: nothing after the end, no command twice, and proposals only for issued steps.
+ * A fake engine for tests. It keeps a journal, completes the commands that it can, and lets the test choose the delivery
+ * order. It checks the invariants that a real engine relies on: no messages after the end, no duplicate commands, and
+ * proposals only for issued steps.
  */
 import {
   decodeValue,
@@ -29,19 +30,19 @@ export interface FakeEngineOptions {
   readonly input?: unknown;
   readonly state?: Readonly<Record<string, unknown>>;
   readonly partialState?: boolean;
-  /** The journal to begin with. Default: the input alone. */
+  /** The initial journal. Default: only the input. */
   readonly journal?: readonly JournalMessage[];
-  /** Signals that may come at any time. */
+  /** Signals that may be delivered at any time. */
   readonly signals?: readonly Notification[];
-  /** Result of called handlers. Default: their input. */
+  /** Returns the result of a called handler. Default: its input. */
   readonly callee?: (handler: string, input: unknown) => Result;
-  /** Results of durable promises, by name. */
+  /** The results of durable promises, by name. */
   readonly promises?: Readonly<Record<string, Result>>;
-  /** Picks what to deliver next from `ready`, or nothing for now. Default: the oldest. */
+  /** Returns the index in `ready` to deliver next, or undefined to deliver nothing for now. Default: the oldest. */
   readonly choose?: (ready: readonly Notification[], engine: FakeEngine) => number | undefined;
-  /** Delivers all that `choose` picks in one go. */
+  /** If true, delivers everything that `choose` selects in one batch. */
   readonly inBatches?: boolean;
-  /** Deployment of the recorded entries, and of this attempt. */
+  /** The deployments of the recorded entries and of this attempt. */
   readonly deployments?: { readonly recordedOn: string; readonly deployment: string };
 }
 
@@ -51,19 +52,19 @@ export type AttemptEnd =
   | { readonly kind: "failed"; readonly error: ErrorMessage }
   | { readonly kind: "suspended"; readonly suspension: SuspensionMessage };
 
-/** Rounds of the event loop without a delivery, after which a handler counts as waiting. */
+/** The number of event-loop ticks without a delivery after which a handler is considered to be waiting. */
 const IDLE_ROUNDS = 5;
-/** Rounds without a message, after which a session counts as stuck. */
+/** The number of ticks without a message after which a session is considered stuck. */
 const IDLE_ROUNDS_MAX = 20_000;
 
 export class FakeEngine {
   readonly journal: JournalMessage[];
-  /** All messages of the SDK except commands, in order. */
+  /** All SDK messages except commands, in order. */
   readonly control: SdkMessage[] = [];
   readonly stepFailures = new Map<number, number>();
   attempts = 0;
   readonly #options: FakeEngineOptions;
-  /** Notifications that could be delivered and have not been. */
+  /** Notifications that are ready but have not been delivered. */
   readonly #ready: Notification[] = [];
   #session: SdkEnd | undefined = undefined;
   #end: AttemptEnd | undefined = undefined;
@@ -84,7 +85,7 @@ export class FakeEngine {
     for (const notification of this.journal.filter(isNotification)) this.#forget(notification);
   }
 
-  /** The commands of the journal. */
+  /** The commands in the journal. */
   get commands(): readonly Command[] {
     return this.journal.filter((message) => !isNotification(message)) as readonly Command[];
   }
@@ -109,13 +110,13 @@ export class FakeEngine {
     for (;;) {
       const end = await this.attempt();
       const isRetried = end.kind === "failed" && end.error.behavior === 0;
-      // The notification that a suspended handler waits for arrives between attempts.
+      // The notification that a suspended handler is waiting for arrives between attempts.
       const isWoken = end.kind === "suspended" && (this.#deliverNext() || this.#ready.length > 0);
       if ((!isRetried && !isWoken) || this.attempts >= attemptsMax) return end;
     }
   }
 
-  /** One attempt, until its end. */
+  /** Runs one attempt to its end. */
   async attempt(): Promise<AttemptEnd> {
     this.begin();
     let idle = 0;
@@ -179,7 +180,7 @@ export class FakeEngine {
     });
   }
 
-  /** The state after the commands of the journal. */
+  /** Returns the state that results from the commands in the journal. */
   #state(): Map<string, Uint8Array> {
     const entries = Object.entries(this.#options.state ?? {});
     const state = new Map(entries.map(([name, value]) => [name, encodeValue(value)]));
@@ -191,7 +192,7 @@ export class FakeEngine {
     return state;
   }
 
-  /** Delivers one or several notifications in the same round. The session has to process them one at a time in any case. */
+  /** Delivers one or more notifications in the same round. The session must still process them one at a time. */
   #deliverSome(): boolean {
     const some = this.#deliverNext();
     if (some && this.#options.inBatches === true) while (this.#deliverNext());
@@ -333,13 +334,13 @@ function isNotification(message: JournalMessage): message is Notification {
   return message.type >= 0x8000;
 }
 
-/** Identifies what a notification answers. */
+/** Returns a key that identifies the completion or signal in a notification. */
 export function identity(notification: Notification): string {
   if ("completionId" in notification) return `completion ${notification.completionId}`;
   return `signal ${notification.index ?? notification.signalName} ${JSON.stringify(notification.result)}`;
 }
 
-/** Lets rounds of the event loop pass, so that everything in motion has run. */
+/** Waits for `count` event-loop ticks, so that all pending work can run. */
 export async function rounds(count = 10): Promise<void> {
   for (let round = 0; round < count; round++) await new Promise((resolve) => setImmediate(resolve));
 }

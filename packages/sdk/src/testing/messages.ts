@@ -1,4 +1,4 @@
-/** Messages of an engine, for tests. */
+/** Engine messages for tests. */
 import {
   encodeValue,
   MessageType,
@@ -11,7 +11,7 @@ export const INVOCATION_ID = "inv_1foAirY4KKzi4tTP0Tg6aeuiRBSQFCQt9k";
 export const INPUT: JournalMessage = { type: MessageType.Input, headers: [], value: encodeValue(undefined) };
 export const CANCEL: Notification = { type: MessageType.Signal, index: 1, result: { kind: "void" } };
 
-/** A named signal, or with a number the outcome of an awakeable. */
+/** Creates a named signal or, if `name` is a number, the outcome of an awakeable. */
 export function signal(name: string | number, value?: unknown, more: { toNewest?: true } = {}): Notification {
   const result = { kind: "value", value: encodeValue(value) } as const;
   return {
@@ -22,7 +22,7 @@ export function signal(name: string | number, value?: unknown, more: { toNewest?
   };
 }
 
-/** The start of a first attempt of tested/run, whose journal is its input. */
+/** Creates the Start message for a first attempt of tested/run, whose journal contains only its input. */
 export function startOf(change: Partial<StartMessage> = {}): StartMessage {
   return {
     type: MessageType.Start,

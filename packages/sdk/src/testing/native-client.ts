@@ -1,4 +1,4 @@
-/** An engine's end of the native wire, as little of it as tests need. */
+/** A minimal implementation of the engine side of the native protocol, for tests. */
 import { once } from "node:events";
 import { request, type ClientRequest, type IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
@@ -26,7 +26,7 @@ export class NativeClient {
   readonly socket: Duplex;
   readonly writer = new FrameWriter();
   readonly #decoder = new FrameDecoder();
-  /** What the process says that it is. */
+  /** The instance id that the process reported. */
   readonly instance: unknown;
   isClosed = false;
 
@@ -39,10 +39,10 @@ export class NativeClient {
     socket.on("close", () => {
       this.isClosed = true;
     });
-    socket.on("error", () => {}); // "close" follows.
+    socket.on("error", () => {}); // A "close" event follows.
   }
 
-  /** `engine`: the id by which it asks which process it has reached. Default: it does not ask. */
+  /** `engine` is the engine's instance id. Sending it requests the instance id of the process. By default, it is not sent. */
   static async dial(url: string, engine?: string, term?: string): Promise<NativeClient> {
     const asking = {
       ...(engine === undefined ? {} : { [INSTANCE_HEADER]: engine }),
@@ -64,7 +64,7 @@ export class NativeClient {
     this.socket.write(this.writer.take());
   }
 
-  /** Resolves when the endpoint has answered a ping, and so has read all that was sent before. */
+  /** Resolves when the endpoint has responded to a ping, which shows that it has read all earlier frames. */
   async ping(): Promise<void> {
     const pongs = (): number => this.frames.filter(({ type }) => type === FrameType.Pong).length;
     const before = pongs();
@@ -85,7 +85,7 @@ export class NativeClient {
     });
   }
 
-  /** The messages of a session so far. */
+  /** Returns the messages received so far for a session. */
   messages(session: number): readonly Message[] {
     return this.frames
       .filter((frame) => frame.session === session && frame.type < 0xfc00)

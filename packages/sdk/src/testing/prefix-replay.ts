@@ -1,6 +1,6 @@
 /**
- * What every handler must satisfy: a replay from any point ends like the first time. It is run with notifications in a given
- * order, and then again from each prefix of the journal that it left.
+ * Checks a property that every handler must satisfy: a replay from any point has the same outcome as the first run. The
+ * handler runs once with notifications in a given order, and then again from each prefix of the resulting journal.
  */
 import assert from "node:assert/strict";
 
@@ -21,7 +21,7 @@ const PROMISES: Readonly<Record<string, Result>> = {
   refused: { kind: "failure", failure: { code: 500, message: "refused" } },
 };
 
-/** An engine for the program, in which waiting takes no time. */
+/** Returns the engine options for the program. Waits take no time. */
 export function optionsFor(
   program: ReplayProgram,
   suspendSleepMs = Number.POSITIVE_INFINITY,
@@ -52,7 +52,7 @@ function soon(_ms: number, callback: () => void): () => void {
   return () => clearImmediate(handle);
 }
 
-/** Delivers in the order of the given journal, each as soon as the commands before it there are there. */
+/** Delivers notifications in the order of the given journal, each as soon as the commands that precede it have been issued. */
 export function inTheOrderOf(journal: readonly JournalMessage[]): NonNullable<FakeEngineOptions["choose"]> {
   let commandsBefore = 0;
   const order: Array<{ readonly wanted: string; readonly commandsBefore: number }> = [];
@@ -70,7 +70,7 @@ export function inTheOrderOf(journal: readonly JournalMessage[]): NonNullable<Fa
       patience = PATIENCE_ROUNDS;
       return index;
     }
-    // A step that was given up before its result was recorded does not run again, so that result will not come.
+    // A step that was dropped before its result was recorded does not run again, so that result will never arrive.
     patience -= 1;
     if (patience > 0) return undefined;
     patience = PATIENCE_ROUNDS;
@@ -84,11 +84,11 @@ const PATIENCE_ROUNDS = 4;
 function shown(end: AttemptEnd): unknown {
   if (end.kind !== "completed") return end;
   const { result } = end;
-  // The stack of a failure depends on how the handler got there.
+  // Omit the stack of a failure, which depends on how the handler reached it.
   return result.kind === "failure" ? { code: result.failure.code, message: result.failure.message } : result;
 }
 
-/** `choices` decides what is delivered when. Fails the test when a replay differs. */
+/** `choices` determines the order and timing of deliveries. Fails the test if a replay differs. */
 export async function replayAllPrefixes(
   options: FakeEngineOptions,
   choices: Iterator<number>,
@@ -112,7 +112,7 @@ export async function replayAllPrefixes(
   }
 }
 
-/** Without what only people read. */
+/** Removes the purely informational fields. */
 function comparable(message: JournalMessage): unknown {
   if (message.type === MessageType.Output && message.result.kind === "failure") {
     const { code, message: text } = message.result.failure;

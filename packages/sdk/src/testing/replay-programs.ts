@@ -1,4 +1,4 @@
-/** Handlers that put the order of things to the test, for tests that replay them from every point. */
+/** Handlers that are sensitive to ordering, for tests that replay them from every point. */
 import type { Notification, Servable } from "@holdfast/protocol";
 
 import type { Context, WorkflowContext } from "../context.ts";
@@ -22,7 +22,7 @@ const anything: StandardSchema<string, string> = {
 
 export const echo = service("echo", { back: async (_ctx, text: string) => text });
 
-/** Every program tells what it saw in its result, so a different order is a different outcome. */
+/** Every program includes what it observed in its result, so a different order produces a different outcome. */
 function program(
   name: string,
   run: (ctx: Context) => Promise<unknown>,

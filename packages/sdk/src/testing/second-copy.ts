@@ -1,4 +1,7 @@
-/** The SDK and all it imports once more, as a library's own copy is loaded beside the application's. */
+/**
+ * Loads a second copy of the SDK and its imports, as happens when a library's own copy is loaded alongside the
+ * application's.
+ */
 import { registerHooks } from "node:module";
 
 const COPY = "?copy";

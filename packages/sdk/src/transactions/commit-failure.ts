@@ -1,16 +1,17 @@
-/** Tells a commit that the database rejected permanently from one that can be retried. */
+/** Distinguishes a commit that the database rejected permanently from one that can be retried. */
 import { TerminalError } from "../errors.ts";
 import { messageOf } from "../replay/failure.ts";
 
 /**
- * SQLSTATE classes whose cause can pass or be fixed outside of the data: connection, transaction state, authorization, serialization,
- * privileges and missing objects, resources, locks, operator intervention, system and internal errors. Triggers can raise any other.
+ * SQLSTATE classes whose cause is transient or can be fixed without changing the data: connection, transaction state,
+ * authorization, serialization, privileges and missing objects, resources, locks, operator intervention, system and internal
+ * errors. Triggers can raise any other class.
  */
 const TEMPORARY_SQLSTATE = /^(?:08|25|28|40|42|5[3578]|XX)/;
 const SQLITE_CONSTRAINT = 19;
 
 /**
- * Converts an error of COMMIT into the step's outcome if a deferred constraint or trigger has rejected the data. The function cannot
+ * Converts a COMMIT error into the step's outcome if a deferred constraint or trigger rejected the data. The function cannot
  * catch that error, and a retry would write the same data.
  */
 export function commitFailure(name: string, error: unknown): unknown {
@@ -20,11 +21,11 @@ export function commitFailure(name: string, error: unknown): unknown {
   return new TerminalError(message, { code: "commit-rejected", status: 409, cause: error });
 }
 
-/** Libraries wrap the driver's error: in `cause`, or in `meta.driverAdapterError` (Prisma). */
+/** Libraries wrap the driver's error in `cause`, or in `meta.driverAdapterError` (Prisma). */
 function findRejection(error: unknown, depth: number): unknown {
   if (typeof error !== "object" || error === null || depth > 4) return undefined;
   const { code, originalCode, severity, errcode, cause, meta } = error as Readonly<Record<string, unknown>>;
-  // Only errors that PostgreSQL has sent have a severity.
+  // Only errors sent by PostgreSQL have a severity.
   const state = originalCode ?? (severity === undefined ? undefined : code);
   if (typeof state === "string" && state.length === 5 && !TEMPORARY_SQLSTATE.test(state))
     return error instanceof Error ? error : Reflect.get(error, "originalMessage");

@@ -1,18 +1,19 @@
-/** Waits for tasks of the event loop. Between two tasks the runtime runs all microtasks and reports unhandled rejections. */
+/** Waits for event-loop tasks. Between two tasks, the runtime runs all microtasks and reports unhandled rejections. */
 
-/** The runtime's own functions, also in a test that replaces the globals later. */
+/** The runtime's original functions, even in a test that replaces the globals later. */
 const { setImmediate, setTimeout } = globalThis as {
   readonly setImmediate?: (callback: () => void) => unknown;
   readonly setTimeout: (callback: () => void) => unknown;
 };
 const schedule = setImmediate ?? setTimeout;
 
-/** Set during a task that `exclusiveTask` has started: the task that directly follows it. */
+/** During a task that `exclusiveTask` started, this resolves in the task that directly follows it. */
 let reserved: Promise<void> | undefined;
 
 /**
- * Resolves in a new task, in which no other code is waiting to run, and reserves the task after it for `nextTask`. A SQLite
- * transaction starts here: unless its function awaits I/O, it ends before any other code of this process can block on its lock.
+ * Resolves in a new task, in which no other code is waiting to run, and reserves the following task for `nextTask`. A SQLite
+ * transaction starts here. Unless its function awaits I/O, it finishes before any other code in this process can block on
+ * its lock.
  */
 export function exclusiveTask(): Promise<void> {
   const [first, second] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];

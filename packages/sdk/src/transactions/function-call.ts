@@ -1,4 +1,4 @@
-/** Calls the function of a transaction with a guarded handle, and decides whether the transaction may commit. */
+/** Calls a transaction function with a guarded handle, and decides whether the transaction may commit. */
 import type { StepContext } from "../context.ts";
 import { isPauseError, isRetryableError, terminalErrorOf } from "../errors.ts";
 import { messageOf } from "../replay/failure.ts";
@@ -20,11 +20,11 @@ export type OpenTransaction = {
   readonly tx: unknown;
   readonly step: StepContext;
   readonly defaults: Defaults;
-  /** Writes the function's result into the transaction. Absent if that is read-only. */
+  /** Writes the function's result in the transaction. Absent if the transaction is read-only. */
   readonly store?: (value: unknown) => Promise<void>;
 };
 
-/** When this settles, the handle is dead and none of its statements is pending. The caller commits only if this resolves. */
+/** When this settles, the handle is closed and none of its statements is pending. The caller commits only if this resolves. */
 export async function callFunction(plan: TransactionPlan, open: OpenTransaction): Promise<unknown> {
   const { session, db, name } = plan;
   const { tx, step, defaults, store } = open;
@@ -39,7 +39,7 @@ export async function callFunction(plan: TransactionPlan, open: OpenTransaction)
   step.signal.addEventListener("abort", abort);
   try {
     const call = (): unknown => plan.work(db.guard(tx, gate), step);
-    // A branch that nothing awaits, as in `forEach(async …)`, reports its failure only as an unhandled rejection.
+    // An unawaited branch, as in `forEach(async …)`, reports its failure only as an unhandled rejection.
     const { contexts } = session.environment;
     const value = await (contexts === undefined
       ? call()
@@ -48,7 +48,7 @@ export async function callFunction(plan: TransactionPlan, open: OpenTransaction)
     requireSuccess();
     const beforeCommit = await restoreSettings(db, tx, settings).catch((error: unknown) => {
       if (db.dialect !== "postgres" || gate.lastError === undefined) throw error;
-      // A read-only transaction has nothing to lose, and its rollback restores the settings.
+      // A read-only transaction has no changes to lose, and its rollback restores the settings.
       if (store !== undefined) throw abortedBy(name, gate.lastError);
       return undefined;
     });
@@ -65,7 +65,7 @@ export async function callFunction(plan: TransactionPlan, open: OpenTransaction)
       terminalErrorOf(error) !== undefined || isPauseError(error) || isRetryableError(error);
     throw isDeliberate && !isPauseError(cause) ? error : (cause ?? error);
   } finally {
-    // The function could not release what it had committed, such as a role or the locks of LOCK TABLES.
+    // The function had no chance to release session state that outlives the commit, such as a role or LOCK TABLES locks.
     if (gate.hasEndedEarly) db.discard?.(tx);
     step.signal.removeEventListener("abort", abort);
   }

@@ -1,6 +1,6 @@
 /**
- * The role and schema of a database session. A transaction's function may switch both to those of a tenant. The SDK's own statements
- * need the pool's role, and the connection must return to the pool without the tenant's settings.
+ * Saves and restores the role and schema of a database session. A transaction function may switch both to those of a tenant.
+ * The SDK's own statements need the pool's role, and the connection must return to the pool without the tenant's settings.
  */
 import { firstRow, type DatabaseAdapter } from "./database.ts";
 import type { Driver } from "./drivers/driver.ts";
@@ -17,7 +17,7 @@ export type Settings = {
 };
 
 export type Defaults = Settings & {
-  /** The schema or database that has the table of tickets, or in which it is to be created. */
+  /** The schema or database that contains the ticket table, or in which the table will be created. */
   readonly home: string | null;
 };
 
@@ -41,12 +41,15 @@ const NONE: Settings = { role: null, path: null };
 
 const known = new WeakMap<Adapter, Defaults>();
 
-/** The settings of one of the pool's sessions, read once. Call this outside of a transaction: it may need a connection of its own. */
+/**
+ * Returns the settings of one of the pool's sessions, which are read once. Call this outside a transaction, because it may
+ * need its own connection.
+ */
 export async function defaultsOf(db: Adapter): Promise<Defaults> {
   return known.get(db) ?? (await readDefaults(db));
 }
 
-/** Replaces what `defaultsOf` remembers. */
+/** Reads the defaults again, and replaces the value that `defaultsOf` has cached. */
 export async function readDefaults(db: Adapter): Promise<Defaults> {
   if (db.dialect === "sqlite") return { ...NONE, home: null };
   const defaults = firstRow(await db.query(DEFAULTS[db.dialect])) as Defaults;
@@ -54,7 +57,7 @@ export async function readDefaults(db: Adapter): Promise<Defaults> {
   return defaults;
 }
 
-/** With `isFirst`, PostgreSQL takes no snapshot for this, so that the function can still send SET TRANSACTION. */
+/** If `isFirst` is true, this avoids taking a snapshot in PostgreSQL, so that the function can still send SET TRANSACTION. */
 export async function readSettings(db: Adapter, tx: unknown, isFirst = false): Promise<Settings> {
   if (db.dialect === "sqlite") return NONE;
   if (db.dialect === "mysql" || !isFirst)
@@ -66,8 +69,8 @@ export async function readSettings(db: Adapter, tx: unknown, isFirst = false): P
 }
 
 /**
- * Reverts what has changed since the settings were `before`. Returns a statement to send before COMMIT, if one is needed: the deferred
- * triggers of PostgreSQL must run with the settings that the function left.
+ * Reverts the settings to `before`. Returns a statement to send before COMMIT, if one is needed, because PostgreSQL's
+ * deferred triggers must run with the settings that the function left.
  */
 export async function restoreSettings(
   db: Driver,
@@ -90,7 +93,7 @@ export async function restoreSettings(
   if (changed.length === 0) return undefined;
   const set = (key: keyof Settings, settings: Settings, isLocal: boolean): string =>
     `set_config('${POSTGRES_NAMES[key]}', ${literal(settings[key] ?? "")}, ${isLocal}) AS ${key}`;
-  // A value that is not the pool's default may come from an adapter's SET LOCAL, and then must not outlive the transaction.
+  // A value that is not the pool's default may come from an adapter's SET LOCAL, so it must not outlive the transaction.
   await db.query(
     `SELECT ${changed.map((key) => set(key, before, before[key] !== defaults[key])).join(", ")}`,
     tx,

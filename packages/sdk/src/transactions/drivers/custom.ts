@@ -1,7 +1,8 @@
 /**
- * The driver for an application's own adapter. Its `tx` belongs to a library that the SDK does not know, and some libraries keep
- * sending statements after their transaction has ended. So the function receives a proxy. Everything that it derives from
- * that proxy is a proxy too: builders, repositories, prepared statements, nested transactions. The library itself runs on its own objects.
+ * The driver for an application's own adapter. Its `tx` belongs to a library that the SDK does not know, and some libraries
+ * keep sending statements after their transaction has ended. The transaction function therefore receives a proxy. Everything
+ * derived from that proxy is also a proxy: builders, repositories, prepared statements and nested transactions. The library
+ * itself operates on its original objects.
  */
 import { textOf, UsageError } from "../../errors.ts";
 import type { DatabaseAdapter } from "../database.ts";
@@ -9,7 +10,10 @@ import { exclusiveTask } from "../event-loop.ts";
 import type { StatementGate } from "../statement-gate.ts";
 import { copyOf, invoke, reportTo, type Driver, type Method } from "./driver.ts";
 
-/** Methods that send one statement and return a promise. Only these can be queued: other methods may return a builder. */
+/**
+ * Methods that send one statement and return a promise. Only these can be queued, because other methods may return a
+ * builder.
+ */
 const SENDS_STATEMENT = /^(?:execute\w*|query)$/;
 /** Methods that may take a Node-style callback after their SQL. */
 const TAKES_CALLBACK = /^(?:execute|query)$/;
@@ -19,15 +23,16 @@ const PASSES_HANDLE = /^(?:\$?transaction|savepoint|execute)$/;
 const RESOLVES_HANDLE = /^(?:prepare|transaction)$/;
 /** Methods that start a lazy query. */
 const AWAITS = /^(?:then|catch|finally)$/;
-/** Methods that only release something. A library also calls them while the transaction fails. */
+/** Methods that only release a resource. A library also calls them while the transaction is failing. */
 const RELEASES = /^(?:return|close|destroy|rollback)$/;
 
 /**
- * Statements that the database rejects inside a transaction, and that need no privilege. Outside of one, MySQL's has no effect, and
- * SQLite's begins a transaction that keeps later statements from being committed until the adapter rolls back.
+ * Statements that the database rejects inside a transaction, and that need no privilege. Outside a transaction, the MySQL
+ * statement has no effect. The SQLite statement begins a transaction, which keeps later statements from being committed
+ * until the adapter rolls back.
  */
 const FAILS_IN_TRANSACTION = { mysql: "SET TRANSACTION READ WRITE", sqlite: "BEGIN" };
-/** A method that returns its builder has changed it, so the queued statement would no longer be the one that was meant. */
+/** A method that returns its builder has mutated it, so the queued statement would no longer be the intended one. */
 const CHANGED_WHILE_QUEUED =
   "a query builder was changed while its statement was still queued. Await the statement first, or create a builder for each statement.";
 
@@ -55,7 +60,7 @@ export function custom(adapter: DatabaseAdapter<unknown>): Driver {
         await adapter.query(FAILS_IN_TRANSACTION[dialect], tx);
         return false;
       } catch {
-        // Either the transaction is open, or the library has seen its end and rejects all statements.
+        // Either the transaction is open, or the library knows that it has ended and rejects all statements.
         return true;
       }
     },
@@ -63,8 +68,9 @@ export function custom(adapter: DatabaseAdapter<unknown>): Driver {
 }
 
 /**
- * After the `query_timeout` of `pg`, the statement is still running. The library's ROLLBACK would time out behind it, and the connection
- * would return to the pool with its transaction open. So this waits until the connection responds, for a limited number of timeouts.
+ * After the `query_timeout` of `pg` expires, the statement is still running. The library's ROLLBACK would time out waiting
+ * for it, and the connection would return to the pool with its transaction open. This function therefore waits until the
+ * connection responds, for a limited number of timeouts.
  */
 async function whenResponsive(adapter: DatabaseAdapter<unknown>, tx: unknown): Promise<void> {
   for (let count = 0; count < TIMEOUTS_MAX; count++) {
@@ -82,7 +88,7 @@ class Handles {
   readonly #gate: StatementGate;
   /** False for PostgreSQL, which itself rejects every statement after a failed one. */
   readonly #needsQueue: boolean;
-  /** Number of queued statements for each builder. */
+  /** The number of queued statements for each builder. */
   readonly #queued = new Map<unknown, number>();
   readonly #startedIterators = new WeakSet<object>();
   readonly #proxies = new WeakMap<object, object>();
@@ -93,7 +99,7 @@ class Handles {
     this.#needsQueue = needsQueue;
   }
 
-  /** `name`: the property from which a function was read. */
+  /** `name` is the property from which a function was read. */
   wrap(value: unknown, name = ""): unknown {
     if (isData(value) || this.#targets.has(value as object)) return value;
     const target = value as object;
@@ -117,7 +123,7 @@ class Handles {
   #get(target: object, key: string | symbol): unknown {
     const value: unknown = Reflect.get(target, key);
     if (key === "constructor" || key === "prototype" || isData(value)) return value;
-    // The language forbids a proxy to replace a frozen property.
+    // JavaScript does not allow a proxy to replace a frozen property.
     const property = Reflect.getOwnPropertyDescriptor(target, key);
     if (property?.configurable === false && property.writable === false) return value;
     return this.wrap(value, String(key));
@@ -135,7 +141,7 @@ class Handles {
       );
     const takesCallback = TAKES_CALLBACK.test(name) && given.length > 1 && typeof given.at(-1) === "function";
     const args = given.map((arg) => this.#argument(arg, takesCallback ? "" : name));
-    // The function that Kysely's executeTakeFirstOrThrow takes only creates an error.
+    // The function passed to Kysely's executeTakeFirstOrThrow only creates an error.
     const hasCallback = name !== "executeTakeFirstOrThrow" && args.some((arg) => typeof arg === "function");
     const isStatement = SENDS_STATEMENT.test(name) && !hasCallback;
     if (isStatement && this.#needsQueue && !gate.isIdle) {
@@ -149,7 +155,7 @@ class Handles {
     if (isNested) gate.noteBypass();
     const result = this.#apply(method, self, args);
     if (result === self && this.#queued.has(self)) throw this.#misuse(CHANGED_WHILE_QUEUED);
-    // A nested transaction sends statements of its own, so it must not hold the queue.
+    // A nested transaction sends its own statements, so it must not block the queue.
     if (isNested && isThenable(result)) return gate.track(Promise.resolve(result));
     if (!isEagerPromise(result)) return isPlainData(result) ? result : this.wrap(result);
     if (isStatement) return this.#send(self, () => result);
@@ -159,7 +165,7 @@ class Handles {
     );
   }
 
-  /** A library for SQLite may execute a statement synchronously, and its failure may end the transaction. */
+  /** A SQLite library may execute a statement synchronously, and its failure may end the transaction. */
   #apply(method: Method, self: unknown, args: readonly unknown[]): unknown {
     try {
       return Reflect.apply(method, self, args);
@@ -202,7 +208,10 @@ class Handles {
     return error;
   }
 
-  /** The caller may need the method's result, so the call cannot be queued. The callback runs when the gate has seen the outcome. */
+  /**
+   * The caller may need the method's result, so the call cannot be queued. The callback runs after the gate has seen the
+   * outcome.
+   */
   #callWithCallback(method: Method, self: unknown, args: readonly unknown[]): unknown {
     const report = args.at(-1) as Method;
     const { promise, resolve, reject } = Promise.withResolvers<unknown[]>();
@@ -217,7 +226,7 @@ class Handles {
       return this.#unwrap(arg);
     return (handle: unknown, ...rest: unknown[]) => {
       const result = (arg as Method)(this.wrap(handle), ...rest);
-      // The library ends its savepoint next, which must not overtake the statements that belong to it.
+      // The library ends its savepoint next, and that must not overtake the savepoint's own statements.
       return isThenable(result) ? this.#afterQueue(result) : result;
     };
   }
@@ -233,14 +242,14 @@ class Handles {
 
 const DATA_CLASSES = [Array, Date, RegExp, Map, Set, Error, ArrayBuffer];
 
-/** True for a value through which no statement can be sent. */
+/** Returns true for a value that cannot be used to send a statement. */
 function isData(value: unknown): boolean {
   if (typeof value === "function") return false;
   if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) return true;
   return isEagerPromise(value) || DATA_CLASSES.some((dataClass) => value instanceof dataClass);
 }
 
-/** True for a row or a compiled query. A plain object with methods is a builder or a lazy query. */
+/** Returns true for a row or a compiled query. A plain object with methods is a builder or a lazy query. */
 function isPlainData(value: unknown): boolean {
   if (typeof value !== "object" || value === null || "then" in value) return false;
   const prototype: unknown = Object.getPrototypeOf(value);
@@ -252,7 +261,7 @@ function isThenable(value: unknown): boolean {
   return typeof (value as Partial<PromiseLike<unknown>> | undefined)?.then === "function";
 }
 
-/** A subclass of Promise may be lazy: awaiting it here would execute a query that is only a fragment of another one. */
+/** A subclass of Promise may be lazy. Awaiting it here would execute a query that is only a fragment of another query. */
 function isEagerPromise(value: unknown): value is Promise<unknown> {
   return value instanceof Promise && Object.getPrototypeOf(value) === Promise.prototype;
 }

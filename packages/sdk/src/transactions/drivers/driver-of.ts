@@ -9,7 +9,7 @@ import { sqlite } from "./sqlite.ts";
 
 const DIALECTS: readonly unknown[] = ["postgres", "mysql", "sqlite"];
 
-/** One for each pool or file, because the driver for SQLite queues its transactions. */
+/** One driver per pool or file, because the SQLite driver queues its transactions. */
 const drivers = new WeakMap<object, Driver>();
 
 export function driverOf(db: unknown): Driver {

@@ -1,11 +1,11 @@
-/** What `transaction` needs of a database in addition to an adapter, and the parts that the drivers share. */
+/** The driver interface, which extends an adapter with what `transaction` also needs, and helpers shared by the drivers. */
 import type { DatabaseAdapter } from "../database.ts";
 import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
 
 export interface Driver<Tx = unknown> extends DatabaseAdapter<Tx> {
   /** True if `transaction` resolves only when the database has confirmed the commit. An application's adapter may not check that. */
   readonly confirmsCommit: boolean;
-  /** Returns the handle for the transaction's function. It behaves like `tx`, but its statements pass the gate. */
+  /** Returns the handle for the transaction function. It behaves like `tx`, but its statements pass through the gate. */
   guard(tx: Tx, gate: StatementGate): Tx;
   /** Returns false if the statement with this outcome has ended the transaction. */
   isOpenAfter(outcome: StatementOutcome, tx: Tx): boolean | Promise<boolean>;
@@ -41,7 +41,7 @@ export function guarded<Target extends object>(
   return view;
 }
 
-/** The SQL text in the first argument of a driver's `query`. */
+/** Returns the SQL text from the first argument of a driver's `query`. */
 export function sqlOf(query: unknown): unknown {
   const { sql, text } = Object(query) as { readonly sql?: unknown; readonly text?: unknown };
   return text ?? sql ?? query;
@@ -54,7 +54,7 @@ export function withCallback(send: (done: Method) => void): Promise<unknown[]> {
   );
 }
 
-/** Passes the outcome of `withCallback` on to the caller's own callback. */
+/** Forwards the outcome of `withCallback` to the caller's own callback. */
 export function reportTo(report: Method, outcome: Promise<unknown>): void {
   void outcome.then((results) => report(null, ...(results as unknown[])), report);
 }

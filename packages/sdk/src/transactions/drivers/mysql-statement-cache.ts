@@ -1,15 +1,15 @@
 /**
- * A prepared statement stays bound to the database in which it was prepared, and mysql2 caches it by its text. So once a transaction
- * may have sent USE, a comment gives each database its own text.
+ * A prepared statement stays bound to the database in which it was prepared, and mysql2 caches it by its SQL text. Once a
+ * transaction may have sent USE, a comment is therefore prepended to make the text unique per database.
  */
 
-/** USE or EXECUTE where a statement can begin. A match causes a query before the next prepared statement. */
+/** Matches USE or EXECUTE at the start of a statement. A match triggers a query before the next prepared statement. */
 const MAY_SWITCH =
   /(?:^|;|\*\/|\/\*M?!\d*)[ \t\f\v]*(?:use\b(?!\s+(?:index|key)\s*(?:\(|for\b))|execute\b)/im;
 
-/** A parameter at the start of the text can be any statement. */
+/** A parameter at the start of the SQL can expand to any statement. */
 const IS_PARAMETER = /^\s*\?/;
-/** A string, or a comment or quoted name, in which a quotation mark does not begin a string. */
+/** Matches a string literal, or a comment or quoted name, inside which a quotation mark does not start a string. */
 const QUOTED = /(\/\*[^]*?\*\/|(?:--(?=\s)|#).*|`[^`]*`)|'[^']*'|"[^"]*"/g;
 const ONLY_USE = /^\s*use\b[^;]*(?:;\s*)?$/i;
 
@@ -20,7 +20,7 @@ function textOf(query: unknown): string {
   return String((Object(query) as { readonly sql?: unknown }).sql ?? query);
 }
 
-/** With a backslash, the end of a string depends on NO_BACKSLASH_ESCAPES, so such a text is kept whole. */
+/** If the SQL contains a backslash, the end of a string depends on NO_BACKSLASH_ESCAPES, so the SQL is left unchanged. */
 function withoutStrings(text: string): string {
   return text.includes("\\") ? text : text.replaceAll(QUOTED, "$1");
 }
@@ -28,7 +28,7 @@ function withoutStrings(text: string): string {
 /** Tracks the current database of one transaction. */
 export class StatementCacheKeys {
   readonly #readDatabase: () => Promise<string>;
-  /** Empty while the transaction is in its first database. Undefined while its database is unknown. */
+  /** Empty while the transaction is in its initial database. Undefined while its database is unknown. */
   #comment: string | undefined = "";
 
   /** `readDatabase` resolves with the name of the current database in hexadecimal. */
@@ -36,7 +36,7 @@ export class StatementCacheKeys {
     this.#readDatabase = readDatabase;
   }
 
-  /** Call before a statement is sent: a text with several statements can switch the database and then fail. */
+  /** Call before a statement is sent, because multi-statement SQL can switch the database and then fail. */
   noteSending(query: unknown): void {
     const text = textOf(query);
     const maySwitch = MAY_SWITCH.test(text) && MAY_SWITCH.test(withoutStrings(text));
@@ -47,7 +47,8 @@ export class StatementCacheKeys {
   async send(name: string, query: unknown, send: (query: unknown) => unknown): Promise<unknown> {
     if (name !== "query") this.#comment ??= await this.#readComment();
     const result = await send(this.argumentFor(name, query));
-    // A stream may follow, which cannot wait. After any other statement the query is deferred, because it resets ROW_COUNT().
+    // A stream may follow, and it cannot wait. After any other statement the lookup is deferred, because it resets
+    // ROW_COUNT().
     if (ONLY_USE.test(textOf(query))) this.#comment = await this.#readComment();
     return result;
   }
@@ -56,7 +57,10 @@ export class StatementCacheKeys {
     return `/* ${await this.#readDatabase()} */ `;
   }
 
-  /** Like `send`, for a stream, which cannot wait for the database's name. If that is unknown, it gets a unique text. */
+  /**
+   * Like `send`, but for a stream, which cannot wait for the database name. If the name is unknown, the statement gets a
+   * unique comment.
+   */
   argumentFor(name: string, query: unknown): unknown {
     const comment = name === "query" ? "" : (this.#comment ?? `/* unnamed ${++unnamedCount} */ `);
     if (name !== "prepare") this.noteSending(query);

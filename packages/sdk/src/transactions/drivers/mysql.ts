@@ -1,4 +1,4 @@
-/** The driver for a pool of `mysql2/promise`. */
+/** The driver for a `mysql2/promise` pool. */
 import type { MysqlPool } from "../database.ts";
 import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
 import {
@@ -15,14 +15,14 @@ import { StatementCacheKeys } from "./mysql-statement-cache.ts";
 import { keepConnection, pooled } from "./pooled.ts";
 
 export type MysqlConnection = {
-  /** The same connection, with callbacks and streams. */
+  /** The underlying connection, which has the callback and stream API. */
   readonly connection: object;
   query(options: object): Promise<readonly [readonly unknown[], unknown]>;
   release(): void;
   destroy(): void;
 };
 
-/** The flag SERVER_STATUS_IN_TRANS of the protocol's OK packet. */
+/** The SERVER_STATUS_IN_TRANS flag in the protocol's OK packet. */
 const IN_TRANSACTION = 1;
 
 export function mysql(pool: MysqlPool<MysqlConnection>): Driver<MysqlConnection> {
@@ -132,7 +132,10 @@ function controlMethods(gate: StatementGate): object {
   };
 }
 
-/** An error packet has no status, and which errors roll back depends on the server and its settings. So the server is asked. */
+/**
+ * An error packet has no status, and which errors cause a rollback depends on the server and its settings, so this queries
+ * the server.
+ */
 function isOpenAfter(outcome: StatementOutcome, connection: MysqlConnection): boolean | Promise<boolean> {
   if ("value" in outcome) {
     const [result] = [outcome.value].flat();

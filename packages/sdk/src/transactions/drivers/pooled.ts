@@ -1,4 +1,4 @@
-/** Runs transactions on connections of a pool. */
+/** Runs transactions on pooled connections. */
 import type { TransactionMode } from "../database.ts";
 import type { Driver } from "./driver.ts";
 
@@ -46,7 +46,7 @@ export function pooled<Connection>(
   };
 }
 
-/** Replaces `release` in a function's handle. */
+/** Replaces `release` on the handle that the transaction function receives. */
 export function keepConnection(): void {
   // The connection returns to the pool when the transaction has ended.
 }

@@ -1,4 +1,4 @@
-/** The driver for a `Pool` of `pg`. */
+/** The driver for a `pg` `Pool`. */
 import type { PgPool } from "../database.ts";
 import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
 import {
@@ -38,10 +38,10 @@ type Submittable = {
 
 /** Command tags of statements that can end a transaction. ROLLBACK TO SAVEPOINT and PREPARE have them too. */
 const ENDING_TAGS: readonly unknown[] = ["COMMIT", "ROLLBACK", "PREPARE"];
-/** The two timestamps are equal in the first statement of a transaction, and so outside of a transaction block. */
+/** The two timestamps are equal in the first statement of a transaction, and therefore always outside a transaction block. */
 const SELECT_IF_OPEN = "SELECT 1 WHERE transaction_timestamp() <> statement_timestamp()";
 
-/** Ignores an error of the connection. Without any listener, such an error would end the process. */
+/** Ignores a connection error. Without a listener, such an error would crash the process. */
 function leaveToNextStatement(): void {
   // The next statement rejects.
 }
@@ -77,7 +77,7 @@ function guard(client: PgClient, gate: StatementGate): PgClient {
     const last = args.at(-1);
     const sql = sqlOf(first);
     if (isSubmittable(first)) {
-      // The statements after it wait in the queue of `pg`, which is safe: after a failure PostgreSQL rejects all of them.
+      // Later statements wait in the queue of `pg`. This is safe, because PostgreSQL rejects all of them after a failure.
       watch(first, client, gate);
       gate.run(() => void send(...args), sql).catch((error) => first.handleError(error, client.connection));
       return first;
@@ -89,13 +89,13 @@ function guard(client: PgClient, gate: StatementGate): PgClient {
   return guarded(client, gate, { query, release: keepConnection });
 }
 
-/** An open cursor or COPY blocks the connection, and a pending read of a cursor is a part of the function's work. */
+/** An open cursor or COPY blocks the connection, and a pending cursor read is part of the function's work. */
 function watch(query: Submittable, client: PgClient, gate: StatementGate): void {
   const cursor = query.cursor ?? query;
-  /** Ends the tracking of each pending read. A cursor that was never submitted does not call back. */
+  /** Functions that stop tracking each pending read. A cursor that was never submitted does not call back. */
   const reads = new Set<() => void>();
   gate.whenFunctionEnds((hasFailed) => {
-    // A cursor that has failed is closed already, and its `close` would never resolve.
+    // A failed cursor is already closed, and its `close` would never resolve.
     if (!hasFailed) return cursor.state === "error" ? undefined : cursor.close?.();
     for (const end of reads) end();
     // Only closing the connection ends a COPY.
@@ -103,7 +103,7 @@ function watch(query: Submittable, client: PgClient, gate: StatementGate): void 
     return void client.end();
   });
   const { read } = cursor;
-  // A COPY has the unrelated `read` of a stream.
+  // A COPY is a stream, whose `read` method is unrelated.
   if (read === undefined || cursor.close === undefined) return;
   cursor.read = (rows, callback) => {
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -123,7 +123,7 @@ function isSubmittable(query: unknown): query is Submittable {
   return typeof (query as Partial<Submittable> | undefined)?.submit === "function";
 }
 
-/** A failure leaves the transaction open: PostgreSQL then accepts only a rollback, which may be to a savepoint. */
+/** A failure leaves the transaction open. PostgreSQL then accepts only a rollback, which may be to a savepoint. */
 function isOpenAfter(outcome: StatementOutcome, client: PgClient): boolean | Promise<boolean> {
   if ("error" in outcome) return true;
   const results = [outcome.value].flat(2) as readonly (PgResult | undefined)[];

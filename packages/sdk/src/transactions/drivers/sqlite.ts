@@ -1,4 +1,4 @@
-/** The driver for a `DatabaseSync` of `node:sqlite`. */
+/** The driver for a `node:sqlite` `DatabaseSync`. */
 import type { SqliteDatabase } from "../database.ts";
 import { exclusiveTask } from "../event-loop.ts";
 import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
@@ -7,7 +7,7 @@ import { guarded, invoke, type Driver, type Method } from "./driver.ts";
 /** The methods of a prepared statement, and of a tag store, that execute SQL. */
 const EXECUTING = ["run", "get", "all", "iterate"];
 
-/** There is one connection, so transactions and single statements are queued. Every transaction of SQLite is serializable. */
+/** There is only one connection, so transactions and single statements are queued. Every SQLite transaction is serializable. */
 export function sqlite(db: SqliteDatabase): Driver<SqliteDatabase> {
   let last: Promise<unknown> = Promise.resolve();
   const queued = <Result>(work: () => Result | Promise<Result>, before = last): Promise<Result> => {
@@ -44,7 +44,7 @@ export function sqlite(db: SqliteDatabase): Driver<SqliteDatabase> {
 /** Statements are synchronous, so they need no queue. A conflict clause, a trigger or a full disk can end the transaction. */
 function guard(db: SqliteDatabase, gate: StatementGate): SqliteDatabase {
   const checked = (execute: () => unknown, sql?: unknown): unknown => {
-    // The function may also have used the connection itself.
+    // The function may also have used the connection directly.
     if (!db.isTransaction) gate.endedBy({ value: undefined });
     gate.requireAllowed(sql);
     let outcome: StatementOutcome = { value: undefined };
