@@ -1,8 +1,9 @@
 /**
- * Every statement that a transaction's function sends through its handle passes this gate. A closed gate never opens again.
+ * Every statement that a transaction function sends through its handle passes through this gate. A closed gate never
+ * reopens.
  *
- * Statements reach the driver one at a time. A driver's own queue would send the next statement even if the previous one has ended
- * the transaction, as a deadlock does in MySQL, and the database would then commit that statement on its own.
+ * Statements reach the driver one at a time. A driver's own queue would send the next statement even if the previous one had
+ * ended the transaction, as a deadlock does in MySQL, and the database would then autocommit that statement.
  */
 import { UsageError } from "../errors.ts";
 import { messageOf } from "../replay/failure.ts";
@@ -14,7 +15,7 @@ export type StatementOutcome = { readonly value: unknown } | { readonly error: u
 /** Returns false if the statement with this outcome has ended the transaction. A rejection counts as false. */
 export type OpenCheck = (outcome: StatementOutcome) => boolean | Promise<boolean>;
 
-/** A command that begins or ends a transaction, after any comments. */
+/** Matches a command that begins or ends a transaction, after any leading comments. */
 const TRANSACTION_CONTROL =
   /^(?:\s|--[^\n]*\n|\/\*(?:[^*]|\*(?!\/))*\*\/)*(begin(?!\s+not\s+atomic)|start\s+transaction|commit|end|abort|rollback(?!\s+(?:work\s+|transaction\s+)?to\b))\b/i;
 
@@ -34,14 +35,14 @@ export class StatementGate {
   #fatal: { readonly error: unknown } | undefined = undefined;
   #hasReturned = false;
   #isFinished = false;
-  /** Set if a statement that succeeded has ended the transaction, so that a part of the work may be committed. */
+  /** Set if a successful statement has ended the transaction, so part of the work may be committed. */
   #endedEarly: UsageError | undefined = undefined;
-  /** Number of statements in the queue that have not been sent yet. */
+  /** The number of queued statements that have not been sent yet. */
   #waiting = 0;
-  /** Number of statements in flight that have bypassed the queue. */
+  /** The number of in-flight statements that bypassed the queue. */
   #unqueued = 0;
   #hasStream = false;
-  /** True once a statement has been sent while the queue could not know that the transaction was still open. */
+  /** True once a statement has been sent at a time when the queue could not confirm that the transaction was still open. */
   #hasOverlap = false;
   readonly #cleanUps: ((hasFailed: boolean) => unknown)[] = [];
 
@@ -54,7 +55,7 @@ export class StatementGate {
     return this.#tail === undefined && !this.#hasStream;
   }
 
-  /** True once the function and its statements have ended. The connection may then belong to other code. */
+  /** True once the function and its statements have finished. The connection may then belong to other code. */
   get isFinished(): boolean {
     return this.#isFinished;
   }
@@ -74,7 +75,7 @@ export class StatementGate {
     return this.#fatal ?? this.#failed.find(({ promise }) => !promise.awaited);
   }
 
-  /** Throws if the gate is closed. The transaction cannot commit afterwards, because a part of its work is missing. */
+  /** Throws if the gate is closed. The transaction cannot commit afterwards, because part of its work is missing. */
   requireOpen(): void {
     if (this.#closedBecause === undefined) return;
     const message = `a statement of transaction ${this.#name} was not sent, because ${this.#closedBecause}`;
@@ -116,12 +117,15 @@ export class StatementGate {
     return this.#watched(statement);
   }
 
-  /** Counts an operation as pending without queueing it. Use this if it has already started, or if it may send statements itself. */
+  /**
+   * Counts an operation as pending without queuing it. Use this if the operation has already started, or if it may send
+   * statements itself.
+   */
   track<Result>(operation: Promise<Result>): Promise<Result> {
     return this.#watched(this.#checked(() => operation));
   }
 
-  /** Like `track`, for a statement that has been sent without passing the queue. */
+  /** Like `track`, but for a statement that was sent without passing through the queue. */
   trackUnqueued<Result>(statement: Promise<Result>): Promise<Result> {
     this.noteBypass();
     this.#hasOverlap ||= this.#unqueued > 0 || !this.isIdle;
@@ -143,18 +147,21 @@ export class StatementGate {
     void this.track(this.#check({ error }));
   }
 
-  /** Resolves when the statements that are queued now have settled. */
+  /** Resolves when the currently queued statements have settled. */
   async whenSent(): Promise<void> {
     await this.#tail;
   }
 
-  /** A stream can end the transaction long before its reader sees the error. From now on, each statement first checks for that. */
+  /**
+   * A stream can end the transaction long before its reader sees the error. After this call, each statement first checks
+   * that the transaction is still open.
+   */
   noteStream(): void {
     this.noteBypass();
     this.#hasStream = true;
   }
 
-  /** Registers the release of something that would block the commit or the rollback, such as an open cursor. */
+  /** Registers cleanup for a resource that would block the commit or the rollback, such as an open cursor. */
   whenFunctionEnds(cleanUp: (hasFailed: boolean) => unknown): void {
     this.#cleanUps.push(cleanUp);
   }
@@ -183,8 +190,8 @@ export class StatementGate {
   }
 
   /**
-   * Call when the function has returned. Lets unawaited statements finish, with those that their continuations send, and closes the
-   * gate.
+   * Call when the function has returned. Waits for unawaited statements, including those that their continuations send, and
+   * closes the gate.
    */
   async drain(): Promise<void> {
     this.#hasReturned = true;
@@ -199,7 +206,10 @@ export class StatementGate {
     this.#isFinished = true;
   }
 
-  /** Call when the transaction has failed. Closes the gate, waits for the statements in flight, and returns what the gate knows as the cause. */
+  /**
+   * Call when the transaction has failed. Closes the gate, waits for in-flight statements, and returns the cause that the
+   * gate recorded, if any.
+   */
   async abandon(): Promise<unknown> {
     const cause = this.#endedEarly ?? this.failure?.error;
     this.close("the transaction had failed");
@@ -209,7 +219,7 @@ export class StatementGate {
     return cause;
   }
 
-  /** A clean-up that fails leaves its error to the commit or the rollback. */
+  /** Ignores cleanup errors. The commit or the rollback reports the problem. */
   async #cleanUp(hasFailed: boolean): Promise<void> {
     for (const cleanUp of this.#cleanUps.splice(0))
       await Promise.allSettled([(async () => await cleanUp(hasFailed))()]);
@@ -244,7 +254,10 @@ export class StatementGate {
     );
   }
 
-  /** A failure prevents the commit unless the function could have handled it: it awaited the statement, and had not returned yet. */
+  /**
+   * A failure prevents the commit unless the function could have handled it, meaning that it awaited the statement and had
+   * not returned yet.
+   */
   #watched<Result>(statement: Promise<Result>): Promise<Result> {
     const promise = new DurablePromise<Result>((resolve) => resolve(statement));
     const pending: Promise<void> = Promise.prototype.then.call(

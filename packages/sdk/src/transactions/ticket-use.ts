@@ -1,4 +1,7 @@
-/** One execution of a transaction's step. Any number of them may run with the same ticket, in any processes: at most one commits. */
+/**
+ * One execution of a transaction's step. Any number of executions may run with the same ticket, in any process, and at most
+ * one of them commits.
+ */
 import { TICKET_USED } from "@holdfast/protocol";
 
 import type { StepContext } from "../context.ts";
@@ -14,15 +17,15 @@ import type { Tickets, TicketState } from "./tickets.ts";
 export type TicketUse = TransactionPlan & {
   readonly tickets: Tickets;
   readonly ticket: string;
-  /** Of the step's `retry`. */
+  /** The `attempts` of the step's `retry` policy. */
   readonly attempts: number;
-  /** Runs in the transaction before the function. It returns the function to call in its place. */
+  /** Runs in the transaction before the function, and returns the function to call instead. */
   readonly prepare?: (tx: unknown) => Promise<TransactionPlan["work"]>;
 };
 
 export async function useTicket(use: TicketUse, step: StepContext): Promise<unknown> {
   try {
-    // The last attempt has timed out, perhaps in its COMMIT. This execution only asks what has become of it.
+    // The last attempt timed out, possibly during COMMIT. This execution only checks its outcome.
     if (step.attempt > use.attempts) throw timedOut(use);
     return await commitOnce(use, step);
   } catch (error) {
@@ -36,7 +39,7 @@ export async function useTicket(use: TicketUse, step: StepContext): Promise<unkn
 async function commitOnce(use: TicketUse, step: StepContext): Promise<unknown> {
   const { db, tickets, name, ticket, isolationLevel } = use;
   const defaults = await defaultsOf(db);
-  // The result comes from here, because an adapter might not pass it on.
+  // Capture the result here, because an adapter might not return it.
   let finished: { readonly value: unknown } | undefined;
   const work = async (tx: unknown): Promise<unknown> => {
     finished = undefined;
@@ -60,10 +63,10 @@ async function workOnce(use: TicketUse, open: OpenTransaction): Promise<unknown>
   const { tx } = open;
   const { state, mark } = await tickets.take(ticket, tx);
   if (state.kind === "committed") return resultOf(use, state.result);
-  // From an old attempt this never reaches the journal. The newest attempt records it, and takes a new ticket.
+  // In an old attempt, this error never reaches the journal. The newest attempt records it and issues a new ticket.
   if (state.kind === "gone") throw new TerminalError(TICKET_USED, { status: 410 });
   if (state.kind === "taken") throw committedInPart(name);
-  // Before the commit, so that a result that cannot be stored rolls the work back.
+  // This runs before the commit, so that a result that cannot be stored rolls the work back.
   const store = async (value: unknown): Promise<void> => {
     const root = `result of transaction ${JSON.stringify(name)}`;
     const bytes = session.values.encode(value, root, placeOf(ticket));
@@ -74,8 +77,9 @@ async function workOnce(use: TicketUse, open: OpenTransaction): Promise<unknown>
 }
 
 /**
- * An error does not prove that nothing was committed: the answer to COMMIT may be lost, or another execution may have won. So before
- * a failure becomes the step's outcome, the ticket is closed. While that is not possible, the step has no outcome.
+ * An error does not prove that nothing was committed, because the response to COMMIT may be lost or another execution may
+ * have won. The ticket is therefore closed before a failure becomes the step's outcome. Until that succeeds, the step has no
+ * outcome.
  */
 async function stateAfter(
   use: TicketUse,
@@ -104,7 +108,7 @@ export function resultOf(
   return session.environment.codec.decode(bytes, placeOf(ticket));
 }
 
-/** A codec binds the bytes to the ticket. No step of a journal has this place. */
+/** A codec binds the bytes to the ticket. No journal step has this location. */
 function placeOf(ticket: string): ValuePlace {
   return { kind: "step", journal: ticket, completionId: 0 };
 }

@@ -1,12 +1,14 @@
 /**
- * The table `holdfast_transactions` in the user's database. A row is a ticket: the right to commit one transaction. It is open
- * (no result), or committed (it has the result). A ticket without a row cannot be used, and its random id never comes again. So
- * deleting a row lets no late execution do the work a second time.
+ * Manages the `holdfast_transactions` table in the user's database. Each row is a ticket, which grants the right to commit
+ * one transaction. A ticket is either open (no result) or committed (it has the result). A ticket without a row cannot be
+ * used, and its random id is never reused, so deleting a row never lets a late execution repeat the work.
  *
- * The journal records a ticket as `ID@SCHEMA`, and every statement names that schema. A session with a tenant's search path would
- * otherwise look in another table, miss a committed row, and repeat the work. Tickets of SQLite and of older SDKs have no schema.
+ * The journal records a ticket as `ID@SCHEMA`, and every statement names that schema. A session with a tenant's search path
+ * would otherwise read another table, miss a committed row, and repeat the work. Tickets from SQLite and from older SDKs
+ * have no schema.
  *
- * Statements have no parameters, because every driver writes them differently. Their only values are checked ids and base64.
+ * Statements use no parameters, because the parameter syntax differs between drivers. Their only values are validated ids
+ * and base64.
  */
 import { decodeBase64, encodeBase64 } from "@holdfast/protocol";
 
@@ -23,11 +25,14 @@ const COLUMNS = {
 
 const TICKET = /^[0-9a-f-]{36}(?:@.+)?$/s;
 const ID_LENGTH = 36;
-/** Prefixes of the column `result`: while a transaction holds the ticket, and after it has stored its result. */
+/** The prefixes of the `result` column while a transaction holds the ticket, and after it has stored its result. */
 const [TAKEN, RESULT] = ["!", "="];
-/** In a row that only `byKey` has inserted. */
+/** The `result` of a row that `byKey` inserted because the ticket did not exist. */
 const GONE = "-";
-/** An open ticket of this age was most likely left by a crash or a kill. If not, its step takes a new one. */
+/**
+ * An open ticket this old was most likely left behind by a crash or a kill. If it is still needed, its step issues a new
+ * one.
+ */
 const OPEN_MS_MAX = 30 * 86_400_000;
 /** Ids with this prefix (1 in 256) trigger the deletion of old open tickets. */
 const SWEEPS = "00";
@@ -42,9 +47,9 @@ const known = new WeakMap<object, Tickets>();
 
 export class Tickets {
   readonly db: DatabaseAdapter<unknown>;
-  /** Tickets whose results the engine has, and whose rows may still be there. */
+  /** Tickets whose results the engine has recorded, and whose rows may still exist. */
   readonly #recorded = new Set<string>();
-  /** The newest round of deletes. Rounds take turns, and each takes the tickets that are there when it begins. */
+  /** The latest round of deletes. Rounds run sequentially, and each deletes the tickets that are pending when it starts. */
   #round: Promise<void> = Promise.resolve();
   #hasRoundBegun = true;
 
@@ -84,7 +89,7 @@ export class Tickets {
     return ticket;
   }
 
-  /** The qualified name of the table that has this ticket, or of the pool's own table. */
+  /** Returns the qualified name of the table that contains this ticket, or of the pool's own table. */
   async #table(ticket = ""): Promise<string> {
     const schema = schemaOf(ticket) ?? (await defaultsOf(this.db)).home;
     return schema === null ? TABLE : `${quoteName(this.db, schema)}.${TABLE}`;
@@ -100,8 +105,8 @@ export class Tickets {
   }
 
   /**
-   * Takes an open ticket for `tx`, and waits while another transaction has it. The state is "open" if `tx` has it now: `store` then
-   * takes the mark. If it is "gone", `tx` has to be rolled back.
+   * Acquires an open ticket for `tx`, waiting while another transaction holds it. The state is "open" if `tx` now holds the
+   * ticket, and the returned mark must then be passed to `store`. If the state is "gone", `tx` must be rolled back.
    */
   async take(ticket: string, tx: unknown): Promise<{ readonly state: TicketState; readonly mark: string }> {
     const table = await this.#table(ticket);
@@ -134,26 +139,32 @@ export class Tickets {
     return true;
   }
 
-  /** In a transaction it locks the row, and so sees what was committed after that transaction began. */
+  /** Inside a transaction, this locks the row, so it sees changes committed after that transaction began. */
   async read(ticket: string, tx?: unknown): Promise<TicketState> {
     const lock = tx === undefined || this.db.dialect === "sqlite" ? "" : " FOR UPDATE";
     const text = `SELECT result FROM ${await this.#table(ticket)} WHERE ${among([ticket])}${lock}`;
     return stateOf(await this.db.query(text, tx));
   }
 
-  /** For an undo: deletes the ticket together with what `tx` changes, and returns what it was. */
+  /** Deletes the ticket as part of the undo transaction `tx`, and returns its previous state. */
   async revoke(ticket: string, tx: unknown): Promise<TicketState> {
     const state = await this.read(ticket, tx);
     if (state.kind !== "gone") await this.db.query(this.#delete(await this.#table(ticket), [ticket]), tx);
     return state;
   }
 
-  /** Deletes the ticket if it is open, and waits for a transaction that has it. Afterwards it is committed, or never can be. */
+  /**
+   * Deletes the ticket if it is open, waiting for any transaction that holds it. Afterwards, the ticket is either committed
+   * or can never be committed.
+   */
   async close(ticket: string): Promise<void> {
     await this.db.query(`${this.#delete(await this.#table(ticket), [ticket])} AND result IS NULL`);
   }
 
-  /** Deletes a ticket whose result the engine has. Never rejects: after a failure, the row is deleted with the next one. */
+  /**
+   * Deletes a ticket whose result the engine has recorded. Never rejects. After a failure, the row is deleted in the next
+   * round.
+   */
   forget(ticket: string): Promise<void> {
     this.#recorded.add(ticket);
     if (this.#hasRoundBegun) this.#round = this.#round.then(() => this.#deleteRecorded()).catch(leaveRows);
@@ -179,7 +190,10 @@ export class Tickets {
     }
   }
 
-  /** With a list of ids, MySQL and MariaDB may read all of so small a table: they then wait for every open transaction, and hold up new ones. */
+  /**
+   * Given a list of ids, MySQL and MariaDB may scan a table this small. They would then wait for every open transaction and
+   * block new ones.
+   */
   #delete(table: string, tickets: readonly string[]): string {
     if (this.db.dialect !== "mysql" || tickets.length === 1)
       return `DELETE FROM ${table} WHERE ${among(tickets)}`;
@@ -189,8 +203,8 @@ export class Tickets {
 }
 
 /**
- * The beginning of an update for PostgreSQL that always goes by the primary key. A plain UPDATE reads all of so small a table, and then
- * serializable transactions that have nothing in common make each other fail.
+ * Returns the start of a PostgreSQL update that always uses the primary key. A plain UPDATE scans a table this small, which
+ * causes serialization failures between unrelated transactions.
  */
 function byKey(table: string, ticket: string): string {
   const row = `('${idOf(ticket)}', 0, '${GONE}')`;
@@ -208,10 +222,10 @@ function stateOf(rows: readonly unknown[]): TicketState {
 }
 
 export function leaveRows(): void {
-  // A row that stays does no harm.
+  // A leftover row is harmless.
 }
 
-/** Operators can give a step any result, so what the journal calls a ticket is checked. */
+/** Validates a ticket from the journal, because operators can set any result for a step. */
 export function requireTicket(ticket: unknown): string {
   if (typeof ticket === "string" && TICKET.test(ticket)) return ticket;
   throw new UsageError(

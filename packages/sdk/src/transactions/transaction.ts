@@ -1,6 +1,7 @@
 /**
- * `transaction`: a step whose result is committed with the user's own changes. It is two steps of the journal. The first inserts a
- * ticket (`tickets.ts`), and the second uses it (`ticket-use.ts`). docs/decisions/sdk-transactions.md says why.
+ * Implements `transaction`, a step whose result is committed together with the user's own changes. It takes two journal
+ * steps. The first inserts a ticket (`tickets.ts`), and the second uses it (`ticket-use.ts`). See
+ * docs/decisions/sdk-transactions.md for the rationale.
  */
 import { TICKET_PREFIX, UNDO_PREFIX } from "@holdfast/protocol";
 
@@ -23,34 +24,38 @@ import { leaveRows, requireTicket, Tickets } from "./tickets.ts";
 
 type Limits = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout">;
 
-/** Reverses a committed transaction, in a transaction of its own. */
+/** Reverses a committed transaction, in a separate transaction. */
 export type TransactionUndo<Tx, Output> = (tx: Tx, result: NoInfer<Output>, step: StepContext) => unknown;
 
-/** Options of `transaction`. `retry`, `timeout` and `stopTimeout` are those of a step. */
+/** Options for `transaction`. `retry`, `timeout` and `stopTimeout` work as they do for a step. */
 export interface TransactionOptions<Tx, Output> extends Limits {
-  /** Default: that of the database. SQLite is always serializable. */
+  /** The isolation level. Default: the database's default. SQLite is always serializable. */
   readonly isolationLevel?: IsolationLevel;
-  /** The database refuses changes, and nothing is stored in it. After a crash it may be read again. */
+  /** If true, the database rejects changes, and the result is not stored in it. The function may run again after a crash. */
   readonly readOnly?: boolean;
   /** Runs exactly once when the invocation fails or is cancelled, and only if the transaction was committed. */
   readonly undo?: TransactionUndo<Tx, Output> | (Limits & { readonly run: TransactionUndo<Tx, Output> });
 }
 
-/** A step needs another ticket after an operator's restart, or after a crash during its failure. This many mean that rows are being lost. */
+/**
+ * A step needs a new ticket after an operator restarts it, or after a crash while it is failing. Reaching this limit means
+ * that rows are being lost.
+ */
 const TICKETS_MAX = 100;
-/** How long the end of an invocation waits for the deletion of its rows, ms. */
+/** How long a completing invocation waits for its rows to be deleted, in milliseconds. */
 const CLEAN_UP_MS_MAX = 1_000;
 
-/** Resolves when all deletions that an attempt has begun so far are over. */
+/** For each attempt, a promise that resolves when all deletions started so far have finished. */
 const removals = new WeakMap<Session, Promise<void>>();
 
 /**
- * Runs `work` in a transaction of your database and commits it exactly once, even if the process dies after the commit or an earlier
- * attempt is still running. `work` itself may be called again after a rollback. Its `tx` rejects statements once the transaction has ended.
+ * Runs `work` in a transaction on your database and commits it exactly once, even if the process dies after the commit or an
+ * earlier attempt is still running. `work` itself may be called again after a rollback. Its `tx` rejects statements once the
+ * transaction has ended.
  *
- * @param db A pool of `pg` or `mysql2/promise`, a `DatabaseSync` of `node:sqlite`, or an adapter.
- * @param name Shown to operators and compared on replay.
- * @throws TerminalError when `work` threw one, when `retry` is used up, or when the invocation is cancelled.
+ * @param db A `pg` or `mysql2/promise` pool, a `node:sqlite` `DatabaseSync`, or an adapter.
+ * @param name The step name, which is shown to operators and compared on replay.
+ * @throws TerminalError if `work` throws one, if `retry` is exhausted, or if the invocation is cancelled.
  * @example await transaction(ctx, pool, "debit", async (tx) => (await tx.query(DEBIT, [account, cents])).rowCount);
  */
 export function transaction<Db extends Database, Output>(
@@ -97,7 +102,7 @@ function optionsFrom(given: object | undefined): Options {
 
 type Plan = Omit<TicketUse, "ticket" | "attempts">;
 
-/** One transaction with one ticket, as its undo knows it. */
+/** The state that an undo needs about a transaction's use of one ticket. */
 type Try = { readonly ticket: string; recorded?: { readonly value: unknown } };
 
 /** Awaiting the returned promise counts as awaiting the step that is in flight. */
@@ -121,13 +126,13 @@ function start(plan: Plan, limits: Limits, undo: Options["undo"]): Promise<unkno
       }),
   });
   steps.then(resolve, reject);
-  // Not by its own `then`, which would count as awaiting it.
+  // Bypass the promise's own `then`, which would count as awaiting it.
   void Promise.prototype.then.call(whole, undefined, leaveToCaller);
   return whole;
 }
 
 function leaveToCaller(): void {
-  // Whoever awaits the transaction gets the error.
+  // The code that awaits the transaction receives the error.
 }
 
 type StepRunner = {
@@ -135,7 +140,7 @@ type StepRunner = {
   use(run: (step: StepContext) => Promise<unknown>, one: Try): Promise<unknown>;
 };
 
-/** This runs as handler code: it awaits only steps, so a replay takes the same path. */
+/** This runs as handler code. It awaits only steps, so a replay takes the same path. */
 async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Promise<unknown> {
   const { session, tickets } = plan;
   const attempts = retry === undefined ? Infinity : stepRetryPolicy(retry).attempts;
@@ -149,7 +154,8 @@ async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Pro
       return value;
     } catch (error) {
       if (isTicketUsed(error)) continue;
-      // After a cancel or a timeout it may have been committed. Then the row stays, for the undo or for a restart.
+      // After a cancellation or a timeout, the transaction may have committed. In that case the row is kept for the undo or
+      // for a restart.
       cleanUp(session, () => tickets.close(ticket).catch(leaveRows));
       throw error;
     }
@@ -174,7 +180,7 @@ function cleanUp(session: Session, remove: () => Promise<void>): void {
     const late = Promise.withResolvers<void>();
     const { timers, awaitedSchemas } = session.environment;
     const stop = timers.set(CLEAN_UP_MS_MAX, late.resolve);
-    // As for a schema, a test engine waits for this before it moves its clock.
+    // A test engine waits for this before it advances its clock, as it does for a schema.
     awaitedSchemas?.add(late);
     await Promise.race([removals.get(session), late.promise]);
     awaitedSchemas?.delete(late);

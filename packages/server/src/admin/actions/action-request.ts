@@ -1,4 +1,4 @@
-/** Reads the body of a request for an action, by the action's row in the protocol's table. */
+/** Parses the body of an action request, using the action's entry in the protocol's action table. */
 
 import {
   actionFields,
@@ -24,7 +24,7 @@ import {
   type Field,
 } from "../../http/json-request.ts";
 
-/** By the id of an invocation: what the code of a deployment has said of its journal. */
+/** The verdict of a deployment's code on each invocation's journal, by invocation id. */
 export type Verdicts = Map<
   string,
   {
@@ -35,18 +35,21 @@ export type Verdicts = Map<
   }
 >;
 
-/** What the kinds of fields are read as. Times and durations are milliseconds. */
+/** The parsed type of each field kind. Times and durations are in milliseconds. */
 type ReadValues = Omit<ActionValues, "time" | "duration"> & {
   readonly time: number;
   readonly duration: number;
 };
 
-/** An action with its checked fields. A duration has "Ms" behind its name. Bulk actions are stored in this form. */
+/**
+ * An action with its validated fields. The name of a duration field has the suffix "Ms". Bulk actions are stored in this
+ * form.
+ */
 export type ActionRequest = {
   readonly action: InvocationAction;
-  /** Restarts it from the failed step although it was restarted before. */
+  /** If true, restarts from the failed step even if the invocation was restarted before. */
   readonly repeat?: boolean;
-  /** For a move: what `judgeMoves` has found. Never stored. */
+  /** For a move, the verdicts from `judgeMoves`. Never stored. */
   readonly verdicts?: Verdicts;
 } & {
   readonly [
@@ -87,7 +90,7 @@ function notPatch(path: string): HoldfastError {
   return invalid(`"${path}" must be an object with the fields to change`, { field: path });
 }
 
-/** The readers of an action's fields, for `readFields`. */
+/** Returns the parsers for an action's fields, for use with `readFields`. */
 export function actionShape(
   action: InvocationAction,
   about: "one" | "many",
@@ -100,7 +103,8 @@ export function readAction(action: InvocationAction, body: unknown): ActionReque
   const request: Record<string, unknown> = { action };
   for (const [name, { kind, isRequired = false }] of actionFields(action, "one")) {
     const given = (body as Record<string, unknown> | undefined)?.[name];
-    // Unlike in other fields, null counts in a value. As a patch it is a slip, which must not become a restart without an edit.
+    // Unlike in other fields, null is a valid value. A null patch is a mistake, and must not cause a restart without an
+    // edit.
     if (kind === "patch" && given === null) throw notPatch(name);
     const value = kind === "value" ? given : read[name];
     if (isRequired) required(value, name);

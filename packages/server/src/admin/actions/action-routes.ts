@@ -1,4 +1,4 @@
-/** The routes of actions on one invocation, and on many. */
+/** The routes for single-invocation actions and bulk actions. */
 
 import {
   ACTION_NAMES,
@@ -19,7 +19,7 @@ import { actOn } from "./judge-moves.ts";
 
 const BULK_LIMIT_DEFAULT = 1_000_000;
 
-/** What a request about many has beside the fields of its action. */
+/** The fields that a bulk request has in addition to those of its action. */
 const BULK_FIELDS = {
   action: oneOf(...ACTION_NAMES.filter((action) => actionInfo(action).isBulk)),
   filter: (filter: unknown, path: string) => readFilter(filter, path),
@@ -30,7 +30,7 @@ const BULK_FIELDS = {
 };
 
 export async function actOnInvocation(exchange: AdminExchange): Promise<AdminAnswer> {
-  // Clients of Restate name the deployment in the query.
+  // Restate clients pass the deployment in the query string.
   const query = readQuery(
     exchange,
     ...(param(exchange, "action") === "resume" ? (["deployment"] as const) : []),

@@ -1,4 +1,4 @@
-/** Bulk actions on partitions in which anything may have happened: a dry run says what the action then does. */
+/** Tests bulk actions on partitions with arbitrary histories. A dry run must predict what the action then does. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -24,7 +24,7 @@ import { BulkActions, type BulkDeps } from "./bulk-actions.ts";
 import type { BulkOrder } from "./bulk-job.ts";
 import { targetOf } from "./move.ts";
 
-/** An engine to which the first of these records have happened. */
+/** Creates an engine that has applied these records. */
 async function engineAfter(records: readonly LogRecord[]): Promise<FakeEngine> {
   const engine = await FakeEngine.open();
   for (const { at, body, documents } of records) {
@@ -42,7 +42,7 @@ function bulkActions(engine: FakeEngine): BulkActions {
   return new BulkActions({ engine, audit, onDefect, onAction: () => {}, judgeMoves });
 }
 
-/** The other code goes on with two of three journals. Like real verdicts, these are lost in a crash. */
+/** Treats two thirds of the journals as compatible with the new code. Like real verdicts, these are lost in a crash. */
 const judgeMoves: BulkDeps["judgeMoves"] = async (engine, request, ids, verdicts) => {
   for (const id of ids) {
     const row = engine.tables.invocations.get(id);
@@ -100,7 +100,7 @@ const filters = fc.constantFrom<ReadFilter>(
   { status: ["completed"] },
 );
 
-test("a dry run says what the action then does, whatever has happened before", async () => {
+test("a dry run predicts what the action then does, for any history", async () => {
   await fc.assert(
     fc.asyncProperty(
       histories,
@@ -119,19 +119,19 @@ test("a dry run says what the action then does, whatever has happened before", a
   );
 });
 
-/** What was done to invocations, in no particular order. */
+/** Returns the actions applied to invocations, independent of their order. */
 function actsIn(records: readonly LogRecord[]): readonly string[] {
   return records.flatMap(({ body }) => ("id" in body ? [`${body.kind} ${body.id}`] : [])).toSorted();
 }
 
-/** A share of a history, because at its end every invocation has completed. */
+/** Returns a prefix of a history, because every invocation has completed by the end of a full one. */
 function historyOf(numbers: readonly number[], share = 0.6): LogRecord[] {
   const history: LogRecord[] = [];
   playHistory(numbers, { monitored: false, watcher: { applied: (record) => history.push(record) } });
   return history.slice(0, Math.ceil(history.length * share));
 }
 
-/** Does it without a crash, and with one after a share of its records. Returns what it did. */
+/** Runs the action once without a crash, and once with a crash after a fraction of its records. Returns the actions applied. */
 async function crashDuring(
   history: readonly LogRecord[],
   order: Order,
@@ -141,7 +141,7 @@ async function crashDuring(
   const whole = await finished(engine, order);
   await nextTurn();
   const { log } = engine;
-  // The order is the first record of the action.
+  // The request is the first record of the action.
   const durable = history.length + 1 + Math.floor(share * (log.length - history.length - 1));
   const next = await engineAfter(log.slice(0, durable));
   const [again = assert.fail("it is forgotten")] = bulkActions(next).list();
@@ -152,7 +152,7 @@ async function crashDuring(
 }
 
 for (const request of SAMPLES) {
-  test(`${request.action} changes many invocations, each once, also with a crash in between`, async () => {
+  test(`${request.action} changes each of many invocations once, even with a crash partway through`, async () => {
     const order = { request, filter: { status: actionInfo(request.action).appliesTo } };
     for (const numbers of fc.sample(histories, { seed: 1, numRuns: 100 }))
       if ((await crashDuring(historyOf(numbers), order, 0.6)).length > 1) return;
@@ -160,7 +160,7 @@ for (const request of SAMPLES) {
   });
 }
 
-test("after a crash at any time an action goes on by itself, and comes to the same without doing anything twice", async () => {
+test("an action resumes automatically after a crash at any point, with the same result and no repeated work", async () => {
   await fc.assert(
     fc.asyncProperty(
       histories,
@@ -177,7 +177,7 @@ test("after a crash at any time an action goes on by itself, and comes to the sa
   );
 });
 
-test("one that was stopped stays so after a restart, and says who ordered it and why", async () => {
+test("a stopped action stays stopped after a restart, and reports who requested it and why", async () => {
   const engine = await shop();
   await ordered(engine);
   const actions = bulkActions(engine);
@@ -196,7 +196,7 @@ test("one that was stopped stays so after a restart, and says who ordered it and
 const EMPTY = new Uint8Array(0);
 const NO: Result = { kind: "failure", failure: { code: 500, message: "payments are down" } };
 
-/** An order that calls payments, and waits for that: their ids. */
+/** Creates an order that calls payments and waits for the result. Returns both invocation ids. */
 async function ordered(engine: FakeEngine): Promise<readonly [order: string, payment: string]> {
   const target = { service: "orders", handler: "place", key: "", kind: "plain" } as const;
   const order = engine.invocationIdFor({ ...target, isRun: false });
@@ -224,7 +224,7 @@ async function shop(): Promise<FakeEngine> {
   return engine;
 }
 
-test("restarting all that failed does nothing twice: not what another one calls again, nor what was restarted before", async () => {
+test("restarting all failures skips callees that a restarted caller calls again, and already restarted invocations", async () => {
   const engine = await shop();
   const [order, payment] = await ordered(engine);
   fail(engine, payment);
@@ -247,7 +247,7 @@ test("restarting all that failed does nothing twice: not what another one calls 
   assert.deepEqual([all.matched, all.done, all.leftOutCount], [2, 2, 0]);
 });
 
-test("a callee whose caller is cancelled with it hears of it once", async () => {
+test("a callee that is cancelled together with its caller receives one cancellation", async () => {
   const engine = await shop();
   const [order, payment] = await ordered(engine);
   const { done } = await finished(engine, { request: readAction("cancel", {}), filter: { createdAfter: 0 } });
@@ -259,14 +259,14 @@ test("a callee whose caller is cancelled with it hears of it once", async () => 
   }
 });
 
-test("what ends by itself before its turn has come is nothing that a resume failed at", async (t) => {
+test("a resume does not count an invocation that completes before it is processed as a failure", async (t) => {
   const engine = await shop();
   const [order, payment] = await ordered(engine);
   const { store } = engine;
   const search = store.searchInvocations.bind(store);
   t.mock.method(store, "searchInvocations", (query: Parameters<typeof search>[0]) => {
     fail(engine, payment);
-    // The plan is kept next.
+    // The next proposal stores the plan.
     const propose = engine.propose.bind(engine);
     t.mock.method(engine, "propose", (...proposal: Parameters<typeof propose>) => {
       if (engine.tables.invocations.get(order)?.status !== "completed") fail(engine, order);
@@ -284,7 +284,7 @@ test("what ends by itself before its turn has come is nothing that a resume fail
   assert.deepEqual([again.matched, again.done, again.failedCount], [2, 0, 2]);
 });
 
-test("a move that only resumes stores its job only for listed invocations, and counts all after a crash", async () => {
+test("a move that only resumes rewrites its job only for listed invocations, and counts all of them after a crash", async () => {
   const engine = await shop();
   for (let count = 0; count < 200; count++)
     await engine.propose({ kind: "pause", id: (await ordered(engine))[0] });

@@ -1,6 +1,7 @@
 /**
- * Actions on all invocations that a filter matches. They run in slices between other work, on the invocations that exist when they are
- * ordered, and can be observed and stopped. After a restart of the server they go on by themselves.
+ * Runs actions on all invocations that match a filter. A bulk action runs in slices between other work, and applies to the
+ * invocations that existed when it was requested. It can be monitored and stopped, and it resumes automatically after a
+ * server restart.
  */
 
 import type { DocumentChange, Invocation } from "@holdfast/engine";
@@ -38,16 +39,16 @@ import { planBulk, restartOf } from "./bulk-plan.ts";
 import { performAction, previewAction } from "./invocation-actions.ts";
 import { alreadyOn, resumesPaused } from "./move.ts";
 
-/** Number of records proposed at a time. */
+/** The number of records proposed at a time. */
 const SLICE = 50;
 const RUNNING_MAX = 4;
 const REMEMBERED_MAX = 100;
 const SHOWN_MAX = 100;
-/** Errors of a server that ends, or leads no more. */
+/** The error codes of a server that is shutting down or has lost leadership. */
 const ENDINGS: ReadonlySet<string> = new Set(["shutting-down", "outcome-unknown"]);
 
 export type BulkDeps = {
-  /** Without it, a move has no verdicts and takes only what may be moved unchecked. */
+  /** If this is absent, a move has no verdicts and applies only to invocations that may be moved unchecked. */
   readonly judgeMoves?: (
     engine: EngineAccess,
     request: ActionRequest,
@@ -63,14 +64,14 @@ export type BulkDeps = {
 export class BulkActions {
   readonly #deps: BulkDeps;
   readonly #engine: EngineAccess;
-  /** In the order of their start. */
+  /** The jobs, in start order. */
   readonly #jobs = new Map<string, Job>();
-  /** Of the moves that are under way. */
+  /** The verdicts of the moves that are in progress. */
   readonly #verdicts = new Map<Job, Verdicts>();
   /** Jobs with a document that cannot be read, by id. They do not run, and none of their documents is changed or removed. */
   readonly #unreadable = new Map<string, HoldfastError>();
 
-  /** Goes on with what an earlier process has not finished. */
+  /** Resumes the jobs that an earlier process did not finish. */
   constructor(deps: BulkDeps) {
     this.#deps = deps;
     this.#engine = deps.engine;
@@ -95,7 +96,7 @@ export class BulkActions {
     return this.#job(id).progress;
   }
 
-  /** By its id, or by a beginning that no other has. */
+  /** Finds a job by its id or by a unique prefix of it. */
   #job(id: string): Job {
     const [job, other] = [...this.#jobs.values()].filter(({ progress }) => progress.id.startsWith(id));
     const [, error] = [...this.#unreadable].find(([each]) => each.startsWith(id)) ?? [];
@@ -104,7 +105,7 @@ export class BulkActions {
     return job;
   }
 
-  /** Starts the action, and returns its first progress when the order is durable. */
+  /** Starts the action, and returns its initial progress once the request is durable. */
   async start(order: BulkOrder): Promise<BulkProgress> {
     const running = [...this.#jobs.values()].filter(({ progress }) => !progress.finished).length;
     if (running >= RUNNING_MAX) {
@@ -132,7 +133,7 @@ export class BulkActions {
     const { request, operator, filter, dryRun } = order;
     const { name, role, reason } = operator;
     const orderedAt = this.#engine.now();
-    // Uses the source of deployment ids, for a random id.
+    // Reuse the deployment id generator to get a random id.
     const id = this.#engine.deploymentId().replace("dp_", "bulk_");
     const told = {
       action: `${request.action} many`,
@@ -166,14 +167,14 @@ export class BulkActions {
     };
   }
 
-  /** A time from now is a time from the order, also after a restart. */
+  /** Converts a delay to an absolute time, so that it stays relative to the request even after a restart. */
   #withFixedTime({ request }: BulkOrder): BulkOrder["request"] {
     const { delayMs, ...rest } = request;
     if (delayMs === undefined) return request;
     return { ...rest, at: this.#engine.now() - this.#engine.health().clockAheadMs + delayMs };
   }
 
-  /** Stops the action. Completed changes stay. */
+  /** Stops the action. Completed changes are kept. */
   async stop(id: string, operator: Operator): Promise<BulkProgress> {
     const job = this.#job(id);
     if (job.progress.finished) return job.progress;
@@ -194,7 +195,7 @@ export class BulkActions {
       if (order.dryRun) progress.done = steps.alone.length + steps.through.length;
       else await this.#follow(job, steps);
     } catch (error) {
-      // The next process goes on.
+      // The next server process resumes the job.
       if (error instanceof HoldfastError && ENDINGS.has(error.code)) return;
       progress.stopped = error instanceof HoldfastError ? error.message : "the server failed";
       if (!(error instanceof HoldfastError)) this.#deps.onDefect(error);
@@ -209,11 +210,11 @@ export class BulkActions {
     const refused = failedCount === 0 ? "" : `, ${failedCount} refused`;
     const outcome = `${done} done${refused}${stopped === undefined ? "" : `; ${stopped}`}`;
     const documents = [jobDocument(job), auditDocument({ ...job.audit, outcome })];
-    // Without room for this the next process finds the action where it was, and goes on.
+    // If there is no space for this write, the next process finds the job at its last position and resumes it.
     await this.#keep([...documents, ...planRemovals(progress.id, steps)]).catch(() => undefined);
   }
 
-  /** Makes the plan, or reads the one that an earlier process has made. */
+  /** Creates the plan, or reads the plan that an earlier process created. */
   async #stepsOf(job: Job): Promise<Steps> {
     const { progress, order } = job;
     const { tables } = this.#engine;
@@ -223,7 +224,7 @@ export class BulkActions {
       Object.assign(progress, { done, failedCount, leftOutCount });
       return readSteps(tables, progress.id);
     }
-    // An earlier process may have come no further than this.
+    // An earlier process may have stopped partway through planning, so discard its partial results.
     progress.failed = [];
     progress.failedCount = 0;
     progress.leftOut = [];
@@ -284,14 +285,17 @@ export class BulkActions {
     return verdicts === undefined ? job.order.request : { ...job.order.request, verdicts };
   }
 
-  /** Whether there is nothing left to resume: it went on by itself, and has ended, since it was found. */
+  /**
+   * Returns true if there is nothing left to resume, because the invocation continued on its own and completed after it was
+   * found.
+   */
   #hasGoneOn({ order }: Job, id: string): boolean {
     if (order.request.action !== "resume") return false;
     const row = this.#engine.tables.invocations.get(id);
     return row === undefined || row.status === "completed";
   }
 
-  /** Counts the reasons of those that are not refused. */
+  /** Returns true if the action would be rejected. Otherwise counts the reason that the preview gives. */
   #isRefused(job: Job, id: string, reasons: Map<string, number>, tally: StepTally | undefined): boolean {
     try {
       const request = { ...this.#requestOf(job), dryRun: tally !== undefined };
@@ -308,7 +312,7 @@ export class BulkActions {
     }
   }
 
-  /** Counts an invocation that is already on the target of a move as left out. False for any other. */
+  /** If the invocation is already on the target of a move, counts it as left out and returns true. */
   #skipsMove(job: Job, row: Readonly<Invocation>): boolean {
     const { progress, order } = job;
     const deployment = alreadyOn(this.#engine, row, order.request);
@@ -328,13 +332,16 @@ export class BulkActions {
     const below = new Map<string, number>();
     for (const { top } of through) below.set(top, (below.get(top) ?? 0) + 1);
     await this.#performEach(job, alone, { from: next, offset: 0, below });
-    // Their callers ended by themselves meanwhile, so end them directly.
+    // Their callers completed on their own in the meantime, so act on these invocations directly.
     const left = through.filter(({ top }) => refusedTops.includes(top)).map(({ id }) => id);
     const from = Math.max(0, next - alone.length);
     await this.#performEach(job, left, { from, offset: alone.length, below: new Map() });
   }
 
-  /** `below`: how many others are reached through an invocation. `offset`: of the first one in the whole plan. */
+  /**
+   * `below` is the number of other invocations reached through each invocation. `offset` is the position of the first id in
+   * the whole plan.
+   */
   async #performEach(
     job: Job,
     ids: readonly string[],
@@ -353,11 +360,14 @@ export class BulkActions {
     }
   }
 
-  /** `next`: the place behind this one. Proposes in the same turn, so that the places in the log are in order. */
+  /**
+   * `next` is the plan position after this invocation. The record is proposed in the same tick, so that positions in the log
+   * are in order.
+   */
   async #perform(job: Job, id: string, next: number, reached: number): Promise<void> {
     const { progress } = job;
     const request = this.#requestOf(job);
-    // Counted first, because the record of the change holds the numbers.
+    // Count first, because the record of the change includes the counters.
     let counted = 1 + reached;
     progress.done += counted;
     if (this.#hasGoneOn(job, id)) return;
@@ -371,7 +381,7 @@ export class BulkActions {
       const { done, failedCount, leftOutCount } = progress;
       const place = placeDocument(progress.id, { next, done, failedCount, leftOutCount });
       const documents = [place, auditLink(job.audit, id)];
-      // What was refused so far is kept with the place that is behind it.
+      // Store the rejections so far together with the position that follows them.
       if (job.hasNewLines) documents.push(jobDocument(job));
       const { newInvocationId } = await performAction(this.#engine, row, request, documents);
       if (newInvocationId !== undefined) noteRestart(progress, id, newInvocationId);
@@ -382,7 +392,7 @@ export class BulkActions {
     }
   }
 
-  /** The lines of restarts are not kept with each one: the invocations themselves have them. */
+  /** Rebuilds the list of restarts from the invocations, because the job is not stored after each restart. */
   #findRestarted(job: Job, ids: readonly string[]): void {
     if (job.order.request.action !== "restart") return;
     job.progress.restarted = [];
@@ -395,7 +405,7 @@ export class BulkActions {
 
   #rowOf(id: string): Readonly<Invocation> {
     const row = this.#engine.tables.invocations.get(id);
-    // It has ended since the search, and has no retention.
+    // The invocation has completed since the search, and was not retained.
     if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
     return row;
   }
@@ -426,7 +436,7 @@ function noteRestart(progress: Progress, id: string, newInvocationId: string): v
   if ((progress.restarted ??= []).length < SHOWN_MAX) progress.restarted.push({ id, newInvocationId });
 }
 
-/** Notes that an invocation was refused. Throws errors that concern all of them. */
+/** Records that the action was rejected for an invocation. Rethrows errors that affect all invocations. */
 function noteFailure(job: Job, id: string, error: unknown): void {
   if (!(error instanceof HoldfastError) || isServersFault(error)) throw error;
   const { progress } = job;
@@ -436,7 +446,7 @@ function noteFailure(job: Job, id: string, error: unknown): void {
   job.hasNewLines = true;
 }
 
-/** True for errors that would also occur for all remaining invocations. */
+/** Returns true for errors that would also occur for all remaining invocations. */
 function isServersFault(error: HoldfastError): boolean {
   return error.status >= 500 || error.code === "overloaded";
 }

@@ -1,10 +1,11 @@
 /**
- * A bulk action as it is kept, so that it goes on after a restart of the server and does nothing twice.
+ * The stored form of a bulk action, which lets it resume after a server restart without repeating any work.
  *
- * - The job: what was ordered, by whom, and the lines of its progress. It is written with the order, and again when it has new lines.
- * - The plan: everything it will be done to, in order. It is written before the first of them, because the changes would influence a
- *   second search.
- * - The place: how far it has come. Each change carries it in its own record, so a crash cannot part the two.
+ * - The job: the request, its author, and its progress entries. It is written with the request, and again when it has new
+ *   entries.
+ * - The plan: the ordered list of invocations to act on. It is written before the first change, because the changes would
+ *   affect a second search.
+ * - The place: the position in the plan. Each change includes it in its own record, so a crash cannot separate the two.
  */
 
 import type { DocumentChange, Tables } from "@holdfast/engine";
@@ -35,7 +36,7 @@ export type BulkOrder = {
   readonly limit: number;
   /** Also restarts invocations whose work would then be done twice. */
   readonly repeat: boolean;
-  /** Also restarts what was cancelled or killed. Absent in the orders of older servers. */
+  /** Also restarts cancelled or killed invocations. Absent in requests stored by older servers. */
   readonly includeCancelled?: boolean;
   readonly operator: Operator;
 };
@@ -49,25 +50,25 @@ export type Progress = Omit<Mutable<BulkProgress>, "failed" | "restarted" | "rea
 
 export type Job = {
   readonly order: BulkOrder;
-  /** When it was ordered, by the engine's clock. It applies to the invocations that there were then. */
+  /** The time of the request, on the engine's clock. The action applies to the invocations that existed then. */
   readonly orderedAt: number;
-  /** Its entry in the record of who did what, as of the order. */
+  /** The job's audit log entry, as of the request. */
   readonly audit: AuditEntry;
   readonly progress: Progress;
   isPlanned: boolean;
   /**
-   * Those that were refused although others are reached through them: these have to be done directly. Only those that ended by themselves
-   * after the plan was made.
+   * Invocations that were rejected although others are reached through them. Those others must be handled directly. This
+   * lists only invocations that completed on their own after planning.
    */
   readonly refusedTops: string[];
-  /** The progress has lines that are not kept yet. */
+  /** True if the progress has entries that have not been stored yet. */
   hasNewLines: boolean;
 };
 
-/** What changes with each invocation. `next`: the place in the plan behind the last one that was done. */
+/** The state that changes with each invocation. `next` is the plan position after the last processed invocation. */
 export type Place = Pick<BulkProgress, "done" | "failedCount"> & {
   readonly next: number;
-  /** Absent in the positions of older servers, which counted these only in the plan. */
+  /** Absent in positions stored by older servers, which counted these only during planning. */
   readonly leftOutCount?: number;
 };
 
@@ -76,9 +77,9 @@ export type Steps = Pick<BulkPlan, "alone" | "through">;
 const JOBS = "jobs/";
 const PLACES = "job-places/";
 const PLANS = "job-plans/";
-/** Of a document, so that none gets large. */
+/** The number of ids per document, which keeps documents small. */
 const IDS_EACH = 1_000;
-/** More than there can be of one kind. */
+/** An upper bound on the number of documents of one kind. */
 const ROWS_MAX = 100_000;
 const DIGITS = 6;
 
@@ -86,7 +87,7 @@ const { array, boolean, number, object, opaque, optional, string } = shape;
 const action = shape.oneOf(...ACTION_NAMES);
 
 const ORDER = object<BulkOrder>({
-  // The other fields of a request, and those of a filter, are named by the admin API and cannot be renamed.
+  // The other request fields and the filter fields are part of the admin API, so their names are stable.
   request: object<Pick<ActionRequest, "action">>({ action }) as Shape<ActionRequest>,
   filter: opaque(),
   dryRun: boolean,
@@ -168,7 +169,7 @@ export function placeDocument(id: string, place: Place): DocumentChange {
   return { key: PLACES + id, text: PLACE.write(place) };
 }
 
-/** In parts, which are made one at a time: there may be a million ids. */
+/** Yields the plan in parts, one at a time, because it may contain a million ids. */
 export function* planDocuments(id: string, { alone, through }: Steps): Generator<DocumentChange> {
   yield* inParts(`${PLANS}${id}/alone/`, ALONE, alone);
   if (through.length === 0) return;
@@ -193,7 +194,7 @@ function partKeys(prefix: string, count: number): string[] {
   return Array.from({ length: parts }, (_, part) => prefix + String(part).padStart(DIGITS, "0"));
 }
 
-/** Removes what only a running job needs. */
+/** Removes the documents that only a running job needs. */
 export function planRemovals(id: string, { alone, through }: Steps): readonly DocumentChange[] {
   const keys = [
     PLACES + id,
@@ -203,7 +204,7 @@ export function planRemovals(id: string, { alone, through }: Steps): readonly Do
   return keys.map(removal);
 }
 
-/** Removes parts of a plan that an earlier process has not finished. */
+/** Removes the parts of a plan that an earlier process did not finish writing. */
 export function leftoverRemovals(tables: Tables, id: string): readonly DocumentChange[] {
   return documentsUnder(tables, `${PLANS}${id}/`, ROWS_MAX).map(({ key }) => removal(key));
 }
@@ -212,7 +213,7 @@ function removal(key: string): DocumentChange {
   return { key, text: undefined };
 }
 
-/** All stored jobs, the oldest first, and by id the errors of those that cannot be read. */
+/** Returns all stored jobs, oldest first, and the errors for unreadable jobs by id. */
 export function readJobs(tables: Tables): {
   readonly jobs: readonly Job[];
   readonly unreadable: ReadonlyMap<string, HoldfastError>;
@@ -244,7 +245,7 @@ export function readSteps(tables: Tables, id: string): Steps {
   return { alone, through: pairs.map(([each, top]) => ({ id: each, top: alone[top] ?? "" })) };
 }
 
-/** As it was given. */
+/** Converts a parsed filter back to its API form. */
 export function shownFilter(filter: ReadFilter): InvocationFilter {
   const { createdAfter, createdBefore, longerThan, shorterThan, ...rest } = filter;
   return {
@@ -256,7 +257,7 @@ export function shownFilter(filter: ReadFilter): InvocationFilter {
   };
 }
 
-/** "service cart, status paused" */
+/** Formats a filter, e.g. "service cart, status paused". */
 export function filterText(filter: ReadFilter): string {
   const { tags, ...rest } = shownFilter(filter);
   const conditions = Object.entries(rest).map(([name, value]) => `${name} ${String(value)}`);

@@ -1,10 +1,10 @@
 /**
- * Plans a bulk action before anything is changed, like a dry run. Otherwise the first changes could influence the rest: pausing
- * one invocation can start another, which was not to be paused.
+ * Plans a bulk action before anything is changed, like a dry run. Otherwise the first changes could affect the rest. For
+ * example, pausing one invocation can start another that was not meant to be paused.
  *
- * Some invocations are reached through others. A cancel or kill of a caller also reaches its callees, which must not get it
- * twice. A restarted caller sees to its callees, but not to a workflow: it joins the newest run of that, which has to be restarted
- * before it.
+ * Some invocations are reached through others. Cancelling or killing a caller also reaches its callees, which must not
+ * receive the action twice. A restarted caller calls its callees again, except for workflows. It attaches to a workflow's
+ * newest run, so the workflow must be restarted before the caller.
  */
 
 import { restartOf as restartOfRow, usesRestateSdk, type Invocation, type Tables } from "@holdfast/engine";
@@ -24,17 +24,17 @@ export type PlanOptions = {
   readonly action: InvocationAction;
   /** For "restart": also restarts invocations whose work would then be done twice. */
   readonly repeat: boolean;
-  /** For "restart": also restarts what was cancelled or killed. */
+  /** For "restart": also restarts cancelled or killed invocations. */
   readonly includeCancelled: boolean;
-  /** For "restart": what a restarted invocation has sent is not sent again. */
+  /** For "restart": a restarted invocation does not repeat its earlier sends. */
   readonly keepsSends: boolean;
-  /** True if the action would be refused. Records the reason. */
+  /** Returns true if the action would be rejected, and records the reason. */
   readonly isRefused: (id: string) => boolean;
   /** Called after each invocation, to let other work run. */
   readonly pause: () => Promise<void> | undefined;
 };
 
-/** `ids`: the oldest first. */
+/** `ids` must be ordered oldest first. */
 export async function planBulk(ids: ReadonlySet<string>, options: PlanOptions): Promise<BulkPlan> {
   const { tables, action, isRefused, pause } = options;
   const sends = options.keepsSends ? new Sends(tables) : undefined;
@@ -51,9 +51,9 @@ export async function planBulk(ids: ReadonlySet<string>, options: PlanOptions): 
     else if (action === "restart" && isJoined(tables, ids, id)) joined.push(id);
     else plan.alone.push(id);
   }
-  // Waiting invocations are ended first. Otherwise each would start when the one before it has ended.
+  // Handle the waiting invocations first. Otherwise each one would start as soon as its predecessor was stopped.
   if (action === "cancel" || action === "kill" || action === "pause") plan.alone.reverse();
-  // The newest first, because it may be called by the others.
+  // Restart the newest workflow first, because the others may call it.
   return { ...plan, alone: [...joined.toReversed(), ...plan.alone] };
 }
 
@@ -96,7 +96,7 @@ function whyRepeated(
   return `${reason}. With the same idempotency key it gets the old outcome, until this one is purged`;
 }
 
-/** True for a workflow that another invocation of the set has called. */
+/** Returns true for a workflow that another invocation in the set has called. */
 function isJoined(tables: Tables, ids: ReadonlySet<string>, id: string): boolean {
   if (tables.invocations.get(id)?.target.kind !== "run") return false;
   return (
@@ -109,13 +109,13 @@ function isJoined(tables: Tables, ids: ReadonlySet<string>, id: string): boolean
   );
 }
 
-/** Newest invocation that replaced this one in a restart. */
+/** Returns the newest invocation that replaced this one in a restart. */
 export function restartOf(tables: Tables, id: string): string | undefined {
   const row = tables.invocations.get(id);
   return row === undefined ? undefined : restartOfRow(row);
 }
 
-/** The invocation that called or sent this one, or from which it was restarted. */
+/** Returns the invocation that called or sent this one. For a restart, this is the caller of the original invocation. */
 function callerOf(tables: Tables, row: Readonly<Invocation>): readonly string[] {
   let first: Readonly<Invocation> | undefined = row;
   while (first?.source.kind === "restart") first = tables.invocations.get(first.source.id);
@@ -124,7 +124,7 @@ function callerOf(tables: Tables, row: Readonly<Invocation>): readonly string[] 
 
 // -- cancelling and killing ------------------------------------------------------------------------------------------
 
-/** Returns the callers whose cancel or kill also reaches an invocation. */
+/** Returns the callers whose cancellation or kill also reaches an invocation. */
 type Above = (row: Readonly<Invocation>) => readonly string[];
 
 /**
@@ -137,7 +137,7 @@ async function reachedThrough(
 ): Promise<ReadonlyMap<string, string>> {
   const reached = new Map<string, string>();
   if (action !== "cancel" && action !== "kill") return reached;
-  // A kill also reaches invocations that a handler with Restate's SDK has only sent.
+  // A kill also reaches invocations that a handler using Restate's SDK started with a send.
   const above: Above =
     action === "cancel" ? callers : (row) => [...callers(row), ...sendersOfRestate(tables, row)];
   const below: string[] = [];

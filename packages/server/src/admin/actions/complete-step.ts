@@ -1,4 +1,7 @@
-/** Finds the step that an operator has a result for, and checks that result: once it is in the journal, it stays. */
+/**
+ * Finds the step for which an operator supplies a result, and validates that result, because it is permanent once it is in
+ * the journal.
+ */
 
 import {
   randomSeedOf,
@@ -13,10 +16,10 @@ import { invalid } from "../../http/json-request.ts";
 import { nameOf, readHistory, readsClock, type Step } from "../restart/history.ts";
 import type { ActionRequest } from "./action-request.ts";
 
-/** The largest message that SDKs read unless they are told otherwise, less room for what surrounds the value. */
+/** The default maximum message size of the SDKs, minus room for the other message fields. */
 const VALUE_BYTES_MAX = 32 * 1024 * 1024 - 1024;
 const STEPS_NAMED_MAX = 10;
-/** The beginning of what `aesGcmCodec` stores. */
+/** The prefix of values that `aesGcmCodec` stores. */
 const ENCRYPTED = /^\s*\[\s*"\$encrypted"/;
 
 type RunStep = Step & { readonly command: RunCommand };
@@ -28,7 +31,7 @@ export function prepareCompleteStep(
 ): { readonly record: ActionRecords["complete-step"]; readonly reason?: string } {
   const value = new TextEncoder().encode(JSON.stringify(request.value));
   const record = { kind: "complete-step", id: row.id, result: { kind: "value", value } } as const;
-  // The fold says why it takes no result.
+  // The state machine rejects this record and reports the reason.
   if (row.status !== "paused") return { record: { ...record, completionId: 0, staysPaused: false } };
 
   const { steps } = readHistory(tables, row);
@@ -45,7 +48,7 @@ export function prepareCompleteStep(
   if (request.unencrypted !== true && storesEncrypted(steps) && !isEncrypted(value))
     throw notEncrypted(row, step);
 
-  // Going on would execute the others, which the operator may have done by hand as well.
+  // Resuming would execute the other steps, which the operator may also have done by hand.
   const others = open.filter((each) => each !== step);
   const next =
     others.length === 0
@@ -87,8 +90,8 @@ function stepOf(
 }
 
 /**
- * The step that the same request has completed before. An operator who lost the answer asks again, and by then the invocation may be
- * paused in its next step, which nobody has done.
+ * Returns the step that the same request has already completed, if any. An operator who lost the response may retry, and by
+ * then the invocation may be paused at its next step, which has not been performed.
  */
 function givenBefore(
   journal: readonly JournalEntry[],
@@ -107,7 +110,7 @@ function givenBefore(
   );
 }
 
-/** "step `charge` (command 3), step `mail` (command 4)" */
+/** Formats steps, e.g. "step `charge` (command 3), step `mail` (command 4)". */
 function namesOf(steps: readonly Step[]): string {
   const names = steps.slice(0, STEPS_NAMED_MAX).map((step) => `${nameOf(step)} (command ${step.index})`);
   return [...names, ...(steps.length > names.length ? [`${steps.length - names.length} more`] : [])].join(
@@ -115,7 +118,10 @@ function namesOf(steps: readonly Step[]): string {
   );
 }
 
-/** Judged by the newest result of a step, or else by the input. The server does not know the handler's codec. */
+/**
+ * Infers this from the newest step result, or otherwise from the input, because the server does not know the handler's
+ * codec.
+ */
 function storesEncrypted(steps: readonly Step[]): boolean {
   const [{ command: input } = { command: undefined }] = steps;
   const newest = steps.findLast(({ command, value }) => command.type === MessageType.Run && value?.length);
