@@ -1,30 +1,43 @@
-/** Judges one handler on one release from its outcome counts. Pure: the same counts give the same verdict on every server. */
+/**
+ * Rates the health of one handler on one release from its outcome counts. It is a pure function, so every server reaches the
+ * same verdict.
+ */
 
 import type { HandlerOutcomes, OutcomeCounts } from "@holdfast/engine";
 
 export type HandlerHealth = {
   readonly outcomes: Readonly<HandlerOutcomes>;
   /**
-   * "waiting": calls have reached a wait and failures are normal, but the code after the wait may never have run. "unproven": too few
-   * outcomes, or no earlier release to compare a high rate of terminal errors with.
+   * "waiting": calls have reached a wait and the failure rate is normal, but the code after the wait may never have run.
+   * "unproven": there are too few outcomes, or there is a high rate of terminal errors and no earlier release to compare it
+   * with.
    */
   readonly verdict: "healthy" | "failing" | "waiting" | "unproven";
-  /** The counts against which later releases are compared. Only for a healthy handler with successes. */
+  /** The counts against which later releases are compared. Present only for a healthy handler with successes. */
   readonly baseline?: OutcomeCounts;
-  /** The number of its latest calls that have all failed, if that is more than chance explains. Otherwise 0. */
+  /** The number of consecutive failures among the latest calls, if it is more than chance would explain. Otherwise 0. */
   readonly failingStreak: number;
 };
 
-/** Fewer failures than this never make a handler fail, and fewer successes never outweigh later failures. */
+/**
+ * A handler needs at least this many failures to count as failing, and at least this many successes to outweigh later
+ * failures.
+ */
 const CALLS_MIN = 3;
-/** From this many opening successes on, any number of later failures counts as an outage. Below, ten for each success. */
+/**
+ * With at least this many opening successes, any number of later failures counts as an outage. With fewer, each success
+ * covers ten failures.
+ */
 const OPENING_PROVEN = 20;
 const STREAK_PER_SUCCESS_MAX = 10;
-/** Increase over the baseline's share that is abnormal. Terminal errors are often business results, so their margin is larger. */
+/**
+ * The increase over the baseline's rate that counts as abnormal. Terminal errors are often business outcomes, so their
+ * margin is larger.
+ */
 const MARGINS = { failed: 0.2, stalled: 0.05 };
-/** The share that is abnormal without a baseline. */
+/** The rate that counts as abnormal when there is no baseline. */
 const SHARES_WITHOUT_BASELINE = { failed: 0.9, stalled: 0.5 };
-/** Standard errors by which a share must exceed the baseline's. */
+/** The number of standard errors by which a rate must exceed the baseline's rate. */
 const Z_MIN = 2.5;
 const CHANCE_MAX = 0.01;
 
@@ -33,8 +46,9 @@ export function totalOf({ succeeded, failed, stalled }: OutcomeCounts): number {
 }
 
 /**
- * A handler is healthy if its counts are normal, either in total or as they were after its first successes. The second case keeps a
- * release healthy when a dependency fails after the release has proven itself. `usual`: the baseline of the last healthy release.
+ * Rates a handler. It is healthy if its counts are normal, either in total or as of its first successes. The second case
+ * keeps a release healthy when a dependency fails after the release has proven itself. `usual` is the baseline of the last
+ * healthy release.
  */
 export function judgeHandler(
   outcomes: Readonly<HandlerOutcomes>,
@@ -51,11 +65,12 @@ export function judgeHandler(
   const views = hasOpened ? [opening, outcomes] : [outcomes];
   const normal = views.filter((counts) => abnormalKind(counts, usual) === undefined);
   if (succeeded > 0 && normal.length > 0) {
-    // An outage must not become the usual rate, and a short opening is a poor sample.
+    // Use the totals unless there is a failing streak. An outage must not become the baseline, but a short opening is a poor
+    // sample.
     const baseline = common.failingStreak === 0 ? normal.at(-1) : normal[0];
     return { ...common, verdict: "healthy", ...(baseline && { baseline }) };
   }
-  // Invocations that wait without an error have no outcome yet, and may all succeed.
+  // Invocations that are waiting without an error have no outcome yet, and may all succeed.
   const optimistic = { failed, stalled, succeeded: Math.max(succeeded, suspended - failed - stalled) };
   const kind = abnormalKind(optimistic, usual);
   if (kind === "stalled" || (kind === "failed" && usual !== undefined))
@@ -76,7 +91,7 @@ function abnormalKind(
     const usualTotal = totalOf(usual);
     const increase = share - usual[kind] / usualTotal;
     if (increase < MARGINS[kind]) return false;
-    // A small baseline must not excuse what would be abnormal without one.
+    // A baseline with few samples must not excuse a rate that would be abnormal without a baseline.
     if (increase >= SHARES_WITHOUT_BASELINE[kind]) return true;
     const pooled = (counts[kind] + usual[kind]) / (total + usualTotal);
     return increase >= Z_MIN * Math.sqrt(pooled * (1 - pooled) * (1 / total + 1 / usualTotal));

@@ -25,7 +25,7 @@ function totals({ series }) {
   );
 }
 
-test("calls, failures and durations are kept by handler and step, with releases, across a restart", async () => {
+test("calls, failures, durations and releases are recorded by handler and step, and survive a restart", async () => {
   let engine;
   const billingOf = (stepMs, more = {}) =>
     service("billing", {
@@ -65,7 +65,7 @@ test("calls, failures and durations are kept by handler and step, with releases,
   assert.deepEqual(slower, { since: releasedAt, beforeMs: 100, afterMs: 400 });
 });
 
-test("the queue of a key, and the disk with the time when it is full", async () => {
+test("the history records a key's queue length and the disk space, and forecasts when the disk is full", async () => {
   const cart = object("cart", { hold: (ctx) => ctx.sleep("30d") });
   await using engine = await createTestEngine({ services: [cart] });
   const begun = engine.engine.now();
@@ -81,7 +81,7 @@ test("the queue of a key, and the disk with the time when it is full", async () 
   assert.ok(Math.abs(free.emptyAt - begun - 10 * DAY) < 2 * HOUR, `${(free.emptyAt - begun) / DAY} days`);
 });
 
-test("what is old is removed, and an interval has a bounded number of series", async () => {
+test("expired intervals are removed, and an interval has a bounded number of series", async () => {
   await using engine = await createTestEngine({ services: [] });
   const history = new History(engine.engine);
   const begun = engine.engine.now();
@@ -94,7 +94,7 @@ test("what is old is removed, and an interval has a bounded number of series", a
   assert.equal((await history.read(HOUR, () => true)).series.length, 1_000);
 });
 
-test("a release that was taken back has made nothing slower, and one large file forecasts nothing", () => {
+test("a rolled-back release is not reported as slower, and one large file does not cause a forecast", () => {
   const hours = (values) => values.map((value, hour) => [hour * HOUR, 10, 10 * value]);
   const releases = [2 * HOUR + MINUTE, 5 * HOUR];
   assert.equal(slowerSince(hours([100, 100, 300, 300, 300, 100]), releases, HOUR), undefined);

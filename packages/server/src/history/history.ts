@@ -1,8 +1,9 @@
 /**
- * Numbers over time, small and bounded: five minutes apart for a day, an hour apart for a month. It knows nothing of what they mean.
+ * A small, bounded time-series store, with five-minute resolution for a day and hourly resolution for a month. It does not
+ * interpret the values.
  *
- * Each interval is a document of the engine, so history is in backups and goes on where another server takes over. A crash loses
- * what was added since the last `flush`.
+ * Each interval is stored as an engine document, so the history is included in backups and survives a failover. A crash
+ * loses the values added since the last `flush`.
  */
 
 import { documentKey, type DocumentChange } from "@holdfast/engine";
@@ -16,18 +17,18 @@ export const FINE_MS = 300_000;
 export const HISTORY_KEPT_MS = 30 * 24 * HOUR;
 const FINE = { name: "fine", stepMs: FINE_MS, keptMs: 24 * HOUR };
 const COARSE = { name: "hours", stepMs: HOUR, keptMs: HISTORY_KEPT_MS };
-/** Most series in one interval. Those that were added first stay. */
+/** The maximum number of series in one interval. The series that were added first are kept. */
 const SERIES_MAX = 1_000;
-/** Documents that are read before the next pause, and old ones that one flush removes. */
+/** The number of documents read between pauses, and the number of expired documents that one flush removes. */
 const READ_AT_ONCE = 8;
 const REMOVED_AT_ONCE = 50;
-/** Digits of a time in a key, so that keys sort by it. */
+/** The width to which times are padded in keys, so that the keys sort by time. */
 const TIME_DIGITS = 16;
 
 export type HistoryEngine = Pick<EngineAccess, "tables" | "now" | "submit" | "pause">;
 
 type Tier = typeof FINE;
-/** By the JSON of a series' name. */
+/** The values of one interval, keyed by the JSON of the series name. */
 type Interval = Map<string, Value>;
 type Value = readonly [name: SeriesName, count: number, sum: number];
 type StoredInterval = { readonly series: readonly Value[] };
@@ -44,7 +45,7 @@ const INTERVAL = new StoredDocument({
   ],
 });
 
-/** Words, from the general to the particular. */
+/** The segments of a series name, from general to specific. */
 export type SeriesName = readonly string[];
 export type Series = { readonly name: SeriesName; readonly points: readonly HistoryPoint[] };
 export type Reading = {
@@ -61,13 +62,16 @@ export class History {
   #pending: Interval = new Map();
   #pendingAt = 0;
 
-  /** `onUnreadable` is called once for each stored interval that cannot be read. It is a gap in the plots until it expires. */
+  /**
+   * `onUnreadable` is called once for each stored interval that cannot be read. That interval is a gap in the charts until
+   * it expires.
+   */
   constructor(engine: HistoryEngine, onUnreadable: (error: HoldfastError) => void = () => {}) {
     this.#engine = engine;
     this.#onUnreadable = onUnreadable;
   }
 
-  /** Adds `count` values with this sum to the interval that `at` lies in. */
+  /** Adds `count` values with the given sum to the interval that contains `at`. */
   add(at: number, name: SeriesName, count: number, sum = 0): void {
     if (count === 0) return;
     if (startOf(FINE, at) !== this.#pendingAt) this.flush();
@@ -75,7 +79,7 @@ export class History {
     addTo(this.#pending, [name, count, Math.round(sum)]);
   }
 
-  /** Proposes what was added, and removes what is too old. If the engine accepts nothing now, the plots get a gap. */
+  /** Writes the pending values, and removes expired intervals. If the engine rejects the write, the charts have a gap. */
   flush(): void {
     const pending = this.#pending;
     if (pending.size === 0) return;
@@ -92,7 +96,7 @@ export class History {
     keepDocuments(this.#engine, changes);
   }
 
-  /** The series that `wants` chooses, over the last `ms`. Reads between other work. */
+  /** Returns the series that `wants` selects, for the last `ms`. Yields to other work while reading. */
   async read(ms: number, wants: (name: SeriesName) => boolean): Promise<Reading> {
     const tier = ms <= FINE.keptMs ? FINE : COARSE;
     const to = this.#engine.now();

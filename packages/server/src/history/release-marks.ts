@@ -1,4 +1,4 @@
-/** The times at which services changed their release, for the plots. */
+/** The times at which services changed their release, for the charts. */
 
 import { releaseHistory, type Tables } from "@holdfast/engine";
 import { HoldfastError, type Release } from "@holdfast/protocol";
@@ -7,7 +7,10 @@ import { shape, StoredDocument } from "../base/stored-document.ts";
 import { documentText } from "../engine/documents.ts";
 import { nameOfRelease } from "./releases.ts";
 
-/** Release 0.1.0 sampled these times into a document, which is no longer written. They are better than reconstructed times. */
+/**
+ * Release 0.1.0 sampled these times into a document, which is no longer written. They are more accurate than reconstructed
+ * times.
+ */
 const SAMPLED_KEY = "history/releases";
 
 const sampledDocument = new StoredDocument<{ readonly marks: ReadonlyArray<Omit<Release, "name">> }>({
@@ -18,7 +21,7 @@ const sampledDocument = new StoredDocument<{ readonly marks: ReadonlyArray<Omit<
   upgrades: [(marks: unknown) => ({ marks })],
 });
 
-/** Oldest first. */
+/** Returns the release changes, oldest first. */
 export function releaseMarks(tables: Tables): readonly Release[] {
   const read = sampledDocument.tryRead(SAMPLED_KEY, documentText(tables, SAMPLED_KEY) ?? "[]");
   // Without the document, the reconstructed times are shown.

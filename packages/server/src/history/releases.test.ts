@@ -1,4 +1,4 @@
-/** The health of releases and the choice of a rollback's target, from outcomes that the state machine has counted. */
+/** Tests release health and the choice of a rollback target, using outcomes that the state machine has counted. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -14,7 +14,10 @@ import { releasesOf } from "./releases.ts";
 const SHOP = service("shop", ["buy", "list"]);
 const REJECTED = { code: 402, message: "card declined" };
 
-/** One letter for each call of `buy`: s succeeds, t fails terminally, r keeps retrying, w waits. An l is a successful call of `list`. */
+/**
+ * Runs one call of `buy` for each letter: s succeeds, t fails terminally, r keeps retrying, w waits. The letter l is a
+ * successful call of `list`.
+ */
 function run(w: World, calls: string): void {
   for (const call of calls) {
     const attempt = w.attempt(w.invoke(call === "l" ? "shop/list" : "shop/buy"));
@@ -73,7 +76,7 @@ const choose = (w: World, to?: string, stored?: readonly object[]) => {
   return [target, ...skipped].map(({ stored: { number } }) => number);
 };
 
-test("a rollback skips failing and unproven releases, and takes an unproven one only for want of a healthy one", () => {
+test("a rollback skips failing and unproven releases, and uses an unproven one only if none is healthy", () => {
   assert.deepEqual(choose(worldOf([GOOD, GOOD, "rrr", "", "rrr"])), [2, 4, 3]);
   assert.deepEqual(choose(worldOf(["", "", "rrr", "rrr"])), [2, 3]);
   assert.throws(() => choose(worldOf(["rrr", "rrr"])), { code: "no-healthy-release" });
@@ -111,7 +114,7 @@ test("the plan warns if the target's last calls stalled, or if the failing handl
   );
 });
 
-test("the plan does not say that an unreachable release looks healthy", () => {
+test("the plan does not describe an unreachable release as healthy", () => {
   const w = worldOf([GOOD, GOOD]);
   assert.match(planOf(w).warnings, /looks healthy/);
   assert.equal(
@@ -120,7 +123,7 @@ test("the plan does not say that an unreachable release looks healthy", () => {
   );
 });
 
-test("a rollback to the current release takes the invocations of the previous one", () => {
+test("a rollback to the current release moves the invocations of the previous one", () => {
   assert.deepEqual(planOf(worldOf([GOOD, "rrr", ""]), "release-3").sources, [2]);
 });
 

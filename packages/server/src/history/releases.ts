@@ -21,19 +21,19 @@ export type JudgedRelease = {
   readonly stored: StoredRelease;
   readonly info: ReleaseInfo;
   readonly handlers: readonly HandlerHealth[];
-  /** Names it in a command: its name if no other release has that name, otherwise its ID. */
+  /** The identifier to use in a command: the release's name if it is unique, otherwise its ID. */
   readonly reference: string;
-  /** Reconstructed, and followed by an older deployment. That may have been a rollback away from it. */
+  /** True if the release is reconstructed and was followed by an older deployment, which may have been a rollback. */
   readonly mayBeRolledBack: boolean;
 };
 
 export type ServiceReleases = {
   readonly service: string;
-  /** Oldest first. */
+  /** The releases, oldest first. */
   readonly releases: readonly JudgedRelease[];
   readonly changes: ReleaseHistoryRow["changes"];
   readonly current: JudgedRelease;
-  /** The release that new calls went to before the current one. */
+  /** The release that received new calls before the current one. */
   readonly previous: JudgedRelease | undefined;
   /** True if the latest change returned to an earlier release. */
   readonly isRolledBack: boolean;
@@ -43,11 +43,11 @@ export function nameOfRelease({ number, label, reported }: StoredRelease): strin
   return label ?? reported ?? releaseId(number);
 }
 
-/** Undefined if no deployment serves the service. */
+/** Returns the releases of a service, or undefined if no deployment serves it. */
 export function releasesOf(engine: ReleaseSource, service: string): ServiceReleases | undefined {
   const history = releaseHistory(engine.tables, service);
   if (history === undefined) return undefined;
-  // A copy, because a rollback reads it after its own record has extended the row.
+  // Copy the changes, because a rollback reads them after its own record has extended the row.
   const changes = [...history.changes];
   const { rolledBack, isRolledBack } = rollbacksIn(history);
   const baselines = new Map<string, OutcomeCounts>();
@@ -83,7 +83,10 @@ export function releasesOf(engine: ReleaseSource, service: string): ServiceRelea
   return current && { service, releases, changes, current, previous, isRolledBack };
 }
 
-/** A return to an earlier release rejects all releases after it, until one of them is activated again. */
+/**
+ * Finds the rolled-back releases. Returning to an earlier release marks all later releases as rolled back, until one of them
+ * is activated again.
+ */
 function rollbacksIn({ changes }: Readonly<ReleaseHistoryRow>): {
   readonly rolledBack: ReadonlySet<number>;
   readonly isRolledBack: boolean;
@@ -119,7 +122,10 @@ function placeOf(
   };
 }
 
-/** A reconstructed release ran before outcomes were counted, so the invocations that are still stored stand in if they say more. */
+/**
+ * Returns a release's outcome counts. A reconstructed release ran before outcomes were counted, so the stored invocations
+ * are used instead if they provide more evidence.
+ */
 function outcomesOf(
   { store }: ReleaseSource,
   service: string,
@@ -174,7 +180,7 @@ function healthOf(
   if (handlers.some(({ verdict }) => verdict === "healthy"))
     return { health: "healthy", healthReason: evidence };
   const isWaiting = handlers.some(({ outcomes }) => outcomes.suspended > calls.failed + calls.stalled);
-  // Nothing speaks for the release. One or two terminal errors can still be business results.
+  // There is no evidence that the release works. One or two terminal errors can still be business outcomes.
   const isFailing = !isWaiting && (calls.stalled > 0 || calls.failed > 2);
   return { health: isFailing ? "failing" : "unproven", healthReason: evidence };
 }

@@ -1,29 +1,35 @@
-/** What a person would read from a plot. */
+/** Detects trends in time series: slowdowns after a release, and when a level will reach zero. */
 
 import type { HistoryPoint, HistorySeries } from "@holdfast/protocol";
 
-/** A release has made something slower from this factor and this many ms on, with this many values on each side. */
+/**
+ * A release counts as a slowdown if the mean grows by at least this factor and this many ms, with at least this many values
+ * on each side.
+ */
 const SLOWER_FACTOR = 1.5;
 const SLOWER_MS = 50;
 const VALUES_MIN = 5;
-/** A forecast needs this much of the past, and looks this far ahead, ms. */
+/** The minimum history that a forecast needs, and its maximum horizon, in ms. */
 const SEEN_MS_MIN = 6 * 3_600_000;
 const AHEAD_MS_MAX = 365 * 86_400_000;
 
-/** The mean of all values; undefined if they are too few to tell. */
+/** Returns the mean of all values, or undefined if there are too few. */
 export function meanOf(points: readonly HistoryPoint[], valuesMin: number = VALUES_MIN): number | undefined {
   const count = points.reduce((total, [, one]) => total + one, 0);
   return count < valuesMin ? undefined : points.reduce((total, [, , sum]) => total + sum, 0) / count;
 }
 
-/** The first release that made it slower than it still is. `releases`: their times, ascending. */
+/**
+ * Returns the first release that caused a slowdown that still persists. `releases` holds the release times in ascending
+ * order.
+ */
 export function slowerSince(
   points: readonly HistoryPoint[],
   releases: readonly number[],
   stepMs: number,
 ): HistorySeries["slower"] {
   const bounds = [-Infinity, ...releases, Infinity];
-  // An interval with a release in it has values of both sides, and counts for neither.
+  // An interval that contains a release has values from both sides, so it counts for neither.
   const periods =
     releases.length === 0
       ? []
@@ -44,8 +50,8 @@ export function slowerSince(
 }
 
 /**
- * When a level reaches 0 if it goes on falling as it did. The slope is the median of those between values that lie a quarter of
- * the time apart, so that one large file that came or went does not decide it.
+ * Forecasts when a level will reach 0 if it keeps falling at the same rate. The slope is the median of the slopes between
+ * values that are a quarter of the range apart, so that adding or removing one large file does not skew it.
  */
 export function emptyAt(points: readonly HistoryPoint[]): number | undefined {
   const levels = points.map(([at, count, sum]) => ({ at, level: sum / count }));

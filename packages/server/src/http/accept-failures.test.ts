@@ -8,7 +8,7 @@ import { HttpServer } from "./http-server.ts";
 
 const LISTENING = "tracing:net.server.listen:asyncStart";
 
-it("a listener that cannot accept for a while says so once, and goes on", async () => {
+it("a listener that temporarily cannot accept connections reports it once, and keeps running", async () => {
   const found: Server[] = [];
   const find = (message: unknown): void => {
     const server: unknown = Reflect.get(message as object, "server");
@@ -23,7 +23,7 @@ it("a listener that cannot accept for a while says so once, and goes on", async 
   unsubscribe(LISTENING, find);
   const [listener] = found;
   assert.ok(listener !== undefined && found.length === 1);
-  // What Node emits when the system has no descriptor for a new connection, and its own spare one was of no help.
+  // Node emits this when there is no file descriptor for a new connection and its spare descriptor did not help.
   const failure = Object.assign(new Error("accept EMFILE"), { code: "EMFILE" });
   const fail = (): boolean => listener.emit("error", failure);
   fail();

@@ -22,7 +22,7 @@ function outcome(headers: Record<string, string>, present: AccessRules = rules):
   }
 }
 
-describe("the Host of a listener on a loopback address", () => {
+describe("the Host header on a loopback listener", () => {
   const rows: ReadonlyArray<readonly [host: string, expected: string]> = [
     ["localhost", "allowed"],
     ["LOCALHOST:8080", "allowed"],
@@ -69,12 +69,12 @@ describe("the Host of a listener on a loopback address", () => {
     });
   }
 
-  it("must be there", () => {
+  it("is required", () => {
     assert.equal(outcome({}), "request-malformed");
   });
 });
 
-it("any Host will do for a listener that is not on a loopback address, unless names are configured", () => {
+it("a non-loopback listener accepts any Host, unless names are configured", () => {
   assert.deepEqual(allowedHosts("0.0.0.0", []), []);
   assert.equal(outcome({ host: "anything.example" }, { ...rules, hosts: [] }), "allowed");
   for (const host of ["a b", "a/b", "u@a", "a:", "a:b", "[::1", "a:1:2"]) {
@@ -84,7 +84,7 @@ it("any Host will do for a listener that is not on a loopback address, unless na
   assert.ok(allowedHosts("::1", []).includes("[::1]"));
 });
 
-describe("requests that a browser makes for a page", () => {
+describe("browser requests made by a web page", () => {
   const host = "localhost:8080";
   const rows: ReadonlyArray<readonly [headers: Record<string, string>, expected: string]> = [
     [{}, "allowed"],
@@ -105,7 +105,7 @@ describe("requests that a browser makes for a page", () => {
   }
 });
 
-it("knows loopback addresses from others", () => {
+it("distinguishes loopback addresses from other addresses", () => {
   for (const host of ["localhost", "127.0.0.1", "127.8.8.8", "::1", "[::1]"])
     assert.ok(isLoopbackAddress(host), host);
   for (const host of ["0.0.0.0", "::", "10.0.0.1", "127.0.0.1.example", "", "localhost.example"]) {

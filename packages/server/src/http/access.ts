@@ -1,7 +1,7 @@
 /**
- * Decides which requests a listener accepts. Every web page that its user opens can reach a server on a loopback address: by
- * direct requests, and under a name that an attacker's DNS points to it (DNS rebinding). So the Host header must have one of the
- * server's names, and browsers must not act for a page of another origin.
+ * Decides which requests a listener accepts. Any web page that the user opens can reach a server on a loopback address,
+ * either directly or under a name that an attacker's DNS resolves to it (DNS rebinding). The Host header must therefore
+ * contain one of the server's names, and cross-origin browser requests are rejected.
  */
 
 import { HoldfastError } from "@holdfast/protocol";
@@ -11,15 +11,18 @@ import { isJsonType } from "./json-request.ts";
 import { splitTarget } from "./request-path.ts";
 
 export type AccessRules = {
-  /** Accepted names in the Host header: "name" with any port, or "name:port" for one port. Empty: any name. */
+  /**
+   * The accepted values of the Host header: "name" for any port, or "name:port" for one port. An empty list accepts any
+   * name.
+   */
   readonly hosts: readonly string[];
-  /** Refuse requests that a browser makes for a page of another origin. */
+  /** If true, cross-origin browser requests are rejected. */
   readonly refuseCrossSite: boolean;
-  /** Origins whose pages may use the server nevertheless; "*" for all. */
+  /** The origins that are allowed despite `refuseCrossSite`. "*" allows all. */
   readonly origins: readonly string[];
 };
 
-/** A name or an address, with or without a port. */
+/** Matches a host name or an IP address, with an optional port. */
 export const AUTHORITY: RegExp = /^([\w.-]+|\[[0-9a-fA-F:.]+\])(?::\d{1,5})?$/;
 const SHOWN_LENGTH = 200;
 const LOOPBACK_HOSTS = ["localhost", "127.0.0.1", "[::1]"];
@@ -28,16 +31,19 @@ export function isLoopbackAddress(host: string): boolean {
   return host === "localhost" || host === "::1" || host === "[::1]" || /^127(\.\d{1,3}){3}$/.test(host);
 }
 
-/** Hosts to accept on a listener: its own names if it is bound to a loopback address, otherwise any. */
+/**
+ * Returns the hosts that a listener accepts: the configured names, plus its own names if it is bound to a loopback address.
+ * An empty list accepts any host.
+ */
 export function allowedHosts(bind: string, configured: readonly string[]): readonly string[] {
   if (!isLoopbackAddress(bind)) return configured.map((name) => name.toLowerCase());
   const own = bind.includes(":") && !bind.startsWith("[") ? `[${bind}]` : bind;
   return [...new Set([...LOOPBACK_HOSTS, own, ...configured].map((name) => name.toLowerCase()))];
 }
 
-/** Throws `host-not-allowed`, `request-malformed` or `origin-not-allowed`. */
+/** Checks a request against the rules. Throws `host-not-allowed`, `request-malformed` or `origin-not-allowed`. */
 export function checkAccess(rules: AccessRules, req: HttpRequest): void {
-  // The server that has received it has checked that.
+  // The server that forwarded the request has already checked it.
   if (req.forwarded !== undefined) return;
   const { host } = req.headers;
   if (host === undefined ? req.httpVersion !== "1.0" : host.includes(",")) {
@@ -71,7 +77,7 @@ function checkOrigin(rules: AccessRules, req: HttpRequest): void {
   throw new HoldfastError("origin-not-allowed", { origin: origin ?? `another site (${site})` });
 }
 
-/** Accepts both schemes, because a proxy in front may use TLS. */
+/** Accepts both schemes, because a reverse proxy may terminate TLS. */
 function isOwnOrigin(origin: string, host: string): boolean {
   return origin.replace(/^https?:\/\//, "").toLowerCase() === host.toLowerCase();
 }
@@ -83,13 +89,13 @@ function isOneOf(hosts: readonly string[], authority: RegExpExecArray | null): b
 }
 
 /**
- * Refuses a POST that a web page can send without a CORS preflight: one with the content type of a form, or with none.
- * `checkAccess` already checks where a request comes from if the browser says so; this covers browsers that do not. Throws
+ * Rejects a POST that a web page can send without a CORS preflight, that is, one with a form content type or no content
+ * type. `checkAccess` already checks the origin if the browser sends it. This check covers browsers that do not. Throws
  * `media-type-unsupported`.
  */
 export function refuseSimplePost(req: HttpRequest): void {
   if (req.method !== "POST" || isJsonType(req.headers["content-type"] ?? "")) return;
-  // Only Bearer: browsers send Basic credentials by themselves.
+  // Only Bearer tokens count, because browsers send Basic credentials automatically.
   if (/^bearer /i.test(req.headers.authorization ?? "")) return;
   const contentType = req.headers["content-type"] ?? "";
   throw new HoldfastError(

@@ -1,4 +1,7 @@
-/** What a caller, a handler or a journal put into a header of an answer cannot become a header or an answer of its own. */
+/**
+ * Tests that a value that a caller, a handler or a journal puts into a response header cannot inject another header or
+ * response.
+ */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -48,8 +51,8 @@ function responseWith(value: string): string | undefined {
   return sent;
 }
 
-describe("a header of an answer", () => {
-  it("is one line with its value as it is, or no answer is sent", () => {
+describe("a response header", () => {
+  it("is sent as one line with its value unchanged, or the response is not sent", () => {
     let refused = 0;
     fc.assert(
       fc.property(anyText, (value) => {
@@ -69,7 +72,7 @@ describe("a header of an answer", () => {
     assert.ok(refused > 100, `${refused}`);
   });
 
-  it("is never made of an error's text", () => {
+  it("is never built from an error message", () => {
     fc.assert(
       fc.property(anyText, (text) => {
         const raw = rawProblemResponse(new HoldfastError("request-malformed", { reason: text }), "ingress");
@@ -81,8 +84,8 @@ describe("a header of an answer", () => {
   });
 });
 
-describe("what callers send and get back", () => {
-  it("stays in the body, whatever is in it", async (t) => {
+describe("caller-supplied data", () => {
+  it("stays in the response body, whatever it contains", async (t) => {
     const harness = await IngressHarness.start();
     t.after(() => harness.close());
     const tricks = [
@@ -113,7 +116,7 @@ describe("what callers send and get back", () => {
     }
   });
 
-  it("reaches handlers as they sent it, without hop-by-hop headers, credentials and what is the server's to say", async (t) => {
+  it("reaches handlers unchanged, without hop-by-hop headers, credentials and reserved headers", async (t) => {
     const harness = await IngressHarness.start(() => ({
       storedHeaders: ["x-*", "connection", "te", "upgrade", "host"],
     }));

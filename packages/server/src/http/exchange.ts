@@ -1,6 +1,6 @@
 /**
- * A request and its response as the rest of the server sees them: Node's, or those of a plain connection. Only what both have in
- * common may be used.
+ * The request and response types that the rest of the server uses. They are either Node's or those of a plain connection, so
+ * only the members that both have may be used.
  */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -8,13 +8,13 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { PlainRequest } from "./plain-request.ts";
 import type { PlainResponse } from "./plain-response.ts";
 
-/** What a server of a cluster says of a request that it has passed on to the leader. */
+/** The metadata that a cluster server attaches to a request that it forwards to the leader. */
 export type Forwarded = {
-  /** Address of who sent it. */
+  /** The address of the original client. */
   readonly client?: string | undefined;
-  /** The same each time the request is passed on. */
+  /** An ID that stays the same every time the request is forwarded. */
   readonly requestId: string;
-  /** It was passed on before, and may have been carried out. */
+  /** True if the request was forwarded before, and may already have been executed. */
   readonly isRepeated: boolean;
 };
 

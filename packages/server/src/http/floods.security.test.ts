@@ -1,4 +1,7 @@
-/** Callers that send too much, too slowly, or in too many pieces. The server keeps its memory, and goes on serving others. */
+/**
+ * Tests callers that send too much, too slowly, or in too many pieces. The server's memory stays bounded, and it keeps
+ * serving other callers.
+ */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -13,14 +16,14 @@ import { CHUNK_OVERHEAD_BYTES } from "./receive-budget.ts";
 import { answersIn, exchangeRaw } from "./testing/raw-http.ts";
 
 const MIB = 1024 * 1024;
-/** What the process may grow by during an attack that sends many times as much. */
+/** The allowed memory growth during an attack that sends many times as much data. */
 const GROWTH_MAX = 200 * MIB;
 
 let harness: IngressHarness;
 let sockets: Socket[];
 let residentBefore: number;
 
-/** To be called in each suite: hooks outside of one would serve the tests of every file. */
+/** Call this in each suite. Hooks outside of a suite would apply to the tests of every file. */
 function freshForEachTest(): void {
   beforeEach(async () => {
     harness = await IngressHarness.start();
@@ -41,7 +44,7 @@ async function open(): Promise<Socket> {
   return socket;
 }
 
-/** Another caller, in the middle of it. */
+/** Asserts that another caller is served during the attack. */
 async function assertServesOthers(): Promise<void> {
   const answer = await harness.request("/Greeter/greet", {
     json: { name: "Ada" },
@@ -55,7 +58,7 @@ function assertMemoryKept(): void {
   assert.ok(growth < GROWTH_MAX, `the process grew by ${Math.round(growth / MIB)} MiB`);
 }
 
-/** Status of the first answer; "cut off" when the connection was reset before it could be read. */
+/** Resolves with the status of the first response, or "cut off" if the connection was reset before it could be read. */
 function answerOn(socket: Socket): Promise<number | "cut off"> {
   return new Promise((resolve) => {
     socket.once("data", (chunk: Buffer) => {
@@ -66,7 +69,7 @@ function answerOn(socket: Socket): Promise<number | "cut off"> {
   });
 }
 
-/** A client that goes on writing may find its connection reset before it reads why. */
+/** Asserts a rejection. A client that keeps writing may see its connection reset before it can read the response. */
 async function assertRefused(
   answered: Promise<number | "cut off">,
   ...statuses: readonly number[]
@@ -75,7 +78,7 @@ async function assertRefused(
   assert.ok(answer === "cut off" || statuses.includes(answer), String(answer));
 }
 
-/** Writes all of `piece` over and over until `count` are out or the server hangs up, as fast as it reads. */
+/** Writes `piece` `count` times, as fast as the server reads, or until the server closes the connection. */
 async function pour(socket: Socket, piece: string, count: number): Promise<number> {
   const bytes = Buffer.from(piece, "latin1");
   let written = 0;
@@ -97,7 +100,7 @@ const HEAD = "POST /Greeter/echo HTTP/1.1\r\nHost: localhost\r\nContent-Type: ap
 
 describe("a caller that sends", { concurrency: false }, () => {
   freshForEachTest();
-  it("100,000 headers is refused long before the last", async () => {
+  it("100,000 headers is rejected long before the last one", async () => {
     const socket = await open();
     socket.write("GET /Greeter/echo HTTP/1.1\r\nHost: localhost\r\n");
     const answered = answerOn(socket);
@@ -107,7 +110,7 @@ describe("a caller that sends", { concurrency: false }, () => {
     assertMemoryKept();
   });
 
-  it("a header, a URL or a query without end is refused", async () => {
+  it("an endless header, URL or query is rejected", async () => {
     for (const [start, status] of [
       ["GET /Greeter/echo HTTP/1.1\r\nHost: localhost\r\nX-A: ", 431],
       ["GET /Greeter/echo/", 431],
@@ -125,7 +128,7 @@ describe("a caller that sends", { concurrency: false }, () => {
     assertMemoryKept();
   });
 
-  it("a million tiny chunks is cut off when they take too much room", async () => {
+  it("a million tiny chunks is cut off once they use too much memory", async () => {
     const socket = await open();
     const answered = answerOn(socket);
     socket.write(`${HEAD}Transfer-Encoding: chunked\r\n\r\n`);
@@ -135,7 +138,7 @@ describe("a caller that sends", { concurrency: false }, () => {
     assertMemoryKept();
   });
 
-  it("chunk extensions without end is refused", async () => {
+  it("endless chunk extensions is rejected", async () => {
     const socket = await open();
     const answered = answerOn(socket);
     socket.write(`${HEAD}Transfer-Encoding: chunked\r\n\r\n1;`);
@@ -144,7 +147,7 @@ describe("a caller that sends", { concurrency: false }, () => {
     await assertServesOthers();
   });
 
-  it("requests ahead of their answers waits for them, and is not read beyond a bound", async () => {
+  it("pipelined requests is served one request at a time, and is only read ahead up to a limit", async () => {
     const socket = await open();
     socket.pause();
     const waiting = "POST /Greeter/hang HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n";
@@ -161,7 +164,7 @@ describe("a caller that sends", { concurrency: false }, () => {
     await poured;
   });
 
-  it("10,000 requests ahead of their answers that it does not read costs no more than itself", async () => {
+  it("10,000 pipelined requests without reading the responses affects only itself", async () => {
     const socket = await open();
     socket.pause();
     const poured = pour(socket, `${HEAD}Content-Length: 5000\r\n\r\n"${"x".repeat(4_998)}"`, 10_000);
@@ -174,7 +177,7 @@ describe("a caller that sends", { concurrency: false }, () => {
 
 describe("a body", () => {
   freshForEachTest();
-  it("that is nested a hundred thousand deep is refused, by ingress and admin, without a stack overflow", async () => {
+  it("that is nested a hundred thousand levels deep is rejected by ingress and admin without a stack overflow", async () => {
     const deep = "[".repeat(30_000) + "]".repeat(30_000);
     assertProblem(
       await harness.request("/Greeter/echo", { body: deep, headers: { "content-type": "application/json" } }),
@@ -200,7 +203,7 @@ describe("a body", () => {
     await assertServesOthers();
   });
 
-  it("with very many keys is taken for what it is, in time that grows with its size only", async () => {
+  it("with very many keys is processed in time that is linear in its size", async () => {
     const keys = (count: number): string =>
       `{${Array.from({ length: count }, (_, n) => `"k${n.toString(36)}":0`).join(",")}}`;
     const answer = await harness.request("/Greeter/echo", {
@@ -229,7 +232,7 @@ describe("a body", () => {
     "GZIP",
     "identity, gzip",
   ]) {
-    it(`that is compressed with "${encoding}" is never unpacked, so no bomb can be in it`, async () => {
+    it(`that is compressed with "${encoding}" is never decompressed, which rules out decompression bombs`, async () => {
       for (const chunked of [false, true]) {
         const framing = chunked
           ? "Transfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n"
@@ -244,7 +247,7 @@ describe("a body", () => {
     });
   }
 
-  it("beyond the limit is refused by what it says to be, and by what it is", async () => {
+  it("that exceeds the limit is rejected, by its declared size and by its actual size", async () => {
     const said = await exchangeRaw(harness.server.port, `${HEAD}Content-Length: 70000\r\n\r\n`);
     assert.equal(answersIn(said)[0]?.status, 413);
     const huge = await exchangeRaw(
@@ -255,18 +258,18 @@ describe("a body", () => {
   });
 });
 
-describe("bodies that many callers send at a time", () => {
+describe("bodies that many callers send concurrently", () => {
   freshForEachTest();
   const framings: ReadonlyArray<readonly [what: string, head: string, part: string]> = [
     ["with a length", `${HEAD}Content-Length: 60000\r\n\r\n`, "1".repeat(50_000)],
     ["in chunks", `${HEAD}Transfer-Encoding: chunked\r\n\r\n`, `c350\r\n${"1".repeat(50_000)}\r\n`],
   ];
   for (const [what, head, part] of framings) {
-    it(`${what} have a bound together, and give their room back when they end or go`, async () => {
+    it(`${what} share one budget, and release it when they complete or are aborted`, async () => {
       const many = await Promise.all(Array.from({ length: 30 }, open));
       const answers = many.map(answerOn);
       for (const socket of many) socket.write(head + part);
-      // A mebibyte has room for twenty of them.
+      // One mebibyte holds twenty of them.
       const first = await Promise.race(answers);
       assert.equal(first, 429);
       assert.ok(settings.budget.bytes <= MIB);
@@ -276,7 +279,7 @@ describe("bodies that many callers send at a time", () => {
     });
   }
 
-  it("in tiny chunks have a bound of their own, as each chunk takes more room than its bytes", async () => {
+  it("in tiny chunks are also bounded, because each chunk uses more memory than its bytes", async () => {
     const socket = await open();
     const answer = answerOn(socket);
     socket.write(`${HEAD}Transfer-Encoding: chunked\r\n\r\n${"1\r\n1\r\n".repeat(5_000)}`);
@@ -285,7 +288,7 @@ describe("bodies that many callers send at a time", () => {
     await until(() => settings.budget.bytes === 0);
   });
 
-  it("count a piece that came alone with what it takes to hold it", async () => {
+  it("count each chunk together with its memory overhead", async () => {
     const socket = await open();
     socket.write(`${HEAD}Content-Length: 60000\r\n\r\n`);
     socket.write("1");
@@ -295,7 +298,7 @@ describe("bodies that many callers send at a time", () => {
     await until(() => settings.budget.bytes === 0);
   });
 
-  it("are not bound by what callers say that they will send", async () => {
+  it("are not limited by the lengths that callers declare", async () => {
     const many = await Promise.all(Array.from({ length: 30 }, open));
     for (const socket of many) socket.write(`${HEAD}Content-Length: 60000\r\n\r\n`);
     await assertServesOthers();
@@ -304,9 +307,9 @@ describe("bodies that many callers send at a time", () => {
   });
 });
 
-describe("a caller that is slow", () => {
+describe("a slow caller", () => {
   freshForEachTest();
-  /** How each of many connections begins; what follows never comes, or a byte at a time. */
+  /** The first bytes that each connection sends. The rest either never arrives, or arrives one byte at a time. */
   const beginnings: ReadonlyArray<readonly [what: string, bytes: string, drip: string]> = [
     ["with its headers", "GET /Greeter/echo HTTP/1.1\r\nHost: localhost\r\n", "X"],
     ["with its first line", "GET /Gree", "x"],
@@ -314,12 +317,12 @@ describe("a caller that is slow", () => {
     ["with its chunks", `${HEAD}Transfer-Encoding: chunked\r\n\r\n`, "0"],
     ["with everything", "", ""],
   ];
-  it("loses its connection after a while, and keeps no others from being served", async () => {
+  it("is disconnected after a timeout, and does not block other callers", async () => {
     const cutOff = beginnings.flatMap(([, bytes, drip]) =>
       Array.from({ length: 8 }, async () => {
         const socket = await open();
         if (bytes !== "") socket.write(bytes);
-        // Slower than anybody, but never silent.
+        // Send very slowly, but never go idle.
         const dripping = setInterval(() => drip !== "" && socket.writable && socket.write(drip), 100);
         await new Promise((resolve) => socket.resume().once("close", resolve));
         clearInterval(dripping);
@@ -330,7 +333,7 @@ describe("a caller that is slow", () => {
     await assertServesOthers();
   });
 
-  it("in great number is told that there are too many, while those that were there go on", async () => {
+  it("beyond the connection limit is rejected, while existing connections keep working", async () => {
     const friend = await open();
     await Promise.all(Array.from({ length: 49 }, open));
     const refused = await exchangeRaw(

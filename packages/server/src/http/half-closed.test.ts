@@ -1,4 +1,7 @@
-/** Clients that end their side behind the last request, as `nc -N` does: they wait for their answers, or have gone. */
+/**
+ * Tests clients that half-close after their last request, as `nc -N` does. They are either waiting for their responses or
+ * have disconnected.
+ */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -40,7 +43,7 @@ async function ended(port: number, request: string): Promise<Socket> {
   return socket;
 }
 
-/** All answers, until the server has ended its side as well. */
+/** Returns all responses received until the server also closes its side. */
 async function answersTo(port: number, request: string): Promise<RawAnswer[]> {
   return answersIn(await text(await ended(port, request)));
 }
@@ -49,7 +52,7 @@ function shown({ status, body }: RawAnswer): string {
   return status === 100 ? "100" : `${status} ${body}`;
 }
 
-describe("a client that ends its side behind its request", () => {
+describe("a client that half-closes after its request", () => {
   const requests: ReadonlyArray<readonly [what: string, request: string, answers: readonly string[]]> = [
     ["in one piece", post("/Greeter/greet", ADA), [GREETED]],
     ["in chunks", chunked("/Greeter/greet", ADA), [GREETED]],
@@ -74,7 +77,7 @@ describe("a client that ends its side behind its request", () => {
     ],
   ];
   for (const [what, request, expected] of requests) {
-    it(`gets its answer: ${what}`, async () => {
+    it(`gets its response: ${what}`, async () => {
       const answers = await answersTo(ingress.server.port, request);
       assert.equal(answers.length, expected.length);
       for (const [index, answer] of answers.entries())
@@ -82,7 +85,7 @@ describe("a client that ends its side behind its request", () => {
     });
   }
 
-  it("gets it from the admin API", async () => {
+  it("gets its response from the admin API", async () => {
     const [answer] = await answersTo(admin.server.port, get("/version"));
     assert.equal(answer?.status, 200);
   });
@@ -91,16 +94,16 @@ describe("a client that ends its side behind its request", () => {
     ["plain", ""],
     ["Node's", "connection: close\r\n"],
   ] as const) {
-    it(`gets it whole when it takes long: ${parser} parser`, async () => {
+    it(`gets a slow response intact: ${parser} parser`, async () => {
       const socket = await ended(ingress.server.port, post("/Greeter/hang", "1", headers));
-      // The first byte comes ahead when the client is looked for.
+      // The first byte arrives early, when the server probes the client.
       await once(socket, "readable");
       await ingress.engine.propose({ kind: "kill", id: ingress.lastInvoked() });
       const [answer, ...others] = answersIn(await text(socket));
       assert.deepEqual([answer?.status, JSON.parse(answer?.body ?? "").error, others], [409, "killed", []]);
     });
 
-    it(`is noticed when it goes away before: ${parser} parser`, async () => {
+    it(`is detected if it disconnects before the response: ${parser} parser`, async () => {
       const socket = await ended(ingress.server.port, post("/Greeter/hang", "1", headers));
       await until(() => ingress.engine.listenerCount === 1);
       socket.destroy();

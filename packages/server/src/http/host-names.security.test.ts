@@ -1,6 +1,7 @@
 /**
- * A page whose name an attacker's DNS points to this machine ("rebinding") is same-origin with what it reaches. All it
- * cannot choose is the name in Host, so both listeners refuse foreign names before they look at anything else.
+ * With DNS rebinding, a page whose name an attacker's DNS resolves to this machine has the same origin as the server that it
+ * reaches. The only thing that it cannot choose is the Host header, so both listeners reject foreign host names before any
+ * other check.
  */
 
 import assert from "node:assert/strict";
@@ -16,7 +17,7 @@ after(() => Promise.all([ingress.close(), admin.close()]));
 
 type Row = readonly [what: string, lines: readonly string[], status: number];
 
-/** `PATH` becomes a path that exists; without a Host that is ours it must not matter whether it does. */
+/** `PATH` is replaced by an existing path. With a foreign Host, it must not matter whether the path exists. */
 const rows: readonly Row[] = [
   ["our name", ["GET PATH HTTP/1.1", "Host: localhost"], 200],
   ["our name, in capitals, with a port", ["GET PATH HTTP/1.1", "Host: LOCALHOST:1"], 200],
@@ -78,11 +79,11 @@ const rows: readonly Row[] = [
 for (const listener of ["ingress", "admin"] as const) {
   describe(`the ${listener} on a loopback address`, () => {
     for (const [what, [first = "", ...rest], status] of rows) {
-      it(`answers ${status} to ${what}: ${[first, ...rest].join(" | ")}`, async () => {
+      it(`responds with ${status} to ${what}: ${[first, ...rest].join(" | ")}`, async () => {
         const path = listener === "ingress" ? "/restate/health" : "/version";
         const { port } = listener === "ingress" ? ingress.server : admin.server;
         const lines = [first.replace("PATH", path), ...rest];
-        // The last one shows that the connection was not read past the request as if it were two.
+        // Expect exactly one response, which shows that the request was not parsed as two.
         const received = await exchangeRaw(port, `${lines.join("\r\n")}\r\n\r\n`);
         const answers = answersIn(received);
         assert.deepEqual(

@@ -1,7 +1,7 @@
 /**
- * One listener: Node's HTTP/1.1 server with the configured limits, and with a problem document for requests that its parser
- * refuses. Connections start as plain ones (plain-connection.ts), which only understand the usual form of requests. The first
- * request of another form hands the connection over to Node's server.
+ * A listener: Node's HTTP/1.1 server with the configured limits, which responds with a problem document to requests that its
+ * parser rejects. Connections start as plain connections (plain-connection.ts), which only parse the common form of
+ * requests. The first request in any other form hands the connection over to Node's server.
  */
 
 import { createServer, ServerResponse, type IncomingMessage, type Server } from "node:http";
@@ -24,23 +24,23 @@ export type HttpServerOptions = {
   readonly handler: HttpHandler;
   readonly source: ErrorSource;
   readonly host: string;
-  /** 0: a free one. */
+  /** The port to listen on. 0 picks a free port. */
   readonly port: number;
   readonly headerBytesMax: number;
   readonly urlBytesMax: number;
   readonly headersMax: number;
   readonly connectionsMax: number;
-  /** The handler refuses larger ones as soon as they announce their length. */
+  /** The maximum body size. The handler rejects a larger body as soon as its length is declared. */
   readonly bodyBytesMax: number;
   readonly budget: ReceiveBudget;
-  /** Time limit for receiving headers and body, ms. */
+  /** The timeout for receiving the headers and the body, in ms. */
   readonly requestTimeoutMs: number;
   readonly idleTimeoutMs: number;
-  /** The responses to requests for paths that begin so may be streams. */
+  /** The path prefixes whose responses may be streams. */
   readonly streamedPaths?: readonly string[];
   /** True if clients may also use HTTP/2. */
   readonly http2?: boolean;
-  /** Undefined: no TLS. With it, requests without TLS are refused. */
+  /** If set, requests without TLS are rejected. Undefined disables TLS. */
   readonly tls?: TlsOptions | undefined;
   readonly meter?: RequestMeter | undefined;
   /** Called with errors that the server itself caused. */
@@ -48,25 +48,28 @@ export type HttpServerOptions = {
 };
 
 const TIMEOUT_CHECK_MS = 1_000;
-/** Silence after which the system probes the client, ms. If it does not answer, the connection is closed some seconds later. */
+/**
+ * The idle time after which the system sends keepalive probes, in ms. If the client does not respond, the connection is
+ * closed a few seconds later.
+ */
 const KEEP_ALIVE_MS = 60_000;
 /**
- * Largest body on a plain connection. For a larger one, which comes in many chunks, the overhead of Node's server does not
- * matter.
+ * The maximum body size on a plain connection. A larger body arrives in many chunks, so the overhead of Node's server does
+ * not matter.
  */
 const PLAIN_BODY_BYTES_MAX = 1024 * 1024;
 
 export class HttpServer {
   readonly #server: Server;
   readonly #options: HttpServerOptions;
-  /** Connections beyond the limit, which only get an error. */
+  /** Connections over the limit, which only get an error response. */
   readonly #refused = new WeakSet<Socket>();
   readonly #plain = new Set<PlainConnection>();
   readonly #http2: Http2Front | undefined;
   readonly #tls: TlsFront | undefined;
   readonly #sweeper: NodeJS.Timeout;
   #connections = 0;
-  /** True while no connection was accepted since the last failure, which is then logged only once. */
+  /** True if no connection has been accepted since the last failure. Used to log the failure only once. */
   #isAcceptFailing = false;
 
   private constructor(options: HttpServerOptions) {
@@ -80,13 +83,13 @@ export class HttpServer {
         connectionsCheckingInterval: TIMEOUT_CHECK_MS,
         keepAlive: true,
         keepAliveInitialDelay: KEEP_ALIVE_MS,
-        // Both cases are checked here: they get a problem document, and a duplicate header is not silently reduced to its first
-        // value.
+        // Holdfast checks for missing and duplicate Host headers itself, so that both get a problem document and a duplicate
+        // is not silently reduced to its first value.
         requireHostHeader: false,
         joinDuplicateHeaders: true,
       },
       (req, res) => {
-        // HEAD is handled like GET. Node's response leaves out the body.
+        // Handle HEAD like GET. Node's response omits the body.
         if (req.method === "HEAD") req.method = "GET";
         if (options.meter !== undefined) res.once("finish", () => this.#count(res));
         this.#handle(req, res, req.socket, req.rawHeaders.length / 2);
@@ -94,10 +97,10 @@ export class HttpServer {
     );
     // Node silently drops headers beyond its own limit. The configured limit is checked on every request.
     this.#server.maxHeadersCount = 0;
-    // Answer clients that have closed their sending side. Node has this setting, but its types do not.
+    // Respond to clients that have closed their sending side. Node supports this setting, but its types do not declare it.
     Reflect.set(this.#server, "httpAllowHalfOpen", true);
     this.#server.maxConnections = options.connectionsMax + refusedConnections(options.connectionsMax);
-    // Node's own connection listener, which takes the connections that are handed over.
+    // Node's own connection listener, which receives the connections that are handed over.
     const [handOver] = this.#server.listeners("connection");
     if (handOver === undefined) throw new Error("Cannot listen: this Node's server takes no connections");
     this.#server.removeAllListeners("connection");
@@ -139,7 +142,7 @@ export class HttpServer {
     });
   }
 
-  /** Rejects with Node's error if the address cannot be bound. */
+  /** Starts a listener. Rejects with Node's error if the address cannot be bound. */
   static async listen(options: HttpServerOptions): Promise<HttpServer> {
     const server = new HttpServer(options);
     await new Promise<void>((resolve, reject) => {
@@ -153,7 +156,7 @@ export class HttpServer {
     return server;
   }
 
-  /** Open connections, with the limit that they are near or not. */
+  /** The number of open connections, and their limit. */
   get use(): { readonly source: ErrorSource; readonly connections: number; readonly connectionsMax: number } {
     const { source, connectionsMax } = this.#options;
     return { source, connections: this.#connections, connectionsMax };
@@ -170,7 +173,7 @@ export class HttpServer {
     return `${tls === undefined ? "http" : "https"}://${name}:${this.port}`;
   }
 
-  /** Accepts no more requests, waits up to `graceMs` for those under way, then closes all connections. */
+  /** Stops accepting requests, waits up to `graceMs` for the requests in flight, and then closes all connections. */
   async close(graceMs = 0): Promise<void> {
     const closed = new Promise<void>((resolve) => {
       this.#server.close(() => {
@@ -194,7 +197,10 @@ export class HttpServer {
     clearInterval(this.#sweeper);
   }
 
-  /** Usually caused by a lack of file descriptors. The client can retry, and the server continues with its other connections. */
+  /**
+   * Reports an accept failure, which is usually caused by a lack of file descriptors. The client can retry, and the server
+   * keeps serving its other connections.
+   */
   #onAcceptFailed(error: Error): void {
     if (this.#isAcceptFailing) return;
     this.#isAcceptFailing = true;
@@ -249,7 +255,7 @@ export class HttpServer {
     this.#plain.add(connection);
   }
 
-  /** Enforces the time limits of plain connections. Node's server does this for its own. */
+  /** Enforces the timeouts of plain connections. Node's server enforces them for its own connections. */
   #sweep(): void {
     const { requestTimeoutMs, idleTimeoutMs } = this.#options;
     for (const connection of this.#plain) {
@@ -269,14 +275,14 @@ export class HttpServer {
     this.#options.meter?.answered(statusCode, refusal);
   }
 
-  /** The response to something that never became a request. */
+  /** Builds the response to input that could not be handled as a request. */
   #refusal(error: HoldfastError, headers?: string): string {
     const { meter, source } = this.#options;
     meter?.answered(error.status, error.code);
     return rawProblemResponse(error, source, headers);
   }
 
-  /** Answers a request that the parser refused, or that did not arrive in time. */
+  /** Responds to a request that the parser rejected or that timed out. */
   #answerClientError(error: NodeJS.ErrnoException, socket: Socket): void {
     if (error.code === "ECONNRESET" || !socket.writable || !mayAnswer(socket)) {
       socket.destroy();
@@ -295,7 +301,7 @@ export class HttpServer {
         res.shouldKeepAlive = false;
         throw tooManyConnections(this.#options);
       }
-      // Node's parser also accepts the versions 0.9 and 2.0 in a request line, for which a message ends elsewhere.
+      // Node's parser also accepts versions 0.9 and 2.0 in a request line, but their messages are framed differently.
       if (req.httpVersion !== "1.1" && req.httpVersion !== "1.0") {
         res.shouldKeepAlive = false;
         throw new HoldfastError("request-malformed", { reason: "it is neither HTTP/1.1 nor HTTP/1.0" });
@@ -339,7 +345,10 @@ function tooManyHeaders(limit: number): HoldfastError {
   );
 }
 
-/** True if an answer written now is for the bad request, and cannot be taken for the answer to an earlier one. */
+/**
+ * Returns true if a response written now belongs to the bad request, and cannot be mistaken for the response to an earlier
+ * one.
+ */
 function mayAnswer(socket: Socket): boolean {
   const pending: unknown = Reflect.get(socket, "_httpMessage");
   if (!(pending instanceof ServerResponse)) return true;
@@ -371,7 +380,7 @@ function clientErrorProblem(error: NodeJS.ErrnoException, options: HttpServerOpt
   }
 }
 
-/** The parser's message without the prefix "Parse Error:". */
+/** Returns the parser's message without the "Parse Error:" prefix. */
 function parserReason(error: NodeJS.ErrnoException): string {
   const reason = error.message.replace(/^Parse Error:?\s*/, "");
   return reason === "" ? "it cannot be parsed" : reason;

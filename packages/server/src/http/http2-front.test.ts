@@ -1,4 +1,4 @@
-/** HTTP/2 without TLS: what a client is answered that begins with it. */
+/** Tests HTTP/2 without TLS, for clients with prior knowledge. */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -16,13 +16,13 @@ import { readBody } from "./request-body.ts";
 import { sendError, sendJson } from "./response.ts";
 
 const BODY_BYTES_MAX = 500_000;
-// What is given up late would be given up by this.
+// Use a long timeout, so that it cannot hide a request that is aborted late.
 const options = { ...listenOptions(echo), requestTimeoutMs: 60_000 };
-/** Paths of all requests, and the bodies that came to their end. */
+/** The paths of all requests, and the bodies that were received completely. */
 const seen: string[] = [];
 const bodies: string[] = [];
 
-/** Says what came. */
+/** Responds with a description of the request. */
 function echo(...[req, res]: Parameters<HttpHandler>): void {
   seen.push(req.url ?? "");
   const limit = { bytesMax: BODY_BYTES_MAX, name: "test", budget: options.budget };
@@ -39,7 +39,7 @@ function echo(...[req, res]: Parameters<HttpHandler>): void {
   );
 }
 
-// Node's own client ends a body before it breaks off.
+// Use raw frames, because Node's own client ends a body before it aborts.
 const [DATA, HEADERS, RST_STREAM] = [0, 1, 3];
 const END_HEADERS = 4;
 const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
@@ -47,7 +47,7 @@ const SETTINGS = Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]);
 /** :method POST, :scheme http, :path /, :authority localhost. */
 const POST_TO_LOCALHOST = Buffer.concat([Buffer.from([0x83, 0x86, 0x84, 0x41, 9]), Buffer.from("localhost")]);
 
-/** Of the first request on a connection. */
+/** Builds a frame for the first stream of a connection. */
 function frame(type: number, flags: number, payload: Uint8Array): Buffer {
   return Buffer.concat([Buffer.from([0, 0, payload.length, type, flags, 0, 0, 0, 1]), payload]);
 }
@@ -65,7 +65,7 @@ async function ask(
   return { status: answered[":status"], body: await text(stream) };
 }
 
-describe("a listener that speaks HTTP/2", () => {
+describe("an HTTP/2 listener", () => {
   let server: HttpServer;
   let session: ClientHttp2Session;
   before(async () => {
@@ -77,7 +77,7 @@ describe("a listener that speaks HTTP/2", () => {
     await server.close();
   });
 
-  it("answers a request, headers and body as in HTTP/1.1", async () => {
+  it("handles a request's headers and body as in HTTP/1.1", async () => {
     const sent = { ":method": "POST", ":path": "/a?b=c", "content-type": "application/json", "x-a": "1" };
     const { status, body } = await ask(session, sent, "{}");
     const request = JSON.parse(body) as { headers: Record<string, string> };
@@ -91,7 +91,7 @@ describe("a listener that speaks HTTP/2", () => {
     );
   });
 
-  it("answers many at a time, large ones too", async () => {
+  it("handles many concurrent requests, including large ones", async () => {
     const large = Array.from({ length: 40 }, (_, index) => String(index).repeat(10_000));
     const answers = await Promise.all(
       large.map((body) => ask(session, { ":method": "PUT", ":path": "/" }, body)),
@@ -102,7 +102,7 @@ describe("a listener that speaks HTTP/2", () => {
     );
   });
 
-  it("takes a request for one, whatever its body looks like and its length says", async () => {
+  it("treats a request as one request, regardless of its body and declared length", async () => {
     const hidden = "GET /hidden HTTP/1.1\r\nHost: localhost\r\n\r\n";
     const seenBefore = seen.length;
     const { body } = await ask(session, { ":method": "GET", ":path": "/shown" }, hidden);
@@ -110,12 +110,12 @@ describe("a listener that speaks HTTP/2", () => {
     assert.deepEqual(seen.slice(seenBefore), ["/shown"]);
   });
 
-  it("judges the name that the client asked for", async () => {
+  it("uses :authority as the host name", async () => {
     const { body } = await ask(session, { ":authority": "evil.example", ":path": "/", host: "localhost" });
     assert.equal((JSON.parse(body) as { headers: { host: string } }).headers.host, "evil.example");
   });
 
-  it("refuses what it would refuse in HTTP/1.1, and goes on", async () => {
+  it("rejects the same requests as HTTP/1.1, and keeps serving", async () => {
     const long = await ask(session, { ":path": `/${"a".repeat(options.urlBytesMax)}` });
     assert.equal(long.status, 414);
     const tooLarge = await ask(session, { ":method": "POST", ":path": "/" }, "a".repeat(BODY_BYTES_MAX + 1));
@@ -130,7 +130,7 @@ describe("a listener that speaks HTTP/2", () => {
     ["cancel one", frame(RST_STREAM, 0, Buffer.from([0, 0, 0, 8]))],
     ["hang up", undefined],
   ] as const) {
-    it(`outlives clients that ${how}, and takes no part of a body for all of it`, async () => {
+    it(`survives clients that ${how}, and never treats a partial body as complete`, async () => {
       const bodiesBefore = bodies.length;
       const socket = createConnection(server.port, "127.0.0.1");
       socket.on("error", () => {}).resume();
@@ -146,14 +146,14 @@ describe("a listener that speaks HTTP/2", () => {
     });
   }
 
-  it("answers also what takes longer than a connection may be idle", async (t) => {
+  it("responds to a request that takes longer than the idle timeout", async (t) => {
     const reached = Promise.withResolvers<() => void>();
     const late: HttpHandler = (_req, res) => reached.resolve(() => sendJson(res, 200, "late"));
     const other = await HttpServer.listen({ ...listenOptions(late), idleTimeoutMs: 50, http2: true });
     t.after(() => other.close());
     const stream = connect(other.url).request({ ":path": "/" });
     const respond = await reached.promise;
-    // The server closes a newer connection as idle, so the timeout of the first one has passed too.
+    // Once the server closes a newer connection as idle, the timeout of the first one has also passed.
     await new Promise((resolve) =>
       connect(other.url)
         .on("error", () => undefined)
@@ -173,7 +173,7 @@ describe("a listener that speaks HTTP/2", () => {
   });
 });
 
-it("a listener that is not told to does not speak HTTP/2", async (t) => {
+it("a listener does not speak HTTP/2 unless it is enabled", async (t) => {
   const server = await HttpServer.listen(options);
   t.after(() => server.close());
   const [error] = (await once(connect(server.url), "error")) as [Error];

@@ -1,6 +1,6 @@
 /**
- * HTTP/2 without TLS, for clients that start with it directly ("prior knowledge"). Each request is translated to HTTP/1.1 on a
- * connection inside this process, so that all checks, limits and answers are the same.
+ * Serves HTTP/2 without TLS to clients that start with it directly ("prior knowledge"). Each request is translated to
+ * HTTP/1.1 on an in-process connection, so all checks, limits and responses are the same.
  */
 
 import { once } from "node:events";
@@ -25,10 +25,10 @@ export type Http2FrontOptions = {
 };
 
 const PREFACE = "PRI * HTTP/2.0\r\n";
-/** Most concurrent requests per connection. Further ones wait. */
+/** The maximum number of concurrent requests per connection. Further requests wait. */
 const REQUESTS_MAX = 16;
 const SESSION_MEMORY_MIB = 1;
-/** Headers that concern a connection in HTTP/1.1, or the framing of its messages. */
+/** HTTP/1.1 headers that apply to the connection or to message framing. */
 const OF_CONNECTIONS = new Set([
   "connection",
   "keep-alive",
@@ -61,22 +61,22 @@ export class Http2Front {
         underWay += 1;
         stream.once("close", () => (underWay -= 1));
       });
-      // A client that waits for an answer is silent, but not idle. The HTTP/1.1 side limits the time of requests.
+      // A client that is waiting for a response is silent, but not idle. The HTTP/1.1 side enforces the request timeouts.
       session.setTimeout(idleTimeoutMs, () => {
         if (underWay === 0) session.destroy();
       });
       session.once("close", () => this.#sessions.delete(session));
     });
     this.#server.on("stream", (stream, headers) => {
-      // A client that disconnects causes an error here. Without a listener it would end the process. "close" follows.
+      // A client disconnect emits an error here, which would crash the process without a listener. "close" follows.
       stream.on("error", () => {});
       translate(stream, headers, serve).catch(() => stream.close(constants.NGHTTP2_INTERNAL_ERROR));
     });
   }
 
-  /** Takes over a connection that began with these bytes. */
+  /** Takes over a connection from which `bytes` have already been read. */
   take(socket: Socket, bytes: Uint8Array): void {
-    // The session reads these bytes in the next tick. Nothing else may read them before.
+    // The session reads these bytes in the next tick. Nothing else may read them first.
     socket.pause();
     // Otherwise a client that disconnects would go unnoticed.
     socket.allowHalfOpen = false;
@@ -84,7 +84,7 @@ export class Http2Front {
     this.#server.emit("connection", socket);
   }
 
-  /** Accepts no more requests. Those under way are answered. */
+  /** Stops accepting requests. Requests in flight still get their responses. */
   endSoon(): void {
     for (const session of this.#sessions) session.close();
   }
@@ -100,7 +100,7 @@ async function translate(
   serve: Http2FrontOptions["serve"],
 ): Promise<void> {
   const [ours, theirs] = duplexPair();
-  // Neither side notices by itself that the other was closed.
+  // Closing one side of the pair does not close the other automatically.
   ours.once("close", () => theirs.destroy());
   const asked = request({
     createConnection: () => ours,
@@ -109,7 +109,7 @@ async function translate(
     headers: {
       ...withoutConnection(headers),
       host: headers[":authority"] ?? headers.host,
-      // Chunked, so that a wrong content length of the client has no effect.
+      // Use chunked encoding, so that a wrong content length from the client has no effect.
       ...(stream.endAfterHeaders ? { "content-length": "0" } : { "transfer-encoding": "chunked" }),
     },
   });

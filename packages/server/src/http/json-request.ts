@@ -1,6 +1,6 @@
 /**
- * Reads request bodies of the server's own APIs: strict JSON with known fields. Every error names the field and the expected
- * value.
+ * Parses the request bodies of the server's own APIs, which are strict JSON with known fields. Every error names the field
+ * and the expected value.
  */
 
 import { closestName, HoldfastError, parseInstant } from "@holdfast/protocol";
@@ -20,7 +20,7 @@ export function isJsonType(contentType: string): boolean {
   return JSON_TYPE.test(contentType);
 }
 
-/** The parsed body. Undefined if it is empty. */
+/** Parses a JSON body. Returns undefined if it is empty. */
 export function parseBody(body: Uint8Array, contentType: string | undefined): unknown {
   if (body.length === 0) return undefined;
   if (contentType === undefined || !isJsonType(contentType)) {
@@ -41,13 +41,13 @@ export function parseBody(body: Uint8Array, contentType: string | undefined): un
   return value;
 }
 
-/** The parser's message, without the excerpt of the body that it appends. */
+/** Returns the parser's message, without the excerpt of the body that the parser appends. */
 export function parseReason(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error);
   return message.replace(/,? \.*".*$/s, "").replace(/^(.{200}).*$/s, "$1…");
 }
 
-/** An object with these fields and no others. A missing body is an empty object. */
+/** Reads an object that has only the fields in `shape`. A missing body counts as an empty object. */
 export function readFields<S extends Shape>(value: unknown, shape: S, path = ""): FieldsOf<S> {
   const fields: Record<string, unknown> = {};
   for (const [name, given] of Object.entries(object(value ?? {}, path))) {
@@ -109,7 +109,7 @@ export function list<T>(element: Field<T>): Field<readonly T[]> {
   };
 }
 
-/** An object with any keys. */
+/** Returns a reader for an object with arbitrary keys. */
 export function record<T>(element: Field<T>): Field<ReadonlyMap<string, T>> {
   return (value, path) =>
     new Map(Object.entries(object(value, path)).map(([key, each]) => [key, element(each, join(path, key))]));
@@ -119,7 +119,7 @@ export function anything(value: unknown): unknown {
   return value;
 }
 
-/** Any value that is stored as JSON again. JSON reads 1e999 as infinite, and would write that as null. */
+/** Accepts any value that can be stored as JSON again. JSON parses 1e999 as Infinity, which would be serialized as null. */
 export function storable(value: unknown, path: string): unknown {
   JSON.stringify(value, (_key, part: unknown) => {
     if (part === Infinity || part === -Infinity)
@@ -134,7 +134,7 @@ function object(value: unknown, path: string): object {
   return value;
 }
 
-/** `request-invalid`, with this as the reason. */
+/** Creates a `request-invalid` error with this reason. */
 export function invalid(reason: string, details: Readonly<Record<string, unknown>> = {}): HoldfastError {
   return new HoldfastError("request-invalid", { reason, ...details });
 }

@@ -6,23 +6,23 @@ import { createSecureContext } from "node:tls";
 import { getSystemErrorMessage } from "node:util";
 
 export type KeyPairFiles = {
-  /** PEM: the listener's own certificate first, then those that lead to its authority. */
+  /** A PEM file with the listener's own certificate, followed by the chain to its certificate authority. */
   readonly certFile: string;
-  /** PEM. Empty: the key is in `certFile`. */
+  /** A PEM file with the private key. If empty, the key is read from `certFile`. */
   readonly keyFile: string;
 };
 
 export type KeyPair = {
   readonly cert: string;
   readonly key: string;
-  /** Limits of the certificate's validity, ms since the epoch. */
+  /** The start and end of the certificate's validity, in epoch milliseconds. */
   readonly validFrom: number;
   readonly validUntil: number;
 };
 
 const ENCRYPTED = /^(-----BEGIN ENCRYPTED PRIVATE KEY|Proc-Type: 4,ENCRYPTED)/m;
 
-/** Rejects with an Error whose message is the reason, without a capital and a full stop. */
+/** Reads and validates a key pair. Rejects with an Error whose message is the reason, as a lowercase sentence fragment. */
 export async function readKeyPair({ certFile, keyFile }: KeyPairFiles): Promise<KeyPair> {
   const cert = await readText(certFile);
   const key = keyFile === "" ? cert : await readText(keyFile);
@@ -32,7 +32,7 @@ export async function readKeyPair({ certFile, keyFile }: KeyPairFiles): Promise<
     throw new Error(`the key in ${keyPlace} does not belong to the first certificate in ${certFile}`);
   }
   try {
-    // Checks the whole chain, and refuses keys that are too short.
+    // This validates the whole chain, and rejects keys that are too short.
     createSecureContext({ cert, key });
   } catch (error) {
     throw new Error(`${certFile} cannot be used: ${reasonOf(error)}`, { cause: error });

@@ -1,7 +1,7 @@
 /**
- * Every regular expression that what callers send can reach takes time in proportion to it. Each one in these folders is fed
- * long texts made of what it is made of, with an end that it cannot match: one that goes back and tries again takes
- * seconds or hours for them, every other a millisecond.
+ * Tests that every regular expression that caller input can reach runs in linear time. Each expression in these directories
+ * is run on long strings built from its own characters, with an ending that it cannot match. A backtracking expression takes
+ * seconds or hours on them, and any other takes a millisecond.
  */
 
 import assert from "node:assert/strict";
@@ -23,12 +23,12 @@ const FOLDERS = [
   "../../../protocol/src",
 ];
 const LENGTH = 100_000;
-/** Generous: what is linear takes less than one of these. */
+/** A generous limit. A linear expression takes less than a millisecond. */
 const ALLOWED_MS = 1_000;
 
 type Pattern = { readonly file: string; readonly source: string; readonly flags: string };
 
-/** All regular expressions of a file: as literals, and how many are made of texts. */
+/** Returns the regular expression literals of a file, and the number of expressions that it builds from strings. */
 function patternsOf(path: string): { readonly literals: Pattern[]; readonly made: number } {
   const literals: Pattern[] = [];
   let made = 0;
@@ -60,9 +60,9 @@ const files = FOLDERS.flatMap((folder) => {
 const found = files.map(patternsOf);
 const patterns = found.flatMap(({ literals }) => literals);
 
-/** Texts that are hard for a pattern that has something to try again. */
+/** Generates worst-case inputs for a pattern that backtracks. */
 function* hardTexts({ source }: Pattern): Generator<string> {
-  // What the pattern begins with, so far as it is plain text.
+  // The literal prefix of the pattern.
   const prefix = /^\^?((?:[\w /:-]|\\[/.])*)/.exec(source)?.[1]?.replaceAll("\\", "") ?? "";
   const own = source.replaceAll(/[\\^$()[\]{}|?*]/g, "");
   const letters = new Set(`a0 _-.:/"\\\t+%,;=${own}`.split(""));
@@ -76,18 +76,18 @@ function* hardTexts({ source }: Pattern): Generator<string> {
 }
 
 describe("regular expressions", () => {
-  it("are there to be tried, and none is made of a text by the server", () => {
+  it("are found, and the server builds none from a string", () => {
     assert.ok(patterns.length > 30, String(patterns.length));
     const makers = found.flatMap(({ made }, at) => (made > 0 ? [basename(files[at] ?? "")] : []));
-    // A value may hold one. It is made for handlers and clients, and applied by nobody here.
+    // A decoded value may contain a regular expression. It is built for handlers and clients, and the server never runs it.
     assert.deepEqual(makers, ["value-decoder.ts"]);
   });
 
   for (const pattern of patterns) {
-    it(`/${pattern.source}/${pattern.flags} of ${pattern.file} takes time in proportion`, () => {
+    it(`/${pattern.source}/${pattern.flags} in ${pattern.file} runs in linear time`, () => {
       const regex = new RegExp(pattern.source, pattern.flags);
       for (const text of hardTexts(pattern)) {
-        // Of this thread alone: the machine may have other work.
+        // Measure only this thread's CPU time, because the machine may be busy.
         const before = process.threadCpuUsage();
         text.replace(regex, "");
         const took = process.threadCpuUsage(before).user / 1_000;
@@ -97,12 +97,12 @@ describe("regular expressions", () => {
   }
 });
 
-it("an address with very many slashes is registered or refused at once", async (t) => {
+it("a URL with very many slashes is registered or rejected quickly", async (t) => {
   const harness = await AdminHarness.start();
   t.after(() => harness.close());
   const before = process.threadCpuUsage();
   await harness.send("POST", "/deployments", { url: `http://h${"/".repeat(60_000)}x` });
   await harness.send("POST", "/deployments", { url: `http://h${"/".repeat(60_000)}` });
-  // With the regular expression that was there it took twelve seconds.
+  // A backtracking regular expression once made this take twelve seconds.
   assert.ok(process.threadCpuUsage(before).user < 3_000_000);
 });
