@@ -15,7 +15,7 @@ import { sendJson } from "./response.ts";
 
 const budget = new ReceiveBudget(1_000_000, "test");
 
-/** Answers with what it understood; "/late" a little later, "/never" not at all. */
+/** Echoes the parsed request. It responds to "/late" after a delay, and never responds to "/never". */
 const echo: HttpHandler = (req, res) => {
   readBody(
     req,
@@ -70,7 +70,7 @@ describe("a plain connection", () => {
     return socket;
   }
 
-  /** Sends the parts one after the other and reads so many answers. */
+  /** Sends the parts in sequence, and reads `count` responses. */
   async function exchange(parts: readonly string[], count: number): Promise<Echo[]> {
     const socket = await open();
     const answers = readAnswers(socket, count);
@@ -103,7 +103,7 @@ describe("a plain connection", () => {
     return answers;
   }
 
-  it("answers one request after the other", async () => {
+  it("responds to consecutive requests", async () => {
     const answers = await exchange([plain("/a", "1"), plain("/b"), plain("/c", "22")], 3);
     assert.deepEqual(answers, [
       { method: "POST", url: "/a", body: "1", by: "plain" },
@@ -112,7 +112,7 @@ describe("a plain connection", () => {
     ]);
   });
 
-  it("answers what was sent ahead in its order, also when the first takes long", async () => {
+  it("responds to pipelined requests in order, even if the first is slow", async () => {
     const answers = await exchange(
       [plain("/late", "1") + plain("/b", "2") + plain("/late", "3") + plain("/d")],
       4,
@@ -128,7 +128,7 @@ describe("a plain connection", () => {
     );
   });
 
-  it("goes over to Node's parser with the first request that is not plain, and loses nothing", async () => {
+  it("switches to Node's parser at the first request that is not plain, without losing data", async () => {
     const answers = await exchange(
       [plain("/a", "1") + chunked("/b", "two") + plain("/c", "3") + plain("/d")],
       4,
@@ -144,7 +144,7 @@ describe("a plain connection", () => {
     );
   });
 
-  it("reads the same requests wherever the stream is cut", async () => {
+  it("parses the same requests wherever the stream is split", async () => {
     const stream =
       plain("/a", "body one") + plain("/late", "b") + chunked("/c", "body three") + plain("/d", "4");
     const expected = [
@@ -154,7 +154,7 @@ describe("a plain connection", () => {
       ["/d", "4"],
     ];
     const cuts = Array.from({ length: stream.length - 1 }, (_, index) => index + 1);
-    // A few at a time: each has a connection of its own.
+    // Run a few at a time, because each uses its own connection.
     for (let first = 0; first < cuts.length; first += 16) {
       const runs = cuts.slice(first, first + 16).map(async (cut) => {
         const answers = await exchange([stream.slice(0, cut), stream.slice(cut)], 4);
@@ -168,7 +168,7 @@ describe("a plain connection", () => {
     }
   });
 
-  it("takes a body that comes in many pieces", async () => {
+  it("accepts a body that arrives in many pieces", async () => {
     const body = "x".repeat(90_000);
     const text = plain("/a", body) + plain("/b", "after");
     const parts = Array.from({ length: 10 }, (_, index) => text.slice(index * 10_000, (index + 1) * 10_000));
@@ -176,7 +176,7 @@ describe("a plain connection", () => {
     assert.deepEqual([first?.body.length, first?.by, second?.body], [90_000, "plain", "after"]);
   });
 
-  it("notices that the client has gone while its request is being handled", async () => {
+  it("detects that the client has disconnected while its request is being handled", async () => {
     const socket = await open();
     gone.length = 0;
     socket.write(plain("/never"));
@@ -186,13 +186,13 @@ describe("a plain connection", () => {
     assert.deepEqual(gone, ["/never"]);
   });
 
-  it("does not read without bound what a client sends ahead", async () => {
+  it("limits how much pipelined data it reads", async () => {
     const socket = await open();
     socket.on("error", () => {});
     socket.write(plain("/never"));
     let written = 0;
     const chunk = Buffer.alloc(64 * 1024, "x");
-    // Until the kernel's buffers are full too.
+    // Write until the kernel's buffers are also full.
     while (socket.writableLength < 1024 * 1024 && written < 64 * 1024 * 1024) {
       socket.write(chunk);
       written += chunk.length;
@@ -202,7 +202,7 @@ describe("a plain connection", () => {
     socket.destroy();
   });
 
-  it("ends idle connections when they have been idle for long, and when the server closes", async () => {
+  it("closes idle connections after the idle timeout, and when the server closes", async () => {
     const short = await start(10);
     const idle = await open(short);
     idle.write(plain("/a"));
@@ -214,7 +214,7 @@ describe("a plain connection", () => {
     await closed;
   });
 
-  it("ends the connection of a client that was refused, also when that keeps its side open", async () => {
+  it("closes the connection of a rejected client, even if the client keeps its side open", async () => {
     const crowded = await start(60_000, 1);
     const first = await open(crowded);
     first.write(plain("/a"));
@@ -222,13 +222,13 @@ describe("a plain connection", () => {
     const second = connect({ port: crowded.port, host: "127.0.0.1", allowHalfOpen: true });
     second.write(plain("/b"));
     let text = "";
-    // An async iterator would destroy the socket at its end.
+    // An async iterator would destroy the socket when it ends.
     await once(
       second.on("data", (chunk) => (text += String(chunk))),
       "end",
     );
     assert.match(text, /^HTTP\/1\.1 \d+ .*\r\n[^]*Connection: close/);
-    // The server's side is gone altogether: what is still written to it is answered with a reset.
+    // The server's side is fully closed, so further writes cause a reset.
     const reset = once(second, "error");
     await until(() => second.destroyed || void second.write("x"));
     const [error] = (await reset) as [NodeJS.ErrnoException];
@@ -237,7 +237,7 @@ describe("a plain connection", () => {
     await crowded.close();
   });
 
-  it("gives a request that is under way its answer when the server closes, and then ends", async () => {
+  it("responds to a request in flight when the server closes, and then closes the connection", async () => {
     const closing = await start(60_000);
     const socket = await open(closing);
     socket.write(plain("/late", "1"));

@@ -1,8 +1,9 @@
 /**
- * A connection whose requests have all been plain so far. The first other request hands the connection over to Node's server for
- * good, with all bytes that were not handled yet.
+ * A connection whose requests have all been plain so far. The first request that is not plain hands the connection over to
+ * Node's server permanently, along with all unprocessed bytes.
  *
- * One request is handled at a time. Pipelined requests wait, and the connection is not read while too many bytes are waiting.
+ * Requests are handled one at a time. Pipelined requests wait, and the connection stops reading while too many bytes are
+ * buffered.
  */
 
 import type { ByteSocket } from "../base/byte-socket.ts";
@@ -19,45 +20,45 @@ export type PlainConnectionOptions = {
   readonly socket: ByteSocket;
   readonly limits: PlainRequestLimits;
   readonly keepAliveS: number;
-  /** Milliseconds since the epoch, for the header `date`. */
+  /** Returns the time for the `date` header, in epoch milliseconds. */
   readonly now: () => number;
   readonly budget: ReceiveBudget;
-  /** Creates the response for a body that exceeds the budget for received bodies. */
+  /** Creates the response for a body that exceeds the receive budget. */
   readonly overBudget: () => string;
-  /** Creates the response for a body whose client stops sending before its end. */
+  /** Creates the response for a body that the client stops sending before it is complete. */
   readonly cutShort: () => string;
   readonly handle: (req: PlainRequest, res: PlainResponse) => void;
-  /** A response is complete, and about to be sent. */
+  /** Called when a response is complete and about to be sent. */
   readonly onAnswer?: (res: PlainResponse) => void;
-  /** Hands the connection over to Node's server, with the bytes that were not handled yet. */
+  /** Hands the connection over to Node's server, along with the unprocessed bytes. */
   readonly handOver: (bytes: Uint8Array) => void;
-  /** The connection was closed or handed over. */
+  /** Called when the connection has been closed or handed over. */
   readonly onEnd: () => void;
 };
 
 const AHEAD_BYTES_MAX = 64 * 1024;
 
-/** What the connection waits for: a request, the rest of a body, the server's answer, or the client to read. */
+/** What the connection is waiting for: a request, the rest of a body, the server's response, or the client to read. */
 type Phase = "idle" | "body" | "answer" | "drain" | "over";
 
 export class PlainConnection implements PlainResponseSink {
   readonly #options: PlainConnectionOptions;
   readonly #reader: PlainRequestReader;
   #phase: Phase = "idle";
-  /** Bytes received and not handled yet. */
+  /** The bytes that have been received but not processed yet. */
   #received: Buffer | undefined;
-  /** Chunks of a body that is not complete. */
+  /** The chunks of an incomplete body. */
   #chunks: Buffer[] = [];
   #head: PlainHead | undefined;
   #missing = 0;
-  /** Part of the budget that the chunks use. */
+  /** The amount of the budget that the chunks use. */
   #kept = 0;
   #response: PlainResponse | undefined;
   #isReading = false;
   /** Number of sweeps since `#phase` last changed. */
   #age = 0;
   #hasServed = false;
-  /** The client has closed its sending side. It may still wait for answers. */
+  /** True if the client has closed its sending side. It may still be waiting for responses. */
   #hasEnded = false;
 
   constructor(options: PlainConnectionOptions) {
@@ -76,8 +77,8 @@ export class PlainConnection implements PlainResponseSink {
   }
 
   /**
-   * How long the connection has waited for the client to send a request or the rest of one, in sweeps. Undefined if it waits for
-   * something else.
+   * How long the connection has been waiting for the client to send a request or the rest of one, in sweeps. Undefined if it
+   * is waiting for something else.
    */
   get owed(): { readonly sweeps: number; readonly what: "request" | "rest" | "next request" } | undefined {
     if (this.#phase === "body") return { sweeps: this.#age, what: "rest" };
@@ -89,7 +90,7 @@ export class PlainConnection implements PlainResponseSink {
     this.#age += 1;
   }
 
-  /** Closes the connection: at once if it is idle, otherwise after the answer. */
+  /** Closes the connection immediately if it is idle, and otherwise after the current response. */
   endSoon(): void {
     if (this.#response === undefined) this.destroy();
     else this.#response.shouldKeepAlive = false;
@@ -100,7 +101,7 @@ export class PlainConnection implements PlainResponseSink {
     this.#onClose();
   }
 
-  /** Closes the connection with a complete response to something that never became a request. */
+  /** Sends a complete error response for input that could not be handled as a request, and closes the connection. */
   refuse(response: string): void {
     this.#release();
     const { socket } = this.#options;
@@ -114,11 +115,11 @@ export class PlainConnection implements PlainResponseSink {
     }
     this.#received = this.#received === undefined ? chunk : Buffer.concat([this.#received, chunk]);
     if (this.#phase === "idle") this.#readRequests();
-    // Some bytes are read ahead, because a socket that is not read does not report that its client has disconnected.
+    // Read ahead up to a limit, because a paused socket does not report that its client has disconnected.
     else if (this.#received.length > AHEAD_BYTES_MAX) this.#options.socket.pause();
   };
 
-  /** A loop, so that answers given synchronously do not recurse. */
+  /** Handles buffered requests in a loop, so that synchronous responses do not cause recursion. */
   #readRequests(): void {
     if (this.#isReading) return;
     this.#isReading = true;
@@ -146,7 +147,7 @@ export class PlainConnection implements PlainResponseSink {
     else this.#keep(body);
   }
 
-  /** Returns false if the budget is exceeded. The connection then ends. */
+  /** Buffers part of a body. If that exceeds the budget, closes the connection and returns false. */
   #keep(part: Buffer): boolean {
     if (part.length === 0) return true;
     const { budget, overBudget } = this.#options;
@@ -199,7 +200,8 @@ export class PlainConnection implements PlainResponseSink {
     if (!keepAlive) {
       this.#turn("over");
       this.#received = undefined;
-      // Close both directions: a finished connection must not count, even if the client keeps its side open.
+      // Close both directions. A finished connection must not count toward the limit, even if the client keeps its side
+      // open.
       socket.destroySoon();
       return;
     }
@@ -230,7 +232,7 @@ export class PlainConnection implements PlainResponseSink {
     if (!socket.destroyed) handOver(bytes);
   }
 
-  /** Stops listening to the socket, except for errors: one without a listener would end the process. */
+  /** Removes the socket listeners, except the one for errors, because an unhandled error would crash the process. */
   #release(): void {
     const { socket, onEnd } = this.#options;
     this.#phase = "over";

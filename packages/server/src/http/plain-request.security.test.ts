@@ -15,7 +15,7 @@ function read(text: string): PlainHead | "unusual" {
 }
 
 describe("plain requests", () => {
-  it("are read with their method, path, headers and where their body is", () => {
+  it("are parsed into their method, path, headers and body position", () => {
     const head = read(
       "POST /Greeter/greet?x=1 HTTP/1.1\r\nHost: localhost:8080\r\nContent-Type: application/json\r\ncontent-length: 7\r\n\r\n",
     );
@@ -30,13 +30,13 @@ describe("plain requests", () => {
     });
   });
 
-  it("may be GET, without a body, and may ask for what is the case anyway", () => {
+  it("can be a GET without a body, and can include a redundant keep-alive header", () => {
     const head = read("GET / HTTP/1.1\r\nhost: a\r\nConnection: Keep-Alive\r\n\r\nGET /next");
     assert.ok(head !== "unusual");
     assert.deepEqual([head.method, head.url, head.bodyBytes], ["GET", "/", 0]);
   });
 
-  it("have their common headers read once a connection, and changed ones again", () => {
+  it("have identical headers parsed once per connection, and changed headers parsed again", () => {
     const reader = new PlainRequestReader(LIMITS);
     const request = (path: string, header: string): PlainHead => {
       const head = reader.read(Buffer.from(`GET ${path} HTTP/1.1\r\nhost: a\r\nx: ${header}\r\n\r\n`));
@@ -86,13 +86,13 @@ describe("plain requests", () => {
     ["a body beyond the limit", "POST / HTTP/1.1\r\nhost: a\r\ncontent-length: 1001\r\n\r\n"],
   ];
   for (const [what, text] of rows) {
-    it(`are not what has ${what}`, () => {
+    it(`do not include a request with ${what}`, () => {
       assert.equal(read(text), "unusual");
     });
   }
 });
 
-describe("whatever is read as a plain request", () => {
+describe("every request that is parsed as plain", () => {
   const seen: unknown[] = [];
   const server = createServer({ requireHostHeader: false }, (req, res) => {
     const { method, url, headers } = req;
@@ -109,7 +109,7 @@ describe("whatever is read as a plain request", () => {
     server.close();
   });
 
-  /** What Node's own parser makes of it. */
+  /** Returns the request as Node's own parser reads it. */
   async function readByNode(text: string): Promise<unknown> {
     const socket = connect((server.address() as AddressInfo).port, "127.0.0.1");
     socket.on("error", () => socket.destroy());
@@ -161,7 +161,7 @@ describe("whatever is read as a plain request", () => {
     .tuple(start, fc.array(header, { maxLength: 4 }))
     .map(([line, headers]) => `${line}\r\nhost: localhost\r\n${headers.join("")}\r\n`);
 
-  it("means the same to Node's parser", async () => {
+  it("is parsed identically by Node", async () => {
     let plain = 0;
     await fc.assert(
       fc.asyncProperty(request, async (bytes) => {

@@ -1,11 +1,11 @@
 /**
- * Reads plain requests, the narrow form of nearly all calls, which has only one meaning: GET or POST, HTTP/1.1, printable ASCII,
- * each header once, a body only with Content-Length, and no header about the connection. Everything else is "unusual", and goes
- * to Node's parser with all of its bytes.
+ * Parses plain requests, the narrow and unambiguous form that nearly all calls have: GET or POST, HTTP/1.1, printable ASCII,
+ * no repeated headers, a body only with Content-Length, and no connection headers. Any other request is "unusual", and is
+ * passed to Node's parser with all of its bytes.
  *
- * The reason is speed: a request costs 70 µs of CPU in Node's server and 20 µs here, on the machine of docs/performance.md. The
- * form is narrow for security: two parsers must never read a request differently, so this one refuses every case in which they
- * could.
+ * This parser exists for speed: a request costs 70 µs of CPU in Node's server and 20 µs here, on the machine described in
+ * docs/performance.md. The form is narrow for security: the two parsers must never interpret a request differently, so this
+ * one declines every case in which they could.
  */
 
 import type { IncomingHttpHeaders } from "node:http";
@@ -19,22 +19,22 @@ export type PlainRequest = {
   readonly headerCount: number;
   /** The client's address. */
   readonly socket: { readonly remoteAddress?: string | undefined };
-  /** The whole body, which is received before the request is handled. Valid only while the request is handled. */
+  /** The whole body, which is received before the request is handled. It is only valid while the request is being handled. */
   readonly body: Uint8Array;
 };
 
 export type PlainHead = Omit<PlainRequest, "body" | "socket"> & {
-  /** Up to and including the empty line. */
+  /** The length of the head, including the empty line. */
   readonly headBytes: number;
   readonly bodyBytes: number;
 };
 
 export type PlainRequestLimits = {
-  /** Of request line and headers together. */
+  /** The maximum combined size of the request line and the headers. */
   readonly headBytesMax: number;
   /** Requests with a larger body go to Node's parser, which streams them. */
   readonly bodyBytesMax: number;
-  /** Requests for paths that begin so go to Node's server, because the response is a stream. */
+  /** Requests with these path prefixes go to Node's server, because their responses are streams. */
   readonly streamedPaths?: readonly string[];
 };
 
@@ -53,7 +53,7 @@ const NAME = /^[A-Za-z][A-Za-z0-9-]*$/;
 /** Printable ASCII, with tabs inside. Values with surrounding spaces go to Node's parser, which removes them. */
 const VALUE = /^[\x21-\x7e](?:[\t\x20-\x7e]*[\x21-\x7e])?$/;
 const LENGTH = /^(?:0|[1-9]\d{0,8})$/;
-/** Node always returns a list for this header. */
+/** Node always returns an array for this header. */
 const LISTED = "set-cookie";
 const FRAMING = new Set([
   "expect",
@@ -65,7 +65,7 @@ const FRAMING = new Set([
   "upgrade",
 ]);
 
-/** Reads the requests of one connection. Headers that are equal to those of the request before are parsed only once. */
+/** Parses the requests of one connection. If a request has the same headers as the previous one, they are not parsed again. */
 export class PlainRequestReader {
   readonly #limits: PlainRequestLimits;
   #blockText = "";
@@ -78,7 +78,7 @@ export class PlainRequestReader {
   /** Reads the head of the request that starts at the beginning of `bytes`. */
   read(bytes: Buffer): PlainHead | "unusual" {
     const end = bytes.indexOf(HEAD_END, 0, "latin1");
-    // A head in several pieces is rare. Node's parser has limits for the wait.
+    // A head that arrives in several pieces is rare. Leave it to Node's parser, which enforces timeouts while it waits.
     if (end < 0 || end > this.#limits.headBytesMax) return "unusual";
     const lineEnd = bytes.indexOf(CR);
     const line = bytes.toString("latin1", 0, lineEnd);
@@ -97,7 +97,10 @@ export class PlainRequestReader {
     return { method, url, httpVersion: "1.1", headers, headerCount, headBytes, bodyBytes };
   }
 
-  /** `text`: all headers, each with the line break before it. Requests of one client mostly differ only in their first line. */
+  /**
+   * Parses a header block. `text` contains all headers, each preceded by its line break. The result is cached, because
+   * requests from one client usually differ only in their first line.
+   */
   #readBlock(text: string): HeaderBlock | undefined {
     if (text === this.#blockText) return this.#block;
     this.#blockText = text;
@@ -106,12 +109,12 @@ export class PlainRequestReader {
   }
 }
 
-/** Returns undefined if the headers are unusual. */
+/** Parses the headers. Returns undefined if they are unusual. */
 function readHeaders(text: string): HeaderBlock | undefined {
   const headers: Record<string, string> = {};
   const lines = text.split("\r\n");
   let bodyBytes = 0;
-  // Another kind of line break.
+  // The request line did not end with CRLF.
   if (lines[0] !== "") return undefined;
   for (let at = 1; at < lines.length; at++) {
     const line = lines[at] ?? "";

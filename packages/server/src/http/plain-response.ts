@@ -1,24 +1,27 @@
-/** The response to a plain request: head and body are sent together. */
+/** The response to a plain request. Its head and body are sent together. */
 
 import { STATUS_CODES } from "node:http";
 
 /** Sends the bytes of one response. */
 export interface PlainResponseSink {
   readonly isOpen: boolean;
-  /** `rest`: bytes that follow, if they are many. */
+  /** `rest` is a large body to send after `bytes`. */
   send(bytes: Uint8Array, keepAlive: boolean, rest?: Uint8Array): void;
 }
 
-/** Characters that are not allowed in header values. A line break would let the value add a header. */
+/** Characters that are not allowed in header values. A line break would let the value inject a header. */
 const FORBIDDEN = /[^\t\x20-\x7e\x80-\xff]/;
 
-/** Larger bodies are sent from where they are. Copying a smaller one behind the head costs less than a second buffer to send. */
+/**
+ * Larger bodies are sent without copying. For a smaller body, copying it after the head is cheaper than sending a second
+ * buffer.
+ */
 const COPIED_BYTES_MAX = 16 * 1024;
 
 export class PlainResponse {
   /** If false, the connection closes after this response. */
   shouldKeepAlive = true;
-  /** Code of the error with which the server refuses the request, for counting. */
+  /** The error code if the server rejects the request, for metrics. */
   refusal?: string;
   readonly #sink: PlainResponseSink;
   readonly #keepAliveS: number;
@@ -43,7 +46,7 @@ export class PlainResponse {
     return this.#status;
   }
 
-  /** The client has disconnected. */
+  /** True if the client has disconnected. */
   get destroyed(): boolean {
     return !this.#sink.isOpen;
   }
@@ -52,18 +55,21 @@ export class PlainResponse {
     (this.#extra ??= []).push(name, value);
   }
 
-  /** `headers` has names and values alternately. They are sent with the body. */
+  /** `headers` alternates names and values. They are sent with the body. */
   writeHead(status: number, headers: readonly string[]): void {
     this.#status = status;
     this.#headers = headers;
   }
 
-  /** Like Node's "close": called when the response was sent or the client has disconnected. Only one listener per response. */
+  /**
+   * Like Node's "close" event: `listener` is called when the response has been sent or the client has disconnected. A
+   * response supports only one listener.
+   */
   on(_event: "close", listener: () => void): void {
     this.#onClose = listener;
   }
 
-  /** Call when the client disconnects before it was answered. */
+  /** Call this when the client disconnects before the response is sent. */
   closed(): void {
     if (this.#isSent) return;
     this.#isSent = true;
@@ -73,7 +79,7 @@ export class PlainResponse {
   end(body: string | Uint8Array = ""): void {
     if (this.#isSent) return;
     const bytes = typeof body === "string" ? Buffer.from(body) : body;
-    // This may throw. Another response can then still be sent.
+    // If this throws, a different response can still be sent.
     const head = this.#head(bytes.length);
     this.#isSent = true;
     if (bytes.length > COPIED_BYTES_MAX) {
@@ -111,7 +117,7 @@ export class PlainResponse {
 let dateSecond = 0;
 let dateText = "";
 
-/** The Date header, computed once per second. */
+/** Returns the value of the Date header, which is computed once per second. */
 function httpDate(now: number): string {
   const second = Math.floor(now / 1_000);
   if (second !== dateSecond) {

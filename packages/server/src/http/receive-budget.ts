@@ -1,18 +1,18 @@
 /**
- * Limits the memory for request bodies that are being received, over all connections: ten thousand bodies within their own limit
- * would still exceed the memory. Counts received bytes, not announced ones, so that a client cannot use up the budget by
- * announcing.
+ * Limits the total memory used by request bodies that are being received, across all connections. Ten thousand bodies that
+ * are each within their own limit could otherwise exhaust memory. The budget counts received bytes, not declared lengths, so
+ * a client cannot use it up just by declaring large bodies.
  */
 
 import { HoldfastError } from "@holdfast/protocol";
 
 /**
- * Memory for each chunk besides its bytes: some 200 bytes on the heap and several hundred outside of it. A body that arrives byte
- * by byte therefore takes hundreds of times its length.
+ * The memory overhead of each chunk: about 200 bytes on the heap and several hundred outside it. A body that arrives byte by
+ * byte therefore uses hundreds of times its length.
  */
 export const CHUNK_OVERHEAD_BYTES = 512;
 
-/** Part of the budget that a chunk uses while it is held. */
+/** Returns the amount of the budget that a buffered chunk uses. */
 export function memoryOf(chunk: Uint8Array): number {
   return chunk.length + CHUNK_OVERHEAD_BYTES;
 }
@@ -22,30 +22,30 @@ export class ReceiveBudget {
   readonly #name: string;
   #bytes = 0;
 
-  /** `name`: the setting's name, for the error. */
+  /** `name` is the name of the setting, for the error message. */
   constructor(bytesMax: number, name: string) {
     this.#bytesMax = bytesMax;
     this.#name = name;
   }
 
-  /** Bytes in use, see `memoryOf`. */
+  /** The number of bytes in use. See `memoryOf`. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Returns false, and takes nothing, if the budget would be exceeded. */
+  /** Reserves bytes. Returns false, and reserves nothing, if that would exceed the budget. */
   take(bytes: number): boolean {
     if (this.#bytes + bytes > this.#bytesMax) return false;
     this.#bytes += bytes;
     return true;
   }
 
-  /** Returns bytes to the budget, when the body is complete or was given up. */
+  /** Releases bytes once the body is complete or aborted. */
   giveBack(bytes: number): void {
     this.#bytes -= bytes;
   }
 
-  /** The error for a request that exceeds the budget. */
+  /** Returns the error for a request that exceeds the budget. */
   refusal(): HoldfastError {
     const [name, limit] = [this.#name, this.#bytesMax];
     const reason = `bodies of ${limit} bytes are being received, the limit ${name}`;

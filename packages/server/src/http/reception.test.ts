@@ -48,7 +48,7 @@ function ask(path: string, init: RequestInit = {}) {
 }
 
 describe("probes", () => {
-  it("tell apart a server that starts, one that is ready, and one that has failed", async (t) => {
+  it("distinguish a starting, a ready and a failed server", async (t) => {
     await start(t);
     const statuses = async () => [(await ask("/livez")).status, (await ask("/readyz")).status];
     assert.deepEqual(await statuses(), [200, 503]);
@@ -59,7 +59,7 @@ describe("probes", () => {
     assert.deepEqual(served, []);
   });
 
-  it("say why in a sentence", async (t) => {
+  it("report the reason in a sentence", async (t) => {
     await start(t);
     const { json, headers } = await ask("/readyz");
     assert.deepEqual(
@@ -68,7 +68,7 @@ describe("probes", () => {
     );
   });
 
-  it("are answered to HEAD as to GET, and to nothing else", async (t) => {
+  it("accept only GET and HEAD", async (t) => {
     await start(t);
     const head = (path: string) => fetch(server.url + path, { method: "HEAD" });
     const refused = await head("/readyz");
@@ -80,7 +80,7 @@ describe("probes", () => {
 });
 
 describe("requests before the server is ready", () => {
-  it("wait, and are served when it is", async (t) => {
+  it("wait, and are served once it is ready", async (t) => {
     await start(t);
     const answers = [ask("/deployments"), ask("/Greeter/greet", { method: "POST", body: "1" })];
     while ((await ask("/health?counts=true")).status !== 503);
@@ -92,7 +92,7 @@ describe("requests before the server is ready", () => {
     );
   });
 
-  it("are not served any more when their client has gone", async (t) => {
+  it("are dropped if their client has disconnected", async (t) => {
     await start(t);
     const client = new AbortController();
     const gone = request(`${server.url}/Greeter/greet`, { method: "POST", signal: client.signal }).end();
@@ -106,7 +106,7 @@ describe("requests before the server is ready", () => {
     assert.deepEqual(served, ["/deployments"]);
   });
 
-  it("are refused beyond some hundreds", async (t) => {
+  it("are rejected once a few hundred are waiting", async (t) => {
     await start(t);
     let refused = 0;
     const answers = Array.from({ length: 300 }, async () => {

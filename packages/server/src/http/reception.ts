@@ -1,7 +1,7 @@
 /**
- * What a listener does by itself. It answers the probes of orchestrators and load balancers, which carry no token and no name of
- * the server, and it lets requests wait that arrive while the server still reads its data. A caller then sees a slow answer in
- * place of a refused connection, and a probe for liveness does not end a server that recovers for minutes.
+ * The first handler of a listener. It responds to the probes of orchestrators and load balancers, which carry no token and
+ * no server name. It also holds requests that arrive while the server is still loading its data. A caller then sees a slow
+ * response instead of a refused connection, and a liveness probe does not kill a server whose recovery takes minutes.
  */
 
 import { HoldfastError, type ErrorSource } from "@holdfast/protocol";
@@ -9,18 +9,24 @@ import { HoldfastError, type ErrorSource } from "@holdfast/protocol";
 import type { HttpHandler, HttpRequest, HttpResponse } from "./exchange.ts";
 import { sendError, sendJson } from "./response.ts";
 
-/** The names that Kubernetes uses for its own servers. No call has a path of one part. */
+/**
+ * The paths that Kubernetes uses for its own servers. They cannot collide with a call, whose path always has more than one
+ * segment.
+ */
 const LIVE_PATH = "/livez";
 const READY_PATH = "/readyz";
-/** Who asks for these wants to hear now that the server is not ready. */
+/** Requests for these paths are not held, because the client wants to know immediately that the server is not ready. */
 const HEALTH_PATHS = new Set(["/health", "/restate/health"]);
-/** Requests that may wait. Each can hold a body of a megabyte. */
+/** The maximum number of held requests. Each can buffer a body of one megabyte. */
 const WAITING_MAX = 256;
 
 export interface ServerState {
-  /** Why the process has to be replaced, as part of a sentence. Undefined if it is alive. */
+  /** Returns the reason why the process must be replaced, as a sentence fragment. Returns undefined if it is alive. */
   whyNotAlive(): string | undefined;
-  /** Why new work would be refused or has to wait, as part of a sentence. Undefined if it is accepted. */
+  /**
+   * Returns the reason why new work would be rejected or delayed, as a sentence fragment. Returns undefined if work is
+   * accepted.
+   */
   whyNotReady(): string | undefined;
 }
 
@@ -44,7 +50,7 @@ export class Reception {
     else this.#wait(req, res);
   };
 
-  /** From here on `handler` gets the requests, first those that have waited. */
+  /** Passes all further requests to `handler`, starting with the held ones. */
   open(handler: HttpHandler): void {
     this.#handler = handler;
     const waiting = this.#waiting;
@@ -57,7 +63,7 @@ export class Reception {
     if (this.#waiting.length >= WAITING_MAX || HEALTH_PATHS.has(path))
       throw notReady(this.#state.whyNotReady() ?? "it is starting");
     this.#waiting.push((handler) => {
-      // A client that has given up may have repeated its call elsewhere.
+      // Skip the request if its client has disconnected. The client may have retried the call elsewhere.
       if (res.destroyed) return;
       try {
         handler(req, res);

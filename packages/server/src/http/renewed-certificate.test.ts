@@ -22,8 +22,8 @@ async function open(t: TestContext, directory: string): Promise<RenewedCertifica
   return certificate;
 }
 
-describe("a certificate that is renewed", () => {
-  it("is used when its files were replaced by others, and stays the same object until then", async (t) => {
+describe("a renewed certificate", () => {
+  it("is used once its files are replaced, and the pair stays the same object until then", async (t) => {
     const directory = temporaryDirectory(t);
     const [first, second] = [makeCertificate({ names: NAMES }), makeCertificate({ names: NAMES })];
     write(directory, first);
@@ -44,7 +44,7 @@ describe("a certificate that is renewed", () => {
     assert.equal(certificate.current.key, second.key);
   });
 
-  it("is used when a link leads to another directory, as in a volume of Kubernetes", async (t) => {
+  it("is used when a symlink points to another directory, as in a Kubernetes volume", async (t) => {
     const directory = temporaryDirectory(t);
     const [first, second] = [makeCertificate({ names: NAMES }), makeCertificate({ names: NAMES })];
     const point = (pair: TestCertificate, name: string): void => {
@@ -61,7 +61,7 @@ describe("a certificate that is renewed", () => {
     assert.equal(certificate.current.cert, second.cert);
   });
 
-  it("is not used before its key is there, and only a lasting difference is a failure", async (t) => {
+  it("is not used until its key is present, and only a persistent mismatch is a failure", async (t) => {
     const directory = temporaryDirectory(t);
     const [first, second] = [makeCertificate({ names: NAMES }), makeCertificate({ names: NAMES })];
     write(directory, first);
@@ -79,7 +79,7 @@ describe("a certificate that is renewed", () => {
     assert.equal(certificate.current.cert, second.cert);
   });
 
-  it("stays in use when its files are gone", async (t) => {
+  it("stays in use when its files are deleted", async (t) => {
     const directory = temporaryDirectory(t);
     const first = makeCertificate({ names: NAMES });
     write(directory, first);
@@ -92,7 +92,7 @@ describe("a certificate that is renewed", () => {
   });
 });
 
-describe("a pair of certificate and key", () => {
+describe("a certificate and key pair", () => {
   const { cert, key, privateKey } = makeCertificate({ names: NAMES });
   const issued = makeCertificate({ names: NAMES, issuer: makeCertificate({ names: ["authority"] }) });
   const encrypted = privateKey.export({
@@ -102,7 +102,7 @@ describe("a pair of certificate and key", () => {
     passphrase: "secret",
   });
 
-  it("may be in one file, with the chain behind the certificate", async (t) => {
+  it("can be in one file, with the chain after the certificate", async (t) => {
     const certFile = join(temporaryDirectory(t), "all.pem");
     writeFileSync(certFile, issued.key + issued.cert + cert);
     const pair = await readKeyPair({ certFile, keyFile: "" });
@@ -120,7 +120,7 @@ describe("a pair of certificate and key", () => {
       /tls\.crt cannot be used: /,
     ],
   ] as const) {
-    it(`is refused with its reason: ${what}`, async (t) => {
+    it(`is rejected with the reason: ${what}`, async (t) => {
       const directory = temporaryDirectory(t);
       write(directory, pair);
       const files = { certFile: join(directory, "tls.crt"), keyFile: join(directory, "tls.key") };

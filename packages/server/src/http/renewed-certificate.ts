@@ -1,17 +1,18 @@
 /**
- * A certificate that is renewed while the server runs. Its files are read again every few seconds instead of being watched: tools
- * replace them by renaming, or by pointing a link to another directory, which notifications of a file system do not always tell.
+ * A certificate that is reloaded while the server runs. Its files are polled every few seconds instead of being watched.
+ * Tools replace them by renaming or by pointing a symlink to another directory, and file system notifications do not always
+ * report that.
  */
 
 import { readKeyPair, type KeyPair, type KeyPairFiles } from "./key-pair.ts";
 
-/** Time between two reads, ms. */
+/** The polling interval, in ms. */
 const INTERVAL_MS = 5_000;
 
 export class RenewedCertificate implements Disposable {
   readonly files: KeyPairFiles;
   #current: KeyPair;
-  /** Reason why the last read gave no pair that can be used. */
+  /** The reason why the last read did not produce a usable pair. */
   #reason: string | undefined;
   #failures = 0;
   readonly #timer: NodeJS.Timeout;
@@ -21,30 +22,30 @@ export class RenewedCertificate implements Disposable {
     this.files = files;
     this.#current = current;
     this.#timer = setInterval(() => {
-      // One read at a time, however long a network's file system takes.
+      // Run one read at a time, however slow a network file system is.
       if (!this.#isLooking) void this.look();
     }, INTERVAL_MS).unref();
   }
 
-  /** Rejects like `readKeyPair`. */
+  /** Loads the certificate. Rejects in the same cases as `readKeyPair`. */
   static async open(files: KeyPairFiles): Promise<RenewedCertificate> {
     return new RenewedCertificate(files, await readKeyPair(files));
   }
 
-  /** The newest pair that can be used. The same object until its files change. */
+  /** The newest usable pair. It stays the same object until the files change. */
   get current(): KeyPair {
     return this.#current;
   }
 
   /**
-   * Reason why the files give no pair that can be used. Undefined after a single failure: certificate and key are replaced one after
-   * the other, and may have been read in between.
+   * The reason why the files do not contain a usable pair. Undefined after a single failure, because the certificate and the
+   * key are replaced one after the other and may have been read in between.
    */
   get failure(): string | undefined {
     return this.#failures > 1 ? this.#reason : undefined;
   }
 
-  /** Never rejects. */
+  /** Reloads the files. Never rejects. */
   async look(): Promise<void> {
     this.#isLooking = true;
     try {

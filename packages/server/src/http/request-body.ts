@@ -16,7 +16,7 @@ export type BodyLimit = {
 };
 
 const EMPTY = new Uint8Array(0);
-/** How long the client may continue to send a refused body, ms, so that it can read the answer. */
+/** How long the client may keep sending a rejected body, in ms. This gives it time to read the response. */
 const LINGER_MS = 2_000;
 
 /**
@@ -59,7 +59,7 @@ function collect(
   let first: Uint8Array | undefined;
   let rest: Uint8Array[] | undefined;
   let size = 0;
-  /** Part of the budget that the chunks use. */
+  /** The amount of the budget that the chunks use. */
   let kept = 0;
   let isRefused = false;
   const giveUp = (error?: HoldfastError): void => {
@@ -90,11 +90,11 @@ function collect(
     giveUp();
     done(body);
   });
-  // The client disconnected before the end. After the end, nothing is held.
+  // Release the budget if the client disconnects early. After "end", there is nothing left to release.
   req.on("close", () => giveUp());
 }
 
-/** Lets the client finish sending for a moment. If it continues, the connection is closed. */
+/** Discards the rest of the body for a short time. If the client is still sending after that, closes the connection. */
 function discardRest(req: HttpRequest): void {
   if ("body" in req) return; // The whole body has arrived.
   req.resume();

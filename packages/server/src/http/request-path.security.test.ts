@@ -6,7 +6,7 @@ import fc from "fast-check";
 
 import { readPath } from "./request-path.ts";
 
-it("gives back every key that encodeURIComponent can write, in any place", () => {
+it("round-trips every key that encodeURIComponent can encode, in any position", () => {
   const key = fc
     .string({ unit: "binary", minLength: 1 })
     .filter((text) => text.isWellFormed() && !text.includes("\u0000") && !text.includes("\uffff"));
@@ -20,7 +20,7 @@ it("gives back every key that encodeURIComponent can write, in any place", () =>
   );
 });
 
-it("gives back every code point there is, and refuses the two that table keys are built with", () => {
+it("round-trips every code point, and rejects the two that separate table keys", () => {
   const apart = new Set([0x0000, 0xffff]);
   const inKey = 512;
   let given = "";
@@ -36,7 +36,7 @@ it("gives back every code point there is, and refuses the two that table keys ar
   }
 });
 
-it("refuses every lone surrogate, however it is written", () => {
+it("rejects every lone surrogate, however it is encoded", () => {
   for (let unit = 0xd800; unit <= 0xdfff; unit++) {
     const bytes = [0xe0 | (unit >> 12), 0x80 | ((unit >> 6) & 0x3f), 0x80 | (unit & 0x3f)];
     const written = bytes.map((byte) => `%${byte.toString(16)}`).join("");
@@ -44,7 +44,7 @@ it("refuses every lone surrogate, however it is written", () => {
   }
 });
 
-it("refuses every overlong form of a slash, a dot and NUL", () => {
+it("rejects every overlong encoding of a slash, a dot and NUL", () => {
   for (const code of [0x2f, 0x2e, 0x00]) {
     const low = 0x80 | (code & 0x3f);
     for (const lead of [[0xc0 | (code >> 6)], [0xe0, 0x80 | (code >> 6)], [0xf0, 0x80, 0x80 | (code >> 6)]]) {
@@ -54,7 +54,7 @@ it("refuses every overlong form of a slash, a dot and NUL", () => {
   }
 });
 
-it("decodes once, and makes nothing of dots, slashes and backslashes that it finds", () => {
+it("decodes only once, and does not interpret dots, slashes or backslashes in segments", () => {
   assert.deepEqual(readPath("/O/%252f%2500/h").segments, ["O", "%2f%00", "h"]);
   assert.deepEqual(readPath("/O/..%2f..%2fetc/h").segments, ["O", "../../etc", "h"]);
   assert.deepEqual(readPath("/O/../h").segments, ["O", "..", "h"]);
@@ -64,7 +64,7 @@ it("decodes once, and makes nothing of dots, slashes and backslashes that it fin
   assert.deepEqual(readPath("/O//h").segments, ["O", "", "h"]);
 });
 
-it("reads or refuses, whatever the path is", () => {
+it("either parses or rejects any path", () => {
   fc.assert(
     fc.property(fc.string({ unit: "binary-ascii" }), (text) => {
       try {
@@ -76,7 +76,7 @@ it("reads or refuses, whatever the path is", () => {
   );
 });
 
-it("splits before it decodes, and forgives one slash at the end and several at the beginning", () => {
+it("splits before it decodes, and tolerates one trailing slash and several leading slashes", () => {
   assert.deepEqual(readPath("/a%2Fb/c/").segments, ["a/b", "c"]);
   assert.deepEqual(readPath("/a//c").segments, ["a", "", "c"]);
   assert.deepEqual(readPath("/a/c//").segments, ["a", "c", ""]);
@@ -87,13 +87,13 @@ it("splits before it decodes, and forgives one slash at the end and several at t
   assert.deepEqual(readPath("/%2e%2e/a").segments, ["..", "a"]);
 });
 
-it("refuses overlong and surrogate encodings, NUL, and what does not begin with a slash", () => {
+it("rejects overlong and surrogate encodings, NUL, and paths without a leading slash", () => {
   for (const path of ["/%c0%af", "/%ed%a0%80", "/%00", "/%ef%bf%bf", "/%", "/%e2%82", "*", ""]) {
     assert.throws(() => readPath(path), { code: "path-invalid" }, path);
   }
 });
 
-it("reads an absolute address as the path in it", () => {
+it("reads the path of an absolute URL", () => {
   assert.deepEqual(readPath("http://localhost:8080/O/k/h?x=1"), { segments: ["O", "k", "h"], query: "x=1" });
   assert.throws(() => readPath("ftp://localhost/O"), { code: "path-invalid" });
   assert.throws(() => readPath("http://localhost"), { code: "path-invalid" });

@@ -1,22 +1,22 @@
-/** The path of a request, split first and decoded afterwards, so that a key may hold any character. */
+/** Parses the path of a request. The path is split before it is decoded, so that a key can contain any character. */
 
 import { HoldfastError } from "@holdfast/protocol";
 
 export type RequestPath = {
-  /** At least one. The path "/" has one empty segment. */
+  /** The decoded segments. There is always at least one: the path "/" has one empty segment. */
   readonly segments: readonly string[];
-  /** Without the question mark. */
+  /** The query string, without the question mark. */
   readonly query: string;
 };
 
 const SLASH = 0x2f;
-/** Separators in table keys, so names and keys must not contain them. */
+/** These characters are separators in table keys, so names and keys must not contain them. */
 const FORBIDDEN = ["\u0000", "\uffff"];
 const SHOWN_LENGTH = 200;
 
 /**
- * Splits off the host, if the target has one. Proxies get such targets, but every server must accept them (RFC 9112, section
- * 3.2.2).
+ * Splits off the host of an absolute-form request target. Such targets are meant for proxies, but every server must accept
+ * them (RFC 9112, section 3.2.2).
  */
 export function splitTarget(target: string): {
   readonly authority: string | undefined;
@@ -28,8 +28,8 @@ export function splitTarget(target: string): {
 }
 
 /**
- * Accepts one slash at the end, and several at the beginning, because clients append paths to a base URL that may end with a
- * slash. Throws `path-invalid`.
+ * Parses a request target. Accepts one trailing slash and several leading slashes, because clients append paths to a base
+ * URL that may end with a slash. Throws `path-invalid`.
  */
 export function readPath(target: string): RequestPath {
   const { url } = splitTarget(target);
@@ -40,7 +40,7 @@ export function readPath(target: string): RequestPath {
   while (path.charCodeAt(start) === SLASH) start++;
   if (path.length > start && path.charCodeAt(path.length - 1) === SLASH) path = path.slice(0, -1);
   const segments = path.slice(start).split("/");
-  // Both parsers accept only printable ASCII in a target.
+  // Both parsers accept only printable ASCII in a target, so only percent-encoded paths need decoding and checking.
   if (path.includes("%")) {
     for (const [index, segment] of segments.entries()) segments[index] = decodeSegment(segment, path);
   }

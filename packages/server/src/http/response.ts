@@ -1,4 +1,4 @@
-/** Writes all responses. The body of an error is the problem document of the error catalogue. */
+/** Writes all responses. The body of an error response is a problem document from the error catalog. */
 
 import { ServerResponse } from "node:http";
 import { pipeline, Readable } from "node:stream";
@@ -14,13 +14,13 @@ import {
 
 import type { HttpResponse } from "./exchange.ts";
 
-/** Names and values alternately, which `writeHead` takes without creating an object. */
+/** Alternating names and values, which `writeHead` accepts without creating an object. */
 export type RawHeaders = string[];
 
 const JSON_TYPE = "application/json";
 const JOINED_BYTES_MAX = 1024 * 1024;
 export const RETRY_AFTER_S = "1";
-/** Errors that go away by themselves. The client should retry. */
+/** Transient errors, which the client should retry. */
 const LATER = new Set([
   "overloaded",
   "not-ready",
@@ -33,7 +33,10 @@ export function sendJson(res: HttpResponse, status: number, value: unknown, head
   sendText(res, status, JSON.stringify(value), headers);
 }
 
-/** Sends a body that consists of several parts. Node's server sends those of a large one from where they are. */
+/**
+ * Sends a body that consists of several parts. On Node's server, the parts of a large body are streamed without being
+ * copied.
+ */
 export function sendBytes(
   res: HttpResponse,
   status: number,
@@ -52,7 +55,7 @@ export function sendBytes(
   ];
   res.writeHead(status, [...headers, "content-length", String(length)]);
   if (res instanceof ServerResponse && length > JOINED_BYTES_MAX) {
-    // It fails if the client goes away, and then nobody is left to tell.
+    // Ignore the error. The pipeline fails if the client disconnects, and then there is no one to report it to.
     pipeline(Readable.from(pieces), res, () => {});
   } else res.end(Buffer.concat(pieces));
 }
@@ -65,8 +68,8 @@ export function sendEmpty(res: HttpResponse, status: number, headers: RawHeaders
 }
 
 /**
- * Sends an error. Anything but a HoldfastError is a defect of the server: the client gets `internal-error`, and `onDefect` the
- * cause.
+ * Sends an error. Anything other than a `HoldfastError` is a server defect: the client gets `internal-error`, and `onDefect`
+ * gets the cause.
  */
 export function sendError(
   res: HttpResponse,
@@ -86,7 +89,7 @@ export function sendError(
 }
 
 export function sendProblem(res: HttpResponse, problem: ProblemJson, headers: RawHeaders = []): void {
-  // Other problems are failures of handlers, whose codes are theirs.
+  // Handler failures do not count as rejections, and they have their own codes.
   if (problem.source !== "invocation") res.refusal = problem.error;
   if (problem.source !== "admin") headers.push(IngressHeader.errorSource, problem.source);
   if (LATER.has(problem.error)) {
@@ -96,7 +99,7 @@ export function sendProblem(res: HttpResponse, problem: ProblemJson, headers: Ra
   sendText(res, problem.code, JSON.stringify(problem), headers);
 }
 
-/** The problem document as a complete HTTP/1.1 response, for a connection without a parsed request. */
+/** Returns the problem document as a complete HTTP/1.1 response, for a connection without a parsed request. */
 export function rawProblemResponse(error: HoldfastError, source: ErrorSource, headers = ""): string {
   const body = JSON.stringify(problemJson(error, source));
   const sourceHeader = source === "admin" ? "" : `${IngressHeader.errorSource}: ${source}\r\n`;
@@ -106,10 +109,10 @@ export function rawProblemResponse(error: HoldfastError, source: ErrorSource, he
   );
 }
 
-/** How an invocation ended without a result. */
+/** The ways in which an invocation can complete without a result. */
 export type FailureKind = "invocation-failed" | "cancelled" | "killed";
 
-/** The body of a response that reports the failure of an invocation. `kind` has the hint and the documentation. */
+/** Builds the response body for a failed invocation. `kind` selects the hint and the documentation link. */
 export function failureProblem(
   status: number,
   kind: FailureKind,
@@ -141,7 +144,7 @@ function sendText(res: HttpResponse, status: number, text: string, headers: RawH
   res.end(text);
 }
 
-/** The client has disconnected, or was already answered. */
+/** Returns true if the client has disconnected or has already received a response. */
 function isGone(res: HttpResponse): boolean {
   return res.headersSent || res.destroyed;
 }

@@ -1,4 +1,4 @@
-/** Routes with path parameters, for APIs whose speed does not matter. The ingress has its own code for speed. */
+/** A router with path parameters, for APIs that are not performance-critical. The ingress has its own, faster routing. */
 
 import { HoldfastError } from "@holdfast/protocol";
 
@@ -8,9 +8,9 @@ export type Params = Readonly<Record<string, string>>;
 
 type Route<Handler> = {
   readonly methods: readonly string[];
-  /** A segment that begins with ":" matches any text. A last one that begins with "*" matches the rest of the path. */
+  /** A segment that starts with ":" matches any value. A final segment that starts with "*" matches the rest of the path. */
   readonly segments: readonly string[];
-  /** As in the documentation: "/services/{name}". */
+  /** The path as it appears in the documentation, e.g. "/services/{name}". */
   readonly documented: string;
   readonly handler: Handler;
 };
@@ -18,14 +18,14 @@ type Route<Handler> = {
 export type Found<Handler> = {
   readonly handler: Handler;
   readonly params: Params;
-  /** As in `Router.operations`: "GET /services/{name}". */
+  /** The operation as it appears in `Router.operations`, e.g. "GET /services/{name}". */
   readonly operation: string;
 };
 
 export class Router<Handler> {
   readonly #routes: Array<Route<Handler>> = [];
 
-  /** `pattern` is like "/services/:name". If two match, the first one added wins. */
+  /** Adds a route with a pattern such as "/services/:name". If two routes match, the one that was added first wins. */
   on(methods: string, pattern: string, handler: Handler): this {
     const segments = pattern.slice(1).split("/");
     this.#routes.push({
@@ -37,19 +37,19 @@ export class Router<Handler> {
     return this;
   }
 
-  /** Every route as in the documentation, "GET /services/{name}", with its first method. */
+  /** Every route with its first method, as it appears in the documentation, e.g. "GET /services/{name}". */
   get documented(): readonly string[] {
     return this.#routes.map(({ methods, documented }) => `${methods[0]} ${documented}`);
   }
 
-  /** Like `documented`, with every method. */
+  /** Like `documented`, but with an entry for every method. */
   get operations(): readonly string[] {
     return this.#routes.flatMap(({ methods, documented }) =>
       methods.map((method) => `${method} ${documented}`),
     );
   }
 
-  /** Throws `not-found` or `method-not-allowed`. */
+  /** Returns the matching route. Throws `not-found` or `method-not-allowed`. */
   find(method: string, segments: readonly string[]): Found<Handler> {
     const found = this.peek(method, segments);
     if (found !== undefined) return found;
@@ -66,14 +66,14 @@ export class Router<Handler> {
     return undefined;
   }
 
-  /** Methods of a path. Empty if there is no such path. */
+  /** Returns the methods that a path supports, or an empty list if no route has this path. */
   methodsOf(segments: readonly string[]): readonly string[] {
     const routes = this.#routes.filter((route) => match(route.segments, segments) !== undefined);
     return routes.flatMap(({ methods }) => methods);
   }
 }
 
-/** A pattern in the form of the documentation: "/services/{name}". */
+/** Converts a pattern to the form used in the documentation, e.g. "/services/{name}". */
 export function documentedPath(pattern: string): string {
   return pattern.replace(/\/[:*](\w+)/g, "/{$1}");
 }

@@ -1,6 +1,7 @@
 /**
- * One request in is one request seen. Each attempt hides a second request where a lenient reader would find it; it is tried
- * on a fresh connection, where the plain reader comes first, and on one that Node's parser has already taken over.
+ * Tests that one request is never parsed as two. Each case hides a second request where a lenient parser would find it. It
+ * runs on a fresh connection, where the plain parser comes first, and on a connection that Node's parser has already taken
+ * over.
  */
 
 import assert from "node:assert/strict";
@@ -34,7 +35,7 @@ before(async () => {
   );
 });
 after(() => server.close());
-/** To be called in each suite: hooks outside of one would serve the tests of every file. */
+/** Call this in each suite. Hooks outside of a suite would apply to the tests of every file. */
 function freshForEachTest(): void {
   beforeEach(() => {
     seen = [];
@@ -46,10 +47,13 @@ const HIDDEN_HEX = HIDDEN.length.toString(16);
 const POST = "POST /a HTTP/1.1\r\nHost: localhost\r\n";
 const GET = "GET /a HTTP/1.1\r\nHost: localhost\r\n";
 const CHUNKED = "Transfer-Encoding: chunked\r\n";
-/** Hands the connection to Node's parser, and is answered by itself. */
+/** A request that hands the connection over to Node's parser. It gets its own response. */
 const UNUSUAL = "GET /unusual HTTP/1.1\r\nHost: localhost\r\nX-Empty:\r\n\r\n";
 
-/** `one`: the whole is one request, the hidden one is its body. `refused`: nothing of it is a request. */
+/**
+ * `one`: the input is a single request, and the hidden request is its body. `refused`: no part of the input is handled as a
+ * request.
+ */
 type Attempt = readonly [what: string, bytes: string, outcome: "one" | "refused"];
 
 const lengths: readonly Attempt[] = [
@@ -232,7 +236,8 @@ for (const [about, attempts] of Object.entries({ lengths, encodings, chunks, lin
             [["/a", HIDDEN]],
           );
         } else {
-          // Told so, and not read on: what would come next has no meaning any more.
+          // The client gets an error, and the server stops reading, because the rest of the stream can no longer be
+          // interpreted.
           assert.ok(
             fresh.statuses.every((status) => status >= 400),
             String(fresh.statuses),
@@ -246,9 +251,9 @@ for (const [about, attempts] of Object.entries({ lengths, encodings, chunks, lin
   });
 }
 
-describe("requests that follow each other", () => {
+describe("consecutive requests", () => {
   freshForEachTest();
-  it("are all seen, in their order, whoever reads them", async () => {
+  it("are all handled in order, whichever parser reads them", async () => {
     const plain = (n: number): string =>
       `POST /p${n} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\n${n}`;
     const chunked = (n: number): string =>

@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { settings } from "../server/settings.ts";
 import { headerFilter } from "./stored-headers.ts";
 
-it("keeps what the defaults list, and no credentials", () => {
+it("keeps the default headers, but no credentials", () => {
   const filter = headerFilter(settings["ingress.storedHeaders"].default);
   const stored = filter({
     "content-type": "application/json",
@@ -27,7 +27,7 @@ it("keeps what the defaults list, and no credentials", () => {
   ]);
 });
 
-it("keeps the signatures of webhooks, which handlers verify", () => {
+it("keeps webhook signatures, which handlers verify", () => {
   const filter = headerFilter(settings["ingress.storedHeaders"].default);
   const given = {
     "stripe-signature": "t=1,v1=2",
@@ -41,7 +41,7 @@ it("keeps the signatures of webhooks, which handlers verify", () => {
   assert.deepEqual(filter({ signature: "s", "x-auth-signature": "canary" }), []);
 });
 
-it("lets exceptions win wherever they stand, and names be written in any case", () => {
+it("gives exclusions precedence in any position, and matches names case-insensitively", () => {
   const filter = headerFilter(["!X-Secret", "X-*", "Accept-Language"]);
   assert.deepEqual(filter({ "x-secret": "s", "x-a": "1", "accept-language": "de" }), [
     ["x-a", "1"],
@@ -49,7 +49,7 @@ it("lets exceptions win wherever they stand, and names be written in any case", 
   ]);
 });
 
-it("keeps all but credentials, and what is about the connection or ours, where * is listed", () => {
+it("with *, keeps everything except credentials, hop-by-hop headers and reserved headers", () => {
   const filter = headerFilter(["*", "!accept"]);
   const given = {
     "my-header": "m",
@@ -61,14 +61,14 @@ it("keeps all but credentials, and what is about the connection or ours, where *
   assert.deepEqual(filter(given), [["my-header", "m"]]);
 });
 
-it("refuses patterns that are none, and credentials", () => {
+it("rejects invalid patterns and credential headers", () => {
   for (const pattern of ["a*b", "*x*", "x y", "", "authorization", "Cookie"]) {
     assert.throws(() => headerFilter([pattern]), { code: "config-invalid" }, pattern);
   }
   assert.doesNotThrow(() => headerFilter(["!authorization", "x-api-key", "*".replace("*", "a*")]));
 });
 
-it("does not remember more names than fit", () => {
+it("keeps working with more header names than its cache holds", () => {
   const filter = headerFilter(["x-*"]);
   for (let index = 0; index < 5_000; index++) assert.equal(filter({ [`x-${index}`]: "1" }).length, 1);
 });

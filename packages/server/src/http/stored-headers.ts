@@ -1,6 +1,6 @@
 /**
- * Selects the headers of a call that are stored in the journal and passed to the handler. An allow-list, because the journal
- * outlives the request, and credentials must not end up in it.
+ * Selects the headers of a call that are stored in the journal and passed to the handler. It uses an allowlist, because the
+ * journal outlives the request and must not contain credentials.
  */
 
 import type { IncomingHttpHeaders } from "node:http";
@@ -12,20 +12,23 @@ import { HOP_BY_HOP } from "../base/header-names.ts";
 /** Selects headers by name. Caches its decisions. */
 export type HeaderFilter = (headers: IncomingHttpHeaders) => Header[];
 
-/** Never stored, whatever the configuration says. */
+/** These headers are never stored, regardless of the configuration. */
 const SECRET = ["authorization", "proxy-authorization", "cookie", "set-cookie"];
 /**
- * Never stored either: headers with these prefixes are for the server, and a handler must not mistake a caller's value for the
- * server's.
+ * Headers with these prefixes are never stored either. They are reserved for the server, and a handler must not mistake a
+ * caller's value for the server's.
  */
 const RESERVED_PREFIXES = ["x-restate-", "x-holdfast-"];
 const NONE: readonly string[] = [];
-/** Most cached decisions, because clients can invent header names. Beyond it, decisions are computed each time. */
+/**
+ * The maximum number of cached decisions, because clients can invent header names. Further decisions are computed every
+ * time.
+ */
 const REMEMBERED_MAX = 1_000;
 
 /**
- * Patterns: "name", "beginning*", "*end" and "*". With "!" in front they exclude headers, and take precedence wherever they
- * stand. Throws `config-invalid` for an invalid pattern.
+ * Creates a filter from patterns of the form "name", "prefix*", "*suffix" and "*". A pattern that starts with "!" excludes
+ * headers, and takes precedence regardless of its position. Throws `config-invalid` for an invalid pattern.
  */
 export function headerFilter(patterns: readonly string[]): HeaderFilter {
   for (const pattern of patterns) requirePattern(pattern);
@@ -36,7 +39,7 @@ export function headerFilter(patterns: readonly string[]): HeaderFilter {
   const decisions = new Map<string, boolean>();
   const decide = (name: string): boolean =>
     !SECRET.includes(name) &&
-    // These only concern the connection.
+    // These headers only apply to the connection.
     !HOP_BY_HOP.has(name) &&
     !RESERVED_PREFIXES.some((prefix) => name.startsWith(prefix)) &&
     wanted.some((matches) => matches(name)) &&
@@ -44,7 +47,7 @@ export function headerFilter(patterns: readonly string[]): HeaderFilter {
   return (headers) => {
     const stored: Header[] = [];
     const { connection = "keep-alive" } = headers;
-    // A client can name further headers that only concern the connection.
+    // The Connection header can name additional hop-by-hop headers.
     const named = connection === "keep-alive" ? NONE : connection.toLowerCase().split(/[\s,]+/);
     for (const name in headers) {
       let isStored = decisions.get(name);

@@ -1,4 +1,4 @@
-/** A listener with a certificate. */
+/** Tests a listener with a TLS certificate. */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -29,10 +29,10 @@ function keyPair() {
 const options = { ...listenOptions(echo), requestTimeoutMs: 60_000 };
 const certificate = { current: keyPair() };
 const tls = { certificate, minVersion: "TLSv1.2" } as const;
-/** Requests that are not answered, and whether their client has gone. */
+/** The requests that get no response, and whether their client has disconnected. */
 const held: Array<{ isOver: boolean }> = [];
 
-/** Says what came, and through which parser. */
+/** Responds with a description of the request, and the parser that read it. */
 function echo(...[req, res]: Parameters<HttpHandler>): void {
   if (req.url === "/hang") {
     const call = { isOver: false };
@@ -70,7 +70,7 @@ describe("a listener with a certificate", () => {
   });
   after(() => server.close());
 
-  it("answers usual requests of one connection through the fast parser", async (t) => {
+  it("handles plain requests on one connection with the fast parser", async (t) => {
     const agent = new Agent({ keepAlive: true, maxSockets: 1, ca: root.cert });
     t.after(() => agent.destroy());
     const headers = { "content-length": "2", connection: "keep-alive" };
@@ -80,27 +80,27 @@ describe("a listener with a certificate", () => {
     }
   });
 
-  it("answers other requests through Node's, with large bodies", async () => {
+  it("handles other requests with Node's parser, including large bodies", async () => {
     const headers = { "transfer-encoding": "chunked" };
     const { body } = await ask(server, { method: "POST", headers }, "x".repeat(400_000));
     assert.deepEqual(body, { path: "/", bytes: 400_000, parser: "node" });
   });
 
-  it("speaks HTTP/2 where the port does without TLS", async (t) => {
+  it("speaks HTTP/2 if the port is configured for it", async (t) => {
     const session = connectHttp2(server.url, { ca: root.cert });
     t.after(() => session.close());
     const answer = JSON.parse(await text(session.request({ ":path": "/two" }))) as Record<string, unknown>;
     assert.equal(answer["path"], "/two");
   });
 
-  it("tells a client without TLS what is wrong", async () => {
+  it("sends an explanatory error to a client without TLS", async () => {
     const { status, body } = await answerTo(request(server.url.replace("https", "http"), { agent: false }));
     assert.equal(status, 400);
     assert.equal(body["error"], "request-malformed");
     assert.match(String(body["message"]), /without TLS/);
   });
 
-  it("uses a new certificate for new connections, and keeps the others", async () => {
+  it("uses a new certificate for new connections, and keeps existing connections open", async () => {
     const socket = connectTls(server.port, "127.0.0.1", { ca: root.cert });
     await once(socket, "secureConnect");
     const before = socket.getPeerCertificate().serialNumber;
@@ -115,7 +115,7 @@ describe("a listener with a certificate", () => {
     socket.destroy();
   });
 
-  it("notices clients that have gone while they waited", async () => {
+  it("detects clients that disconnect while they are waiting", async () => {
     const socket = connectTls(server.port, "127.0.0.1", { ca: root.cert });
     socket.write("GET /hang HTTP/1.1\r\nHost: localhost\r\n\r\n");
     const call = await until(() => held.at(-1));
@@ -124,14 +124,14 @@ describe("a listener with a certificate", () => {
   });
 });
 
-it("a listener that demands TLS 1.3 refuses clients with 1.2", async (t) => {
+it("a listener that requires TLS 1.3 rejects TLS 1.2 clients", async (t) => {
   const server = await HttpServer.listen({ ...options, tls: { ...tls, minVersion: "TLSv1.3" } });
   t.after(() => server.close());
   await assert.rejects(ask(server, { maxVersion: "TLSv1.2" }), /alert protocol version/);
   assert.equal((await ask(server)).status, 200);
 });
 
-it("a listener closes while clients are connected that have sent nothing, a beginning, or a request", async () => {
+it("a listener closes even with clients that have sent nothing, a partial handshake, or a request", async () => {
   const server = await HttpServer.listen({ ...options, tls });
   const silent = connectTcp(server.port, "127.0.0.1");
   const begun = connectTcp(server.port, "127.0.0.1");

@@ -1,4 +1,4 @@
-/** TLS on the connections of a listener. The HTTP server gets them once their handshake is complete. */
+/** Terminates TLS for a listener. The HTTP server receives each connection once its handshake is complete. */
 
 import type { Socket } from "node:net";
 import { createServer, type SecureVersion, type Server, type TLSSocket } from "node:tls";
@@ -6,7 +6,7 @@ import { createServer, type SecureVersion, type Server, type TLSSocket } from "n
 import type { KeyPair } from "./key-pair.ts";
 
 export type TlsOptions = {
-  /** `current` may change at any time. New connections use the newest. */
+  /** `current` may change at any time. New connections use the latest value. */
   readonly certificate: { readonly current: KeyPair };
   readonly minVersion: SecureVersion;
 };
@@ -16,11 +16,11 @@ export type TlsFrontOptions = TlsOptions & {
   readonly http2: boolean;
   readonly handshakeTimeoutMs: number;
   readonly serve: (socket: TLSSocket) => void;
-  /** The response to a client that speaks HTTP without TLS. */
+  /** Creates the response for a client that speaks HTTP without TLS. */
   readonly refusal: () => string;
 };
 
-/** First byte of every connection with TLS. No request begins with it. */
+/** The first byte of every TLS connection. No HTTP request starts with it. */
 const HANDSHAKE = 0x16;
 
 export class TlsFront {
@@ -42,7 +42,7 @@ export class TlsFront {
     this.#sockets.add(socket);
     socket.once("close", () => this.#sockets.delete(socket));
     socket.on("error", () => {}); // "close" follows.
-    // With TLS, a client that has closed its sending side expects no answer.
+    // With TLS, a client that has closed its sending side does not expect a response.
     socket.allowHalfOpen = false;
     socket.setTimeout(handshakeTimeoutMs, () => socket.destroy());
     socket.once("data", (first: Buffer) => {
@@ -51,7 +51,7 @@ export class TlsFront {
         socket.end(refusal(), () => socket.destroy());
         return;
       }
-      // From here on only TLS may read the socket, beginning with these bytes.
+      // From here on, only the TLS server may read the socket, starting with these bytes.
       socket.pause();
       socket.unshift(first);
       this.#renew();
@@ -59,7 +59,7 @@ export class TlsFront {
     });
   }
 
-  /** Closes connections on which nothing has arrived. */
+  /** Closes the connections that have not received any data. */
   endSoon(): void {
     for (const socket of this.#sockets) if (socket.bytesRead === 0) socket.destroy();
   }

@@ -1,4 +1,4 @@
-/** What both listeners do for clients that are not the usual ones. */
+/** Tests how both listeners handle unusual clients. */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -15,17 +15,17 @@ const ingress = await IngressHarness.start();
 const admin = await AdminHarness.start();
 after(() => Promise.all([ingress.close(), admin.close()]));
 
-describe("HEAD, with which monitors ask,", () => {
+describe("a HEAD request, as monitors send it,", () => {
   async function ask(method: string, url: string): Promise<{ text: string; told: unknown }> {
     const response = await fetch(url, { method });
     const text = await response.text();
     const headers = new Map(response.headers);
-    // What changes from one request to the next; the client itself ends a connection behind HEAD.
+    // Ignore headers that vary between requests. The client itself closes the connection after HEAD.
     for (const name of ["date", "x-restate-id", "connection", "keep-alive"]) headers.delete(name);
     return { text, told: [response.status, Object.fromEntries(headers)] };
   }
 
-  it("answers like GET, without the body", async () => {
+  it("gets the same response as GET, without the body", async () => {
     const paths = {
       [ingress.server.url]: ["/restate/health", "/Counter/a/get", "/restate/output/nothing", "/Nobody/knows"],
       [admin.server.url]: ["/health", "/version", "/deployments", "/services/Nobody", "/openapi"],
@@ -39,20 +39,20 @@ describe("HEAD, with which monitors ask,", () => {
     }
   });
 
-  it("is refused where GET is", async () => {
+  it("is rejected wherever GET is", async () => {
     const response = await fetch(`${ingress.server.url}/restate/lookup`, { method: "HEAD" });
     assert.deepEqual([response.status, response.headers.get("allow")], [405, "POST"]);
   });
 });
 
-/** As Java's HTTP client sends it: it offers HTTP/2. */
+/** Builds a request that offers an HTTP/2 upgrade, as Java's HTTP client does. */
 function offering(method: string, path: string, body = ""): string {
   const offer = "Connection: Upgrade, HTTP2-Settings\r\nHTTP2-Settings: AAEAAEAAAAIAAAAB\r\nUpgrade: h2c";
   const rest = `Content-Length: ${body.length}\r\nHost: localhost\r\nContent-Type: application/json`;
   return `${method} ${path} HTTP/1.1\r\n${offer}\r\n${rest}\r\n\r\n${body}`;
 }
 
-it("a request that offers HTTP/2 is answered in HTTP/1.1, and so is the next one on the connection", async () => {
+it("a request that offers HTTP/2 gets an HTTP/1.1 response, and so does the next one on the connection", async () => {
   for (const [{ server }, requests] of [
     [ingress, [offering("POST", "/Greeter/greet", '{"name":"Ada"}'), offering("GET", "/restate/health")]],
     [admin, [offering("GET", "/cluster-health"), offering("PATCH", "/services/Secret", '{"public":true}')]],
@@ -69,7 +69,7 @@ it("a request that offers HTTP/2 is answered in HTTP/1.1, and so is the next one
 
 const KEEP_ALIVE_TIMER = "02";
 
-/** The timer that Linux runs for the server's end of a connection, as /proc/net/tcp names it. */
+/** Returns the timer that Linux runs for the server's end of a connection, as shown in /proc/net/tcp. */
 function timerOf(port: number, client: Socket): string | undefined {
   const end = (of: number): string => `:${of.toString(16).toUpperCase().padStart(4, "0")}`;
   const rows = readFileSync("/proc/net/tcp", "utf8").split("\n");
@@ -81,7 +81,7 @@ function timerOf(port: number, client: Socket): string | undefined {
 
 const skip = process.platform !== "linux";
 
-it("the system asks whether a silent client is still there: its power may be cut", { skip }, async (t) => {
+it("TCP keepalive probes an idle client, which may have lost power", { skip }, async (t) => {
   for (const { server } of [ingress, admin]) {
     const client = connect(server.port, "127.0.0.1");
     t.after(() => client.destroy());

@@ -1,7 +1,7 @@
 /**
- * The actions that incidents suggest. An action never selects invocations outside its incident, and never starts a completed
- * invocation or an occurrence again: only a person can know whether repeating its side effects is safe. An action that can
- * lose work or affect healthy calls says so in its `caution`.
+ * The actions that incidents suggest. An action never selects invocations outside its incident. It never reruns a completed
+ * invocation or an occurrence, because only a person can know whether repeating its side effects is safe. An action that can
+ * lose work or affect healthy calls states that in its `caution`.
  */
 
 import { pausesOf, type Invocation, type Tables } from "@holdfast/engine";
@@ -9,7 +9,10 @@ import { counted, type IncidentAction } from "@holdfast/protocol";
 
 import { command, nameOf, pageOf, type Handler } from "./finding.ts";
 
-/** The command line would read a separate value that begins with "-" as another option. */
+/**
+ * Formats options as arguments. A value that starts with "-" is joined with "=", because the CLI would otherwise parse it as
+ * another option.
+ */
 export function optionWords(options: Readonly<Record<string, string | undefined>>): string[] {
   return Object.entries(options).flatMap(([name, value]) => {
     if (value === undefined) return [];
@@ -25,7 +28,7 @@ export function describeAction(label: string, id: string): IncidentAction {
   return openAction(label, pageOf(["invocations", id]), "invocations", "describe", id);
 }
 
-/** `filter` has only the filters whose option has the same name. */
+/** `filter` may only contain filters whose CLI option has the same name. */
 export function listAction(label: string, filter: Readonly<Record<string, string>>): IncidentAction {
   return openAction(label, pageOf(["invocations"], filter), "invocations", "list", ...optionWords(filter));
 }
@@ -54,10 +57,13 @@ export function bulkAction(kind: keyof typeof BULK, label: string, selection: Se
   return { kind, label, filter, command: command("invocations", verb, ...words) };
 }
 
-/** `advice` continues the outlook. */
+/** `advice` is appended to the incident's outlook. */
 export type Moves = { readonly actions: readonly IncidentAction[]; readonly advice: string };
 
-/** A move of the calls that an earlier move has not rejected. If it rejected all of them, a dry run that shows why. */
+/**
+ * Suggests moving the calls that no earlier move has rejected. If all of them were rejected, suggests a dry run that shows
+ * why.
+ */
 export function movesOf<Call extends { readonly id: string; readonly wasMoveRejected: boolean }>(
   calls: readonly Call[],
   select: (calls: readonly Call[]) => Selection,
@@ -95,7 +101,10 @@ export function isPaused(tables: Tables, { service, handler }: Handler): boolean
   return pausesOf(tables, { service, handler, key: "", kind: "plain" }).length > 0;
 }
 
-/** A pause is not suggested for a handler with such calls, because new ones would expire, be dropped, or be skipped by their schedule. */
+/**
+ * Returns true for a call that a pause would cause to expire, be dropped, or be skipped by its schedule. A pause is not
+ * suggested for a handler with such calls.
+ */
 export function isLostInPause({ extras, source }: Readonly<Invocation>): boolean {
   return (
     source.kind === "schedule" ||
@@ -104,7 +113,7 @@ export function isLostInPause({ extras, source }: Readonly<Invocation>): boolean
   );
 }
 
-/** True if a call that waits for the end of a pause would block other handlers of its key. */
+/** Returns true if a call that is held by a pause would block other handlers of its key. */
 export function sharesKeys(tables: Tables, { service, handler }: Handler): boolean {
   const handlers = [...(tables.service(service)?.handlers.values() ?? [])];
   const exclusive = handlers.filter(({ kind }) => kind === "exclusive");

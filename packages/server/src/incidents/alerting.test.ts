@@ -1,4 +1,4 @@
-/** Incidents and their acknowledgements, from the watch to a receiver. */
+/** Tests incidents and their acknowledgements end to end, from the watch to a receiver. */
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 

@@ -1,13 +1,13 @@
-/** Servers of tests, of any protocol, on a free port of this machine. */
+/** Starts test servers of any protocol on a free loopback port. */
 
 import { once } from "node:events";
 import type { AddressInfo, Server, Socket } from "node:net";
 
 export type Listener = AsyncDisposable & {
   readonly port: number;
-  /** Like that of an HTTP server. */
+  /** The address as an HTTP URL. */
   readonly url: string;
-  /** Also cuts all connections. */
+  /** Closes the server, and destroys all of its connections. */
   readonly close: () => Promise<void>;
 };
 

@@ -1,17 +1,20 @@
-/** Raw HTTP for tests: sends requests that no client library would send, and returns the bytes of the answers. */
+/** Raw HTTP for tests. It sends requests that no client library would send, and returns the raw responses. */
 
 import { once } from "node:events";
 import { connect } from "node:net";
 
 export type RawAnswer = { readonly status: number; readonly head: string; readonly body: string };
 
-/** The server is in this process, so whatever it has to say at once takes some turns of the event loop, however busy the machine is. */
+/**
+ * The server runs in this process, so an immediate response takes a bounded number of event-loop ticks, however busy the
+ * machine is.
+ */
 const QUIET_TURNS = 30;
 
-/** Sends `bytes`, and returns everything received until the server closes the connection, or has answered and fallen silent. */
+/** Sends `bytes`, and returns everything received until the server closes the connection, or has responded and gone quiet. */
 export async function exchangeRaw(port: number, bytes: string | Uint8Array): Promise<string> {
   const socket = connect(port, "127.0.0.1");
-  // A server that refuses a request may close the connection while the client is still sending.
+  // A server that rejects a request may close the connection while the client is still sending.
   socket.on("error", () => socket.destroy());
   await once(socket, "connect");
   socket.write(typeof bytes === "string" ? Buffer.from(bytes, "latin1") : bytes);
@@ -26,7 +29,7 @@ export async function exchangeRaw(port: number, bytes: string | Uint8Array): Pro
   return Buffer.concat(received).toString("latin1");
 }
 
-/** Splits received bytes into answers. Every answer must have a content length. */
+/** Splits the received bytes into responses. Every response must have a content length. */
 export function answersIn(received: string): RawAnswer[] {
   const answers: RawAnswer[] = [];
   let rest = received;
