@@ -1,32 +1,35 @@
 /** Messages between the engine and the query process. */
 
-/** Format of the rows: for Restate's clients, for the own ones, or as a stream of Arrow record batches. */
+/** The result format: "json" for Restate's clients, "table" for Holdfast's clients, or a stream of Arrow record batches. */
 export type QueryFormat = "json" | "table" | "arrow";
 
 export type QueryParameter = string | number | null;
 
 export type QueryLimits = {
-  /** Time limit, ms, from the moment when the store is up to date. The process is killed after that. */
+  /** The timeout, measured from when the store is up to date. The process is killed when it expires. */
   readonly timeMs: number;
   readonly rowsMax: number;
-  /** Limit for the answer, and for the rows that it consists of. */
+  /** The size limit for both the response and the rows that it is built from. */
   readonly resultBytesMax: number;
-  /** Memory limit of the whole process. */
+  /** The memory limit of the whole process. */
   readonly memoryBytesMax: number;
 };
 
 export type QueryTask = {
-  /** The store's file. */
+  /** The path of the store file. */
   readonly path: string;
   readonly sql: string;
   readonly parameters: readonly QueryParameter[];
   readonly format: QueryFormat;
-  /** Columns with payloads are NULL, in conditions as well. */
+  /** If true, payload columns are NULL, including in conditions. */
   readonly hidesPayloads: boolean;
   readonly limits: QueryLimits;
 };
 
-/** "invalid": the statement is wrong. "limit": the setting `name` was exceeded. "failed": an error of the server or the store. */
+/**
+ * "invalid" means that the statement is invalid. "limit" means that the setting `name` was exceeded. "failed" means a server
+ * or store error.
+ */
 export type QueryFailure =
   | { readonly kind: "invalid"; readonly reason: string; readonly hint?: string }
   | {
@@ -43,15 +46,15 @@ export type QueryLimitName =
   | "query.resultBytesMax"
   | "query.memoryBytesMax";
 
-/** The answer: any number of chunks, then the end. */
+/** A response consists of any number of chunks, followed by "done" or "refused". */
 export type QueryReply =
-  /** The thread has started. Sent once. */
+  /** Sent once, when the worker thread has started. */
   | { readonly kind: "ready" }
   | { readonly kind: "chunk"; readonly bytes: Uint8Array }
   | { readonly kind: "done"; readonly rows: number }
   | { readonly kind: "refused"; readonly failure: QueryFailure };
 
-/** A query was refused or failed. */
+/** The error for a query that was rejected or failed. */
 export class QueryRefusal extends Error {
   override readonly name = "QueryRefusal";
   readonly failure: QueryFailure;

@@ -1,4 +1,4 @@
-/** The thread that runs queries, one at a time, in the query process. It may block for ever, see `query-supervisor.ts`. */
+/** The worker thread of the query process. It runs one query at a time and may block forever. See `query-supervisor.ts`. */
 
 import module from "node:module";
 import { parentPort } from "node:worker_threads";
@@ -10,7 +10,7 @@ function main(): void {
   const port = parentPort;
   if (port === null) throw new Error("Cannot run queries: this is not a worker");
   const reply = (message: QueryReply): void => port.postMessage(message);
-  // Node writes the cache on an orderly exit, but this process is always killed.
+  // Node writes the compile cache on a normal exit, but this process is always killed.
   module.flushCompileCache?.();
   reply({ kind: "ready" });
   port.on("message", (task: QueryTask) => {

@@ -1,4 +1,4 @@
-/** Every view against a world with invocations in every status. */
+/** Tests every view against a server that has invocations in every status. */
 
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
@@ -28,7 +28,7 @@ function invocation(id: string, columns = "*"): Promise<Row> {
 }
 
 describe("sys_invocation", () => {
-  it("calls statuses as Restate does", async () => {
+  it("uses Restate's status names", async () => {
     const rows = await harness.rows("SELECT id, status FROM sys_invocation");
     const statuses = new Map(rows.map((row) => [row["id"], row["status"]]));
     const expected = {
@@ -45,7 +45,7 @@ describe("sys_invocation", () => {
       assert.equal(statuses.get(ids[name as keyof typeof expected]), status, name);
   });
 
-  it("can be searched by each of them, in every way", async () => {
+  it("can be filtered by each status, with every form of condition", async () => {
     const all = await harness.rows("SELECT id, status FROM sys_invocation");
     const idsOf = (rows: Row[]): string[] => rows.map((row) => String(row["id"])).toSorted();
     for (const status of new Set(all.map((row) => String(row["status"])))) {
@@ -64,7 +64,7 @@ describe("sys_invocation", () => {
     }
   });
 
-  it("has who is called, by whom, and what it came to", async () => {
+  it("shows the target, the caller and the outcome", async () => {
     const row = await invocation(ids.success);
     assert.equal(row["target"], "flow/greet");
     assert.equal(row["target_service_ty"], "service");
@@ -93,7 +93,7 @@ describe("sys_invocation", () => {
     assert.equal((await invocation(ids.workflow))["target_service_ty"], "workflow");
   });
 
-  it("says of an attempt that failed why, and when the next is due", async () => {
+  it("shows why an attempt failed and when the next one is due", async () => {
     const row = await invocation(ids.backingOff);
     assert.equal(row["retry_count"], 1);
     assert.equal(row["last_failure"], "Error: not yet");
@@ -104,7 +104,7 @@ describe("sys_invocation", () => {
     assert.equal((await invocation(ids.paused))["last_failure"], "Error: no way");
   });
 
-  it("says what a suspended one waits for, and until when a scheduled one does", async () => {
+  it("shows what a suspended invocation is waiting for and when a scheduled one starts", async () => {
     const suspended = await invocation(ids.suspended);
     assert.deepEqual(suspended["suspended_waiting_for_completions"], [1]);
     assert.ok(suspended["suspended_waiting_for_signals"].includes(CANCEL_SIGNAL));
@@ -115,8 +115,8 @@ describe("sys_invocation", () => {
   });
 });
 
-describe("the two views that it is made of", () => {
-  it("have the raw statuses, and what is about attempts", async () => {
+describe("the two views underlying sys_invocation", () => {
+  it("show the raw statuses and the attempt state", async () => {
     const rows = await harness.rows(
       "SELECT s.id, status, in_flight FROM sys_invocation_status s LEFT JOIN sys_invocation_state a ON a.id = s.id",
     );
@@ -130,7 +130,7 @@ describe("the two views that it is made of", () => {
     assert.deepEqual(found(ids.success), ["completed", undefined]);
   });
 
-  it("have the partition key with all of its digits", async () => {
+  it("show the partition key with all of its digits", async () => {
     const { tables } = harness.server.engine;
     assert.ok(tables.invocations.get(ids.success));
     const response = await harness.post({ query: "SELECT id, partition_key FROM sys_invocation_status" });
@@ -142,7 +142,7 @@ describe("the two views that it is made of", () => {
 });
 
 describe("sys_journal", () => {
-  it("has an entry a row, each completion behind its command", async () => {
+  it("has one row per entry, with each completion after its command", async () => {
     const rows = await harness.rows(
       `SELECT index, entry_type, name, completed FROM sys_journal WHERE id = '${ids.success}' ORDER BY index`,
     );
@@ -156,7 +156,7 @@ describe("sys_journal", () => {
     ]);
   });
 
-  it("has entries as JSON, whole and without payloads", async () => {
+  it("shows entries as JSON, both in full and without payloads", async () => {
     const of = async (id: string, type: string): Promise<unknown[]> => {
       const row = await one(
         `SELECT entry_json, entry_lite_json FROM sys_journal WHERE id = '${id}' AND entry_type = '${type}'`,
@@ -177,7 +177,7 @@ describe("sys_journal", () => {
     assert.deepEqual([code, message], [409, "not today"]);
   });
 
-  it("has a call with all that Restate's tools want to read of one", async () => {
+  it("shows a call with all the fields that Restate's tools read", async () => {
     const { entry_json: whole, entry_lite_json: lite } = await one(
       `SELECT entry_json, entry_lite_json FROM sys_journal
        WHERE id = '${ids.forwarding}' AND entry_type = 'Command: Call'`,
@@ -206,7 +206,7 @@ describe("sys_journal", () => {
     });
   });
 
-  it("can be counted, which reads only which entries there are", async () => {
+  it("can be counted without reading the contents of the entries", async () => {
     const { n } = await one("SELECT count(*) AS n FROM sys_journal");
     const { size } = await one("SELECT sum(journal_size) AS size FROM sys_invocation");
     assert.equal(n, size);
@@ -214,7 +214,7 @@ describe("sys_journal", () => {
     assert.ok(runs["n"] > 0 && runs["n"] < n);
   });
 
-  it("links calls with what they made", async () => {
+  it("links calls to the invocations that they created", async () => {
     const row = await one(
       `SELECT invoked_id, invoked_target, completed, raw_length, raw FROM sys_journal
        WHERE id = '${ids.forwarding}' AND entry_type = 'Command: Call'`,
@@ -227,7 +227,7 @@ describe("sys_journal", () => {
 });
 
 describe("sys_journal_events", () => {
-  it("has failed attempts as Restate's tools read them", async () => {
+  it("shows failed attempts in the format that Restate's tools read", async () => {
     const row = await one(`SELECT * FROM sys_journal_events WHERE id = '${ids.backingOff}'`);
     assert.equal(row["event_type"], "TransientError");
     const event = JSON.parse(row["event_json"]);
@@ -238,7 +238,7 @@ describe("sys_journal_events", () => {
     assert.match(row["appended_at"], INSTANT);
   });
 
-  it("has why an invocation was paused", async () => {
+  it("shows why an invocation was paused", async () => {
     const paused = await one(
       `SELECT event_json FROM sys_journal_events WHERE id = '${ids.paused}' AND event_type = 'Paused'`,
     );
@@ -246,8 +246,8 @@ describe("sys_journal_events", () => {
   });
 });
 
-describe("what belongs to keys", () => {
-  it("is in state, as text and as bytes", async () => {
+describe("per-key data", () => {
+  it("appears in state, as text and as bytes", async () => {
     const rows = await harness.rows(
       "SELECT service_name, service_key, key, value_utf8, value, value_length FROM state ORDER BY key",
     );
@@ -272,7 +272,7 @@ describe("what belongs to keys", () => {
     ]);
   });
 
-  it("is in sys_keyed_service_status and sys_inbox: who holds the lock, and who waits for it", async () => {
+  it("appears in sys_keyed_service_status and sys_inbox as the lock holder and its waiters", async () => {
     const holders = await harness.rows(
       "SELECT * FROM sys_keyed_service_status WHERE service_name = 'counter'",
     );
@@ -289,7 +289,7 @@ describe("what belongs to keys", () => {
     assert.match(queue["created_at"], INSTANT);
   });
 
-  it("is in sys_locks, since its holder began", async () => {
+  it("appears in sys_locks with the start time of the holder", async () => {
     const holder = await one(`SELECT running_at FROM sys_invocation WHERE id = '${ids.holding}'`);
     const isHeld = "acquired_by IS NOT NULL AND ((lock_name = 'counter/k' AND scope IS NULL))";
     assert.deepEqual(
@@ -302,7 +302,7 @@ describe("what belongs to keys", () => {
     );
   });
 
-  it("is in no vqueue, and has no limit", async () => {
+  it("has no vqueue and no limit", async () => {
     for (const query of [
       "SELECT pattern, concurrency, description, disabled, version FROM sys_rules ORDER BY pattern",
       "SELECT rule_pattern, COUNT(*) FROM sys_user_limits WHERE num_waiters > 0 GROUP BY rule_pattern",
@@ -316,7 +316,7 @@ describe("what belongs to keys", () => {
     );
   });
 
-  it("is in sys_promise, before and after it is settled", async () => {
+  it("appears in sys_promise before and after a promise is settled", async () => {
     const query = "SELECT key, completed, completion_success_value_utf8 AS value FROM sys_promise";
     assert.deepEqual(await harness.rows(query), [{ key: "decision", completed: false }]);
     const path = "/services/approval/promises/a1/decision/resolve";
@@ -327,7 +327,7 @@ describe("what belongs to keys", () => {
 });
 
 describe("sys_deployment and sys_service", () => {
-  it("have what can be called, and where", async () => {
+  it("show the services that can be called and their deployments", async () => {
     const deployment = await one("SELECT * FROM sys_deployment");
     assert.deepEqual(deployment["services"].toSorted(), ["approval", "counter", "flow"]);
     assert.equal(deployment["ty"], "in_process");
@@ -347,8 +347,8 @@ describe("sys_deployment and sys_service", () => {
   });
 });
 
-describe("the language", () => {
-  it("is what Restate's clients use of theirs", async () => {
+describe("the SQL dialect", () => {
+  it("supports the DataFusion constructs that Restate's clients use", async () => {
     assert.ok((await harness.rows("show tables")).some((row) => row["table_name"] === "sys_invocation"));
     const described = await harness.rows("DESCRIBE sys_inbox");
     assert.deepEqual(described[0], {
@@ -375,7 +375,7 @@ describe("the language", () => {
     });
   });
 
-  it("says what theirs says in other words", async () => {
+  it("translates DataFusion syntax to SQLite equivalents", async () => {
     const row = await one(`
       SELECT 'Ada' ILIKE 'aDA' AS alike, CAST('7 days' AS STRING) AS text, CAST(now() AS TIMESTAMP) = now() AS same,
         now() - INTERVAL '2' HOUR = ago('2h') AS hours, now() - interval '1 day 2 hours' = ago('26h') AS days,
@@ -394,7 +394,7 @@ describe("the language", () => {
     });
   });
 
-  it("knows conditions by how they are written, and numbers by that they are none", async () => {
+  it("infers boolean columns from their syntax and treats other expressions as numbers", async () => {
     const row = await one(`
       WITH inner AS (SELECT id, id IS NOT NULL AS is_there, length(id) AS size FROM sys_invocation WHERE id = '${ids.success}')
       SELECT is_there, size > 100, NOT size AS none, size IN (38, 39) OR 1 = 2 AS known, 1 AS one, (1 = 1) + 0 AS sum,
@@ -413,7 +413,7 @@ describe("the language", () => {
     });
   });
 
-  it("answers what Restate's command line asks for lists and descriptions", async () => {
+  it("runs the list and describe queries of Restate's CLI", async () => {
     const [row] = await harness.rows(`
       SELECT inv.id, inv.retry_count AS num_retries, dp.id IS NOT NULL AS pinned_deployment_exists
       FROM sys_invocation inv LEFT JOIN sys_deployment dp ON dp.id = inv.pinned_deployment_id
@@ -438,7 +438,7 @@ describe("the language", () => {
     assert.deepEqual(ofService, { n: 1 });
   });
 
-  it("has the first of a group beside the first of a window", async () => {
+  it("supports first_value as both an aggregate and a window function", async () => {
     const rows = await harness.rows(`
       WITH t(kind, at, value) AS (VALUES ('a', 2, 'later'), ('a', 1, 'first'), ('b', 1, NULL), ('b', 2, 'second'))
       SELECT kind, FIRST_VALUE(value ORDER BY (at) ASC) AS oldest, count(*) AS n,
@@ -449,7 +449,7 @@ describe("the language", () => {
     ]);
   });
 
-  it("joins what the hooks of Restate's tests join", async () => {
+  it("runs the joins that the hooks in Restate's tests use", async () => {
     const rows = await harness.rows(`
       SELECT i.id, i.status, j.entry_json, e.event_json FROM sys_invocation i
       LEFT JOIN sys_journal j ON j.id = i.id AND j.entry_type = 'Command: Output'
@@ -465,8 +465,8 @@ describe("the language", () => {
   });
 });
 
-describe("a statement that cannot be run", () => {
-  it("is answered with what would have been right", async () => {
+describe("an invalid statement", () => {
+  it("gets an error with a suggested correction", async () => {
     const column = await harness.refusal("SELECT statuz FROM sys_invocation");
     assert.equal(column["error"], "query-invalid");
     assert.match(column["message"], /there is no column "statuz"/);
@@ -487,7 +487,7 @@ describe("a statement that cannot be run", () => {
       ["SELECT :name", ["a"], /it has the parameter :name$/],
     ];
   for (const [query, parameters, reason] of mismatches) {
-    it(`is ${query} with ${parameters.length} parameters`, async () => {
+    it(`is rejected: ${query} with ${parameters.length} parameters`, async () => {
       const response = await harness.post({ query, parameters });
       const { error, message } = (await response.json()) as Row;
       assert.deepEqual([response.status, error], [400, "query-invalid"]);
@@ -496,11 +496,11 @@ describe("a statement that cannot be run", () => {
   }
 });
 
-describe("an answer", () => {
+describe("a response", () => {
   const query = "SELECT id, created_at, suspended_waiting_for_completions, journal_size FROM sys_invocation";
   const where = (): string => `${query} WHERE id = '${ids.suspended}'`;
 
-  it("is an Arrow stream for whoever does not ask for exactly JSON, under every version of the path", async () => {
+  it("is an Arrow stream unless the client accepts exactly JSON, for every version of the path", async () => {
     for (const path of ["/query", "/v2/query", "/v3/query", "/v4/query", "/v5/query"]) {
       const response = await harness.post({ query: where() }, { accept: "application/json, */*" }, path);
       assert.equal(response.status, 200, path);
@@ -514,7 +514,7 @@ describe("an answer", () => {
     }
   });
 
-  it("is an object a row as JSON, and a list a row as a table", async () => {
+  it("has one object per row in JSON format and one array per row in table format", async () => {
     const json = await harness.post({ query: where() });
     assert.equal(json.headers.get("content-type"), "application/json");
     assert.equal(((await json.json()) as { rows: Row[] }).rows[0]?.["id"], ids.suspended);
@@ -524,7 +524,7 @@ describe("an answer", () => {
     assert.deepEqual([rows[0]?.[0], rows[0]?.[2]], [ids.suspended, [1]]);
   });
 
-  it("has the columns also when there are no rows", async () => {
+  it("includes the columns even if there are no rows", async () => {
     const response = await harness.post({ query: `${query} WHERE id = ''` }, { accept: "*/*" });
     const table = tableFromIPC(new Uint8Array(await response.arrayBuffer()));
     assert.deepEqual(
@@ -533,7 +533,7 @@ describe("an answer", () => {
     );
   });
 
-  it("passes through what JSON has no sign for, and names that every object has", async () => {
+  it("handles values that JSON cannot represent and column names such as __proto__", async () => {
     const rows = await harness.rows(
       "SELECT 1e999 AS endless, '\u0001\"' AS odd, 9007199254740993 AS large, 1 AS __proto__",
     );
@@ -544,7 +544,7 @@ describe("an answer", () => {
 });
 
 describe("freshness", () => {
-  it("is that of the query: what a call has done is in the very next one", async () => {
+  it("a query sees the effects of the call that immediately precedes it", async () => {
     for (const name of ["a", "b", "c", "d", "e"]) {
       const id = await harness.send("/flow/later", name, "?delay=1h");
       assert.equal((await invocation(id, "status"))["status"], "scheduled");

@@ -1,4 +1,4 @@
-/** Versions of Restate's protocol, as its tools look for them. */
+/** Tests the Restate protocol versions that Restate's tools read from the views. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -8,7 +8,7 @@ import { service } from "@holdfast/sdk";
 import { ScriptedRestate, scriptedRestateManifest } from "../invoker/restate/testing/scripted-restate.ts";
 import { QueryHarness } from "./testing/query-harness.ts";
 
-test("deployments and invocations tell which versions of Restate's protocol they speak", async (t) => {
+test("deployments and invocations report which Restate protocol versions they use", async (t) => {
   const endpoint = await ScriptedRestate.listen();
   t.after(() => endpoint.close());
   endpoint.manifest = { ...scriptedRestateManifest, minProtocolVersion: 4, maxProtocolVersion: 5 };
@@ -32,7 +32,7 @@ test("deployments and invocations tell which versions of Restate's protocol they
   assert.deepEqual(await harness.rows(filtered), [{ id: theirs }]);
 });
 
-test("an invocation is resumed only where its version of Restate's protocol is spoken", async (t) => {
+test("an invocation can be resumed only on a deployment that supports its Restate protocol version", async (t) => {
   const older = await ScriptedRestate.listen();
   const newer = await ScriptedRestate.listen();
   t.after(() => Promise.all([older.close(), newer.close()]));

@@ -1,4 +1,4 @@
-/** A statement can call anything by the name of a column: what the values are decides whether it is one. */
+/** A statement can give any expression the name of a view column, so the values decide whether it gets that column's type. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -21,9 +21,9 @@ const cases: ReadonlyArray<[column: string, cell: Cell, type: ResultType]> = [
   ["suspended_waiting_for_completions", "[1,", "text"],
 ];
 
-describe("a column called", () => {
+describe("a column named", () => {
   for (const [column, cell, type] of cases) {
-    it(`${column} that holds ${String(cell).slice(0, 40)} is of the type ${type}, and can be sent`, () => {
+    it(`${column} that contains ${String(cell).slice(0, 40)} has the type ${type} and can be encoded`, () => {
       const rows = [[cell], [null]];
       const columns = resultColumns([column], rows, new Set());
       assert.deepEqual(columns, [{ name: column, type }]);

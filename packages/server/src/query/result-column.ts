@@ -1,22 +1,23 @@
 /**
- * Determines the types of a result's columns. SQLite has four kinds of values and no column types. So a column has the type of
- * the views' column with its name if the values fit, otherwise the type of its values.
+ * Determines the types of a result's columns. SQLite has four kinds of values and no column types. A column therefore gets
+ * the type of the view column with the same name if its values match that type. Otherwise the type is inferred from the
+ * values.
  */
 
 import type { Cell, ColumnType } from "./cell.ts";
 import { views } from "./views/views.ts";
 
-/** "whole": integers of 64 bits. */
+/** "whole" is a 64-bit integer. */
 export type ResultType = ColumnType | "whole" | "float";
 
 export type ResultColumn = { readonly name: string; readonly type: ResultType };
 
 const INSTANT = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
-/** Allows as many digits as an integer of milliseconds can have. */
+/** Allows as many digits as a safe integer number of milliseconds can have. */
 const DURATION = /^PT\d{1,13}(?:\.\d{1,3})?S$/;
 const UINT32_MAX = 2 ** 32 - 1;
 
-/** Types of the views' columns by name. Undefined if views disagree. */
+/** The types of the view columns, by name. Undefined if views use the name with different types. */
 const documented: ReadonlyMap<string, ColumnType | undefined> = documentedTypes();
 
 export function resultColumns(
@@ -74,7 +75,7 @@ function listOf(cell: Exclude<Cell, null>): unknown[] | undefined {
   try {
     return JSON.parse(cell) as unknown[];
   } catch {
-    return undefined; // Another text with the same beginning.
+    return undefined; // Not JSON, just a string that starts with "[".
   }
 }
 

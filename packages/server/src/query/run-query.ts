@@ -1,4 +1,4 @@
-/** Runs one query, from the statement to the bytes of the answer, in the thread of the query process. */
+/** Runs one query, from the statement to the encoded response, in the worker thread of the query process. */
 
 import type { StatementSync } from "node:sqlite";
 
@@ -15,15 +15,15 @@ import { withoutInsertions } from "./time-comparisons.ts";
 import { CALLER_COLUMN } from "./view-sql.ts";
 import { SEARCHED_STATUSES } from "./views/invocation-views.ts";
 
-/** Size of a chunk, which the engine's thread handles in one turn. */
+/** The size of a chunk. The engine's thread handles one chunk per tick. */
 const CHUNK_BYTES = 256 * 1024;
 const BATCH_ROWS = 4_096;
-/** Memory of a value besides its bytes. */
+/** The memory overhead of a value in addition to its bytes. */
 const CELL_BYTES = 16;
 
 type Rows = ReadonlyArray<readonly Cell[]>;
 
-/** Calls `send` with the chunks of the answer. Returns the number of rows. Throws a QueryRefusal. */
+/** Calls `send` with each chunk of the response and returns the number of rows. Throws a `QueryRefusal`. */
 export function runQuery(task: QueryTask, send: (bytes: Uint8Array) => void): number {
   const sql = readStatement(task.sql);
   const snapshot = Snapshot.open(task.path, {
@@ -95,7 +95,7 @@ function sendArrow(columns: readonly ResultColumn[], rows: Rows, send: (bytes: U
   send(endOfStream());
 }
 
-/** Limits the answer, which can be larger than its rows, because each byte of a blob becomes two characters. */
+/** Enforces the size limit on the response. It can be larger than its rows, because each blob byte becomes two characters. */
 function boundedSend(send: (bytes: Uint8Array) => void, limits: QueryLimits): (bytes: Uint8Array) => void {
   let sent = 0;
   return (bytes) => {

@@ -1,4 +1,4 @@
-/** What is under a scope, and the limits on it, in the views that Restate's tools read. */
+/** Tests how scoped invocations and their limits appear in the views that Restate's tools read. */
 
 import assert from "node:assert/strict";
 import { before, describe, it, after } from "node:test";
@@ -46,7 +46,7 @@ const admin = async (method: string, path: string, body?: unknown): Promise<Row>
   return (await response.json()) as Row;
 };
 
-/** In the scope "s", where one runs: one that runs, one that has begun and waits, and one that has not begun. */
+/** Scope "s" has a concurrency of 1. It gets one running invocation, one that started and is waiting, and one not started. */
 before(async () => {
   await admin("PUT", "/limits/rules", { pattern: "s", concurrency: 1, description: "one by one" });
   await admin("PUT", "/limits/rules", { pattern: "s/*", concurrency: 5 });
@@ -70,8 +70,8 @@ before(async () => {
   Object.assign(ids, { begun, running, fresh, holding, queued });
 });
 
-describe("an invocation under a scope", () => {
-  it("is pending until it has begun, and ready when it waits for room afterwards", async () => {
+describe("a scoped invocation", () => {
+  it("is pending until it starts, and ready when it later waits for a slot", async () => {
     const named = `id IN ('${ids["begun"]}', '${ids["running"]}', '${ids["fresh"]}')`;
     const statusOf = async (view: string, where = named): Promise<Row> => {
       const rows = await harness.rows(`SELECT id, status FROM ${view} WHERE ${where}`);
@@ -88,7 +88,7 @@ describe("an invocation under a scope", () => {
       [running]: "invoked",
       [fresh]: "inboxed",
     });
-    // By way of the index, as whoever names a status is answered.
+    // Queries that filter by status use the index, so check that path too.
     assert.deepEqual(await statusOf("sys_invocation", "status = 'ready'"), { [begun]: "ready" });
     assert.deepEqual(await statusOf("sys_invocation", "status = 'pending'"), {
       [fresh]: "pending",
@@ -100,7 +100,7 @@ describe("an invocation under a scope", () => {
     });
   });
 
-  it("says what it waits for as lists do", async () => {
+  it("reports what it is waiting for in the same way as invocation lists", async () => {
     const { begun = "", queued = "", holding = "" } = ids;
     const sentenceOf = async (id) => {
       const [row] = await harness.rows(`SELECT waiting_for FROM sys_invocation WHERE id = '${id}'`);
@@ -114,7 +114,7 @@ describe("an invocation under a scope", () => {
     assert.deepEqual([waitingFor[0].detail, waitingFor[0].invocationId], ["the lock of cart/bob", holding]);
   });
 
-  it("has its scope and limit key", async () => {
+  it("shows its scope and limit key", async () => {
     for (const view of ["sys_invocation", "sys_invocation_status"]) {
       const rows = await harness.rows(
         `SELECT scope, limit_key, inboxed_at IS NOT NULL AS waits FROM ${view} WHERE scope = 's' ORDER BY limit_key`,
@@ -127,13 +127,13 @@ describe("an invocation under a scope", () => {
     }
   });
 
-  it("is in sys_inbox only where it waits for a lock", async () => {
+  it("appears in sys_inbox only if it is waiting for a lock", async () => {
     assert.deepEqual(await harness.rows("SELECT id, service_name, service_key FROM sys_inbox"), [
       { id: ids["queued"], service_name: "cart", service_key: "bob" },
     ]);
   });
 
-  it("may hold a lock, state and promises of its scope", async () => {
+  it("can hold a lock, state and promises in its scope", async () => {
     assert.deepEqual(
       await harness.rows("SELECT scope, lock_name, acquired_by FROM sys_locks WHERE scope = 't'"),
       [{ scope: "t", lock_name: "cart/bob", acquired_by: ids["holding"] }],
@@ -149,7 +149,7 @@ describe("an invocation under a scope", () => {
 });
 
 describe("limits", () => {
-  it("are in sys_rules", async () => {
+  it("appear in sys_rules", async () => {
     const rows = await harness.rows("SELECT * FROM sys_rules ORDER BY pattern");
     const { version, last_modified: modified } = rows[1] ?? {};
     assert.ok(version > 0 && Date.parse(modified) > 0);
@@ -163,7 +163,7 @@ describe("limits", () => {
     );
   });
 
-  it("count who runs and waits in sys_user_limits, where anybody does", async () => {
+  it("report running and waiting counts in sys_user_limits for buckets that are in use", async () => {
     const rows = await harness.rows("SELECT * FROM sys_user_limits WHERE scope = 's' ORDER BY l1, l2");
     const scope = { partition_key: 0, scope: "s" };
     const part = { ...scope, concurrency_limit: 5, rule_pattern: "s/*" };
@@ -188,7 +188,7 @@ describe("limits", () => {
   });
 });
 
-describe("state and promises under a scope", () => {
+describe("scoped state and promises", () => {
   const tea = { service: "cart", key: "ada", scope: "t", version: 1, entries: { item: "tea" }, queued: 0 };
 
   it("are read, changed and listed with ?scope=", async () => {
@@ -210,7 +210,7 @@ describe("state and promises under a scope", () => {
     assert.deepEqual([invalid.status, ((await invalid.json()) as Row)["error"]], [400, "scope-invalid"]);
   });
 
-  it("are replaced as Restate's tools do it", async () => {
+  it("can be replaced with the request that Restate's tools send", async () => {
     const body = { object_key: "eve", scope: "t", new_state: { n: [49] } };
     const response = await harness.post(body, {}, "/services/cart/state");
     assert.equal(response.status, 202, await response.text());
@@ -218,7 +218,7 @@ describe("state and promises under a scope", () => {
     assert.equal((await admin("GET", "/services/cart/state/eve"))["version"], 0);
   });
 
-  it("settle what that scope's workflow waits for", async () => {
+  it("settle the promise that the workflow in that scope is waiting for", async () => {
     const path = "/services/approval/promises/w";
     const [promise] = (await admin("GET", `${path}?scope=t`))["items"];
     assert.deepEqual([promise.scope, promise.status, promise.waiting.length], ["t", "pending", 1]);

@@ -2,10 +2,10 @@ import type { Invocation, Tables } from "@holdfast/engine";
 
 import type { ReadJournal } from "./journal-reader.ts";
 
-/** The engine's rows as of one commit, from which the columns of views are computed. */
+/** The engine's rows as of one commit. View columns are computed from them. */
 export interface SnapshotRows {
   readonly tables: Tables;
-  /** By its row number in the store. */
+  /** Returns an invocation by its row number in the store. */
   invocation(number: number): Readonly<Invocation>;
   journal(number: number): ReadJournal;
 }

@@ -1,9 +1,10 @@
 /**
- * The data that one query sees: the store as of one commit, read over its own read-only connection, with the documented views on
- * top of its tables.
+ * The data that one query sees: the store as of one commit, with the documented views on top of its tables. Each snapshot
+ * has its own read-only connection.
  *
- * A view computes its columns when a row is read. SQLite answers what it can from the store's tables and indexes, and calls
- * functions defined here for values inside of rows. So a query only costs what it reads, and needs no preparation.
+ * A view computes its columns when a row is read. SQLite answers as much as it can from the store's tables and indexes, and
+ * calls the functions defined here for values inside the encoded rows. A query therefore pays only for what it reads and
+ * needs no preparation.
  */
 
 import { DatabaseSync, type StatementSync } from "node:sqlite";
@@ -24,13 +25,11 @@ import { numbersBelow } from "./views/journal-views.ts";
 import { isExclusive } from "./views/lock-views.ts";
 import { addressOf, namesOf } from "./views/object-views.ts";
 
-/** Decoded rows to cache, because each column reads its row again. */
+/** The number of decoded rows to cache. Without the cache, each column would decode its row again. */
 const INVOCATIONS_KEPT = 256;
 const INVOCATION_BYTES_KEPT = 8 * 1024 * 1024;
 
-/**
- * How long to wait for a lock, ms. A checkpoint of the write-ahead log can briefly lock out a connection that is being opened.
- */
+/** How long to wait for a lock. A WAL checkpoint can briefly lock out a connection that is being opened. */
 const BUSY_TIMEOUT_MS = 5_000;
 
 const STATEMENT_LIMITS = {
@@ -47,7 +46,7 @@ const STATEMENT_LIMITS = {
 };
 
 export type SnapshotOptions = {
-  /** Largest text or blob, stored or computed. */
+  /** The maximum size of a string or blob, whether stored or computed. */
   readonly valueBytesMax: number;
   readonly searched: Searched;
   readonly hidesPayloads: boolean;
@@ -75,7 +74,7 @@ export class Snapshot implements SnapshotRows {
 
   private constructor(database: DatabaseSync, path: string, options: SnapshotOptions) {
     this.#database = database;
-    // Temporary data must not go to disk: the process has a memory limit, but the disk belongs to the engine.
+    // Keep temporary data in memory, where the process's limit applies. The disk is reserved for the engine.
     database.exec("PRAGMA temp_store = MEMORY; PRAGMA cache_size = -16000");
     const prefix = privatePrefix();
     const authorizer = new QueryAuthorizer(database, prefix);
@@ -84,7 +83,7 @@ export class Snapshot implements SnapshotRows {
     defineTimeFunctions(database);
     this.#defineViewFunctions();
     const rows = authorizer.trusted(() => {
-      // From its first read on, a transaction sees one commit.
+      // A transaction sees a single commit from its first read on.
       database.exec("BEGIN");
       createViews(database, prefix, options);
       return new StoreRows(database, path);
@@ -131,7 +130,7 @@ export class Snapshot implements SnapshotRows {
         cellOf(read(this, Number(index), row.map(argumentOf))),
       );
     }
-    // Lists of which `json_each` makes rows.
+    // These functions return lists that `json_each` expands into rows.
     const number = (given: unknown): Invocation => this.invocation(Number(given));
     this.#database.function("holdfast_entries", (given) => numbersBelow(number(given).journalLength));
     this.#database.function("holdfast_events", (given) => numbersBelow(number(given).events.length));
@@ -147,7 +146,7 @@ export class Snapshot implements SnapshotRows {
   }
 }
 
-/** Views pass keys as blobs, because node:sqlite in Node 24.15 ends a string at its first NUL character. */
+/** Views pass keys as blobs, because `node:sqlite` in Node 24.15 truncates a string at its first NUL character. */
 function argumentOf(value: unknown): string | number {
   return value instanceof Uint8Array ? Buffer.from(value).toString() : (value as string | number);
 }

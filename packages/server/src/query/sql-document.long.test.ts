@@ -8,18 +8,18 @@ import { QueryHarness, type Row } from "./testing/query-harness.ts";
 import { startWorld } from "./testing/query-world.ts";
 import { views } from "./views/views.ts";
 
-test("docs/sql.md is what the views say", () => {
+test("docs/sql.md matches the view definitions", () => {
   assertGenerated("docs/sql.md", sqlDocument());
 });
 
-test("every column of every view can be read when there is nothing", async (t) => {
+test("every column of every view can be selected on an empty server", async (t) => {
   const harness = await QueryHarness.start(t);
   for (const { name } of views) assert.deepEqual(await harness.rows(`SELECT * FROM ${name}`), []);
 });
 
-test("every query of docs/sql.md finds what it is about", async (t) => {
+test("every example query in docs/sql.md returns the rows that it describes", async (t) => {
   const { harness, ids } = await startWorld(t);
-  // What the examples ask for, by what this world has.
+  // Replace the values in the examples with values that exist in this test world.
   const present = [
     ["ago('1h')", "now()"],
     ["'checkout'", "'flow'"],

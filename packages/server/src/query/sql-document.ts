@@ -1,4 +1,4 @@
-/** Generates docs/sql.md from a text and the table of views. */
+/** Generates docs/sql.md from a template and the view definitions. */
 
 import { QUERY_EXAMPLES } from "@holdfast/protocol";
 

@@ -1,4 +1,4 @@
-/** Functions that statements may call: SQLite's functions that only compute, and some for times. */
+/** The functions that statements may call: SQLite's side-effect-free functions and a few time helpers. */
 
 import type { AggregateOptions, DatabaseSync, SQLOutputValue } from "node:sqlite";
 
@@ -20,7 +20,7 @@ const SQLITE_FUNCTIONS = `
   json_group_object json_insert json_object json_patch json_pretty json_quote json_remove json_replace json_set json_type
   json_valid jsonb_extract`;
 
-/** Name of `first_value` as an aggregate. SQLite's own is only a window function. */
+/** The name of `first_value` as an aggregate. SQLite provides it only as a window function. */
 export const FIRST_OF_GROUP = "first_of_group";
 
 const HELPERS = ["now", "ago", "to_timestamp", "date_trunc", FIRST_OF_GROUP] as const;
@@ -42,7 +42,7 @@ const UNITS: ReadonlyMap<string, string> = new Map([
   ["week", "w"],
 ]);
 
-/** Characters of an instant to keep when it is truncated to a unit, and the text that completes it. */
+/** For each unit, how many characters of an instant to keep when truncating, and the suffix that completes it. */
 const TRUNCATED: ReadonlyMap<string, readonly [length: number, rest: string]> = new Map([
   ["second", [19, ".000Z"]],
   ["minute", [16, ":00.000Z"]],
@@ -52,7 +52,7 @@ const TRUNCATED: ReadonlyMap<string, readonly [length: number, rest: string]> = 
   ["year", [4, "-01-01T00:00:00.000Z"]],
 ]);
 
-/** All instants have the same text form, so that they compare by time. */
+/** Defines the helper functions. All instants that they return have the same format, so they compare chronologically. */
 export function defineHelpers(database: DatabaseSync): void {
   const now = Date.now();
   database.function("now", () => instantCell(now) ?? null);
@@ -70,12 +70,12 @@ export function defineHelpers(database: DatabaseSync): void {
   });
   const first = {
     useBigIntArguments: true,
-    // A list, because the first value may be NULL.
+    // Use an array as the accumulator, because the first value may be NULL.
     start: () => [],
     step: (found: readonly SQLOutputValue[], value: SQLOutputValue) => (found.length === 0 ? [value] : found),
     result: ([value = null]: readonly SQLOutputValue[]) => value,
   };
-  // Node passes on any result of a step. Its types only allow values that SQLite can store.
+  // Node accepts any accumulator value, but its type definitions allow only values that SQLite can store.
   database.aggregate(FIRST_OF_GROUP, first as unknown as AggregateOptions);
 }
 
@@ -88,7 +88,7 @@ function unitOf(word: string): string | undefined {
   return UNITS.get(unit) ?? UNITS.get(unit.replace(/s$/, ""));
 }
 
-/** Reads "90s" and "1h30m" as everywhere else, and "10 minutes" as in SQL. */
+/** Parses Holdfast's usual durations, such as "90s" and "1h30m", and SQL-style durations, such as "10 minutes". */
 function durationOf(text: string): number {
   if (text.length > DURATION_LENGTH_MAX) throw noDuration(text);
   const spelled = text.replace(/\s*([a-z]+)\s*/gi, (_all, word: string) => unitOf(word) ?? word);

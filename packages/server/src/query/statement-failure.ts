@@ -1,4 +1,4 @@
-/** Converts SQLite's errors about a statement into refusals with a hint. */
+/** Converts SQLite's errors about a statement into rejections with a hint. */
 
 import { closestName } from "@holdfast/protocol";
 import { StoreCorruptError } from "@holdfast/storage";
@@ -7,7 +7,7 @@ import { invalidQuery, QueryRefusal } from "./query-task.ts";
 import { nameOf, tokensOf } from "./tokens.ts";
 import { views } from "./views/views.ts";
 
-/** Most characters of a statement to quote, since an error may quote all of it. */
+/** The maximum number of characters to quote, because an error may contain the whole statement. */
 const SHOWN_LENGTH = 200;
 const NO_TABLE = /^no such table: (?:\w+\.)?(.+)$/;
 const NO_COLUMN =
@@ -46,11 +46,11 @@ function viewsIn(sql: string): typeof views {
   return views.filter(({ name }) => names.has(name));
 }
 
-/** Converts an error that occurred while the statement ran. */
+/** Converts an error that occurred while the statement was running. */
 export function runFailure(error: unknown): QueryRefusal {
   if (error instanceof QueryRefusal) return error;
   if (error instanceof StoreCorruptError) return new QueryRefusal({ kind: "failed", message: error.message });
-  // The statement failed on its data: invalid JSON, too large numbers, or values of the wrong type.
+  // The statement failed on its data, such as invalid JSON, a numeric overflow or a value of the wrong type.
   if (isOfSqlite(error)) return invalidQuery(shown(error.message));
   throw error;
 }

@@ -1,4 +1,4 @@
-/** Statements that nobody wrote: whatever they are, they are refused in one way, read nothing that is closed, and take no time. */
+/** Fuzz tests. Any generated statement must fail with a proper error, read no private table, and be parsed quickly. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -24,7 +24,7 @@ const WORDS = `
   .trim()
   .split(/\s+/);
 
-test("statements of random words are refused as statements, and none reads a closed table", async (t) => {
+test("random statements fail only with statement errors, and none reads a private table", async (t) => {
   const dir = new TemporaryDirectory().path;
 
   await using store = await SqliteStore.open({ dir });
@@ -39,7 +39,7 @@ test("statements of random words are refused as statements, and none reads a clo
   const read = (sql: string): readonly unknown[] | undefined => {
     try {
       const statement = snapshot.prepare(readStatement(sql));
-      // Whatever it is, its beginning shows what it may read.
+      // The first row is enough to show what the statement can read.
       for (const row of statement.iterate()) return Object.values(row);
     } catch (error) {
       if (error instanceof QueryRefusal) return undefined;
@@ -59,7 +59,7 @@ test("statements of random words are refused as statements, and none reads a clo
   fc.assert(
     fc.property(framed, (sql) => {
       const found = read(sql) ?? [];
-      // A text of the statement's own is no find.
+      // The canary does not count as a leak if the statement itself contains it.
       if (sql.includes(CANARY)) return;
       for (const cell of found)
         assert.ok(!Buffer.from(cell instanceof Uint8Array ? cell : String(cell)).includes(CANARY), sql);
@@ -68,7 +68,7 @@ test("statements of random words are refused as statements, and none reads a clo
   );
 });
 
-test("the words of any text are found, and together with what lies between them they are the text", () => {
+test("any string can be tokenized, and the tokens plus the gaps between them reproduce the string", () => {
   const pieces = fc.constantFrom(
     "'",
     '"',
@@ -110,7 +110,7 @@ test("the words of any text are found, and together with what lies between them 
   );
 });
 
-test("a statement ten times as long takes about ten times as long to read, and one that is too long none", () => {
+test("parsing time is linear in the statement length, and an oversized statement is rejected up front", () => {
   const hostile = [
     "(",
     "'",
@@ -127,7 +127,7 @@ test("a statement ten times as long takes about ten times as long to read, and o
   for (const piece of hostile) {
     const took = (length: number, times: number): number => {
       const sql = `SELECT ${piece.repeat((length - 10) / piece.length)}`;
-      // Of this thread alone: the machine may have other work.
+      // Measure only this thread, because the machine may be doing other work.
       const before = process.threadCpuUsage();
       for (let time = 0; time < times; time++) {
         try {
@@ -140,9 +140,9 @@ test("a statement ten times as long takes about ten times as long to read, and o
     };
     const best = (length: number, times: number): number =>
       Math.min(...Array.from({ length: 5 }, () => took(length, times)));
-    // Processor time is counted in ticks, and one short statement can take less than a tick.
+    // CPU time is counted in ticks, and one short statement can take less than a tick.
     const [short, long] = [best(STATEMENT_LENGTH_MAX / 10, 10), best(STATEMENT_LENGTH_MAX, 1)];
-    // With the square of the length it would be a hundred times.
+    // Quadratic behavior would take a hundred times as long.
     assert.ok(long < 30 * short + 50, `${JSON.stringify(piece)}: ${short} ms and ${long} ms`);
   }
   const tooLong = `SELECT ${" ".repeat(STATEMENT_LENGTH_MAX)}1`;

@@ -1,19 +1,19 @@
 /**
- * Checks that a query is exactly one SELECT, and translates it for SQLite from the dialect of Restate's clients. The authorizer
- * decides what a statement may read and call, see `snapshot.ts`.
+ * Checks that a query is exactly one SELECT, and translates it from the dialect of Restate's clients to SQLite's. The
+ * authorizer decides what a statement may read and call. See `snapshot.ts`.
  */
 
 import { rewritten } from "./dialect.ts";
 import { invalidQuery } from "./query-task.ts";
 import { isSymbol, isWord, nameOf, tokensOf, type Token } from "./tokens.ts";
 
-/** Longest statement in characters. Enough for a list of a thousand ids. */
+/** The maximum statement length in characters. It is enough for a list of a thousand ids. */
 export const STATEMENT_LENGTH_MAX = 100_000;
 
-/** Words with which a statement may begin. */
+/** The tokens that a statement may start with. */
 const BEGINNINGS: ReadonlySet<string> = new Set(["select", "with", "values", "("]);
 
-/** Returns the statement for SQLite. Throws a QueryRefusal if it is not exactly one SELECT. */
+/** Returns the statement in SQLite's dialect. Throws a `QueryRefusal` if it is not exactly one SELECT. */
 export function readStatement(sql: string): string {
   if (sql.length > STATEMENT_LENGTH_MAX)
     throw invalidQuery(`it is longer than ${STATEMENT_LENGTH_MAX} characters`);
@@ -30,14 +30,14 @@ export function readStatement(sql: string): string {
   return rewritten(sql, tokens);
 }
 
-/** String literals of a statement. */
+/** Returns the string literals of a statement. */
 export function literalsOf(sql: string): readonly string[] {
   return tokensOf(sql)
     .filter(({ kind }) => kind === "string")
     .map(({ text }) => text.slice(1, -1));
 }
 
-/** True for `column = x`, `x = v.column` and `column IN (…)`. */
+/** Returns true if the statement contains `column = x`, `x = v.column` or `column IN (…)`. */
 export function comparesColumn(sql: string, column: string): boolean {
   const tokens = tokensOf(sql);
   const isEqual = (token: Token | undefined): boolean => isSymbol(token, "=") || isSymbol(token, "==");
@@ -48,7 +48,7 @@ export function comparesColumn(sql: string, column: string): boolean {
   });
 }
 
-/** Throws a QueryRefusal unless each `?` of a valid statement has a value. SQLite would use NULL for a missing one. */
+/** Throws a `QueryRefusal` unless every `?` in a valid statement has a value. SQLite would use NULL for a missing value. */
 export function requireParameters(sql: string, given: number): void {
   const tokens = withoutBrackets(tokensOf(sql));
   let count = 0;
@@ -72,7 +72,7 @@ export function requireParameters(sql: string, given: number): void {
   );
 }
 
-/** Removes names in brackets, which may contain any character. */
+/** Removes identifiers in square brackets, which may contain any character. */
 function withoutBrackets(tokens: readonly Token[]): readonly Token[] {
   let isInside = false;
   return tokens.filter((token) => {
@@ -83,7 +83,7 @@ function withoutBrackets(tokens: readonly Token[]): readonly Token[] {
   });
 }
 
-/** SHOW TABLES, SHOW COLUMNS FROM view, DESCRIBE view. */
+/** Translates `SHOW TABLES`, `SHOW COLUMNS FROM view` and `DESCRIBE view`. */
 function showStatement(tokens: readonly Token[]): string | undefined {
   const [first, second, third] = tokens;
   const columns = (view: string | undefined): string =>

@@ -1,4 +1,4 @@
-/** Times compare as times, however they are written. */
+/** Tests that times compare chronologically, regardless of their format. */
 
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
@@ -21,13 +21,13 @@ async function count(condition: string, parameters: readonly string[] = []): Pro
   return row?.["n"];
 }
 
-/** A moment as SQL and people write it: with a space, in whole seconds, without an offset. */
+/** Formats a time in the usual SQL style: with a space, in whole seconds and without an offset. */
 function plain(at: number): string {
   return new Date(at).toISOString().slice(0, 19).replace("T", " ");
 }
 
-describe("a time of the views", () => {
-  it("compares with every form of a time", async () => {
+describe("a time column", () => {
+  it("compares correctly with every time format", async () => {
     const at = Date.parse(createdAt);
     const [earlier, later] = [at - 2_000, at + 2_000];
     const forms: ReadonlyArray<(time: number) => string> = [
@@ -68,7 +68,7 @@ describe("a time of the views", () => {
     assert.deepEqual(await harness.rows(renamed), []);
   });
 
-  it("compares with the present, with days and with other times", async () => {
+  it("compares correctly with the current time, with dates and with other times", async () => {
     for (const [condition, expected] of [
       ["created_at > datetime('now', '+1 minute')", 0],
       ["created_at < datetime('now', '+1 minute')", 1],
@@ -85,7 +85,7 @@ describe("a time of the views", () => {
       assert.equal(await count(condition), expected, condition);
   });
 
-  it("is not compared with what is no time", async () => {
+  it("cannot be compared with a value that is not a time", async () => {
     for (const [value, shown] of [
       ["1766188800", '"1766188800"'],
       ["'yesterday'", '"yesterday"'],
@@ -99,7 +99,7 @@ describe("a time of the views", () => {
     }
   });
 
-  it("leaves the names of columns and the values of other columns as they are", async () => {
+  it("does not affect column names or the values of other columns", async () => {
     const [row = {}] = await harness.rows(
       "SELECT created_at > '2000-01-01 10:00:00', datetime('2000-01-01 10:00:00') AS text FROM sys_invocation",
     );

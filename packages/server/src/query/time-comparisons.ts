@@ -1,9 +1,10 @@
 /**
- * Times are texts, and only texts of one form compare by time. So in a comparison that is about times, what may have another form is
- * passed through a function that gives it this one: `'2026-12-19 23:59:59'`, `datetime('now')`, a parameter.
+ * Times are stored as strings, which compare chronologically only if they have the same format. In a comparison that
+ * involves times, this module therefore wraps any operand that may have another format in a function that normalizes it.
+ * Examples are `'2026-12-19 23:59:59'`, `datetime('now')` and a parameter.
  *
- * This needs the two operands, but no parser: comparisons bind weaker than arithmetic, and an operand ends where a name or value follows
- * another, at a comma, or at the bracket around it.
+ * Finding the two operands needs no parser. Comparisons have lower precedence than arithmetic, and an operand ends at a
+ * comma, at the enclosing parenthesis, or where one name or value directly follows another.
  */
 
 import type { DatabaseSync } from "node:sqlite";
@@ -13,17 +14,17 @@ import { isTimeUnit } from "./sql-functions.ts";
 import { isSymbol, isWord, nameOf, type Token } from "./tokens.ts";
 import { views } from "./views/views.ts";
 
-/** Compared with a column of times: everything but a time is refused. */
+/** The function for an operand that is compared with a time column. It rejects any value that is not a time. */
 const TIME = "time_to_compare";
-/** Compared with an expression, which may as well be a number, such as a difference of days. */
+/** The function for an operand that is compared with an expression, which may also be a number such as a day count. */
 const MAYBE_TIME = "maybe_time_to_compare";
 export const TIME_FUNCTIONS: ReadonlySet<string> = new Set([TIME, MAYBE_TIME]);
 
-/** Around an operand, so that names of columns can be restored. */
+/** Marks the insertions around an operand, so that the original column names can be restored. */
 const MARK = "/**/";
 
 const COMPARISONS: ReadonlySet<string> = new Set(["=", "==", "<>", "!=", "<", ">", "<=", ">="]);
-/** Words behind which an operand can begin with a bracket. Other words in front of a bracket are functions. */
+/** Keywords after which a parenthesis starts an operand. Any other word before a parenthesis is a function name. */
 const KEYWORDS: ReadonlySet<string> = new Set(
   "all and between by case distinct else from having in is like limit not offset on or over select then values when where".split(
     " ",
@@ -34,27 +35,27 @@ const columns = views.flatMap((view) => view.columns);
 const INSTANT_COLUMNS: ReadonlySet<string> = new Set(
   columns.filter(({ type }) => type === "instant").map(({ name }) => name),
 );
-/** Columns of other types. A key that looks like a time is still a key. */
+/** Columns of other types. These are never normalized, because a key that looks like a time is still a key. */
 const OTHER_COLUMNS: ReadonlySet<string> = new Set(
   columns.filter(({ name }) => !INSTANT_COLUMNS.has(name)).map(({ name }) => name),
 );
-/** What gives a time as text. */
+/** Columns and functions that yield a time as a string. */
 const TIME_WORDS: ReadonlySet<string> = new Set([
   ...INSTANT_COLUMNS,
   ..."ago current_timestamp date_trunc datetime now to_timestamp".split(" "),
 ]);
 
 const TIME_OF_DAY = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(:\d\d)?(\.\d{1,3})?\d*\s*(Z|[+-]\d\d:?\d\d)?$/i;
-/** A day, or the beginning of the usual form: it compares as its first moment. */
+/** A date or another prefix of the standard format. It compares as the start of that period. */
 const BEGINNING = /^(?:\d{4}(?:-\d\d(?:-\d\d(?:T\d\d)?)?)?)?$/;
 
-/** Texts to insert before and behind tokens, by the number of the token. */
+/** The strings to insert before and after tokens, by token index. */
 export type Insertions = {
   readonly before: ReadonlyMap<number, string>;
   readonly behind: ReadonlyMap<number, string>;
 };
 
-/** An operand from its first to its last token. */
+/** The indexes of an operand's first and last tokens. */
 type Operand = { readonly first: number; readonly last: number };
 
 export function timeComparisons(tokens: readonly Token[]): Insertions {
@@ -62,7 +63,7 @@ export function timeComparisons(tokens: readonly Token[]): Insertions {
   const behind = new Map<number, string>();
   const statement = new Operands(tokens);
   const insert = ({ first, last }: Operand, name: string): void => {
-    // An operand can end where another one that contains it ends.
+    // An operand can end at the same token as an operand that contains it.
     before.set(first, `${before.get(first) ?? ""}${name}(${MARK}`);
     behind.set(last, `${MARK})${behind.get(last) ?? ""}`);
   };
@@ -76,7 +77,7 @@ export function timeComparisons(tokens: readonly Token[]): Insertions {
   return { before, behind };
 }
 
-/** The name of a column without what was inserted. */
+/** Restores a column name by removing the insertions. */
 export function withoutInsertions(name: string): string {
   if (!name.includes(MARK)) return name;
   const opened = [MAYBE_TIME, TIME].reduce((text, each) => text.replaceAll(`${each}(${MARK}`, ""), name);
@@ -85,9 +86,9 @@ export function withoutInsertions(name: string): string {
 
 class Operands {
   readonly #tokens: readonly Token[];
-  /** What belongs together, from its first to its last token and back: brackets, CASE … END, and `interval '1' hour`. */
+  /** Maps the first token of each group to its last, and back. Groups are parentheses, CASE … END and `interval '1' hour`. */
   readonly #partners = new Map<number, number>();
-  /** Number of tokens before each one that are about times. */
+  /** For each token, the number of time-related tokens before it. */
   readonly #timesBefore: readonly number[];
 
   constructor(tokens: readonly Token[]) {
@@ -110,7 +111,7 @@ class Operands {
     this.#partners.set(last, first);
   }
 
-  /** The operands of each comparison. */
+  /** Yields the operands of each comparison. */
   *comparisons(): IterableIterator<readonly Operand[]> {
     for (const [index, token] of this.#tokens.entries()) {
       const isBetween = isWord(token, "between");
@@ -129,7 +130,7 @@ class Operands {
     return (this.#timesBefore[last + 1] ?? 0) > (this.#timesBefore[first] ?? 0);
   }
 
-  /** The name if the operand is only that, as `created_at` or `i.created_at`. */
+  /** Returns the column name if the operand is a bare column, such as `created_at` or `i.created_at`. */
   columnIn({ first, last }: Operand): string | undefined {
     const isName = first === last || (last === first + 2 && isSymbol(this.#tokens[first + 1], "."));
     return isName ? nameOf(this.#tokens[last]) : undefined;
@@ -160,7 +161,7 @@ class Operands {
     return this.#operand(first, last);
   }
 
-  /** Undefined if it is a row, of which each part would be one. */
+  /** Returns undefined for a row value, whose elements would each be an operand. */
   #operand(first: number, last: number): Operand | undefined {
     if (last < first) return undefined;
     const isInBrackets = isSymbol(this.#tokens[first], "(") && this.#partners.get(first) === last;
@@ -180,7 +181,7 @@ class Operands {
     );
   }
 
-  /** True if a value can end with the token, so that what follows is an operator or something else. */
+  /** Returns true if a value can end with this token, so that the next token is an operator or starts something else. */
   #isValueEnd(index: number): boolean {
     const token = this.#tokens[index];
     return token !== undefined && (token.kind !== "symbol" || ")?]".includes(token.text));
@@ -213,7 +214,7 @@ export function defineTimeFunctions(database: DatabaseSync): void {
   });
 }
 
-/** The text in the form of the views, or undefined if it is not a time. Without an offset it is UTC. */
+/** Converts a string to the views' time format. Returns undefined if it is not a time. A time without an offset is UTC. */
 function comparable(text: string): string | undefined {
   if (BEGINNING.test(text)) return text;
   const [, day = "", minute = "", second = ":00", fraction = ".0", offset = "Z"] =

@@ -1,6 +1,6 @@
 /**
- * Splits a statement into words. SQLite parses it; this only finds strings, quoted names and comments, so that searches in a
- * statement ignore their contents.
+ * Splits a statement into tokens. SQLite does the parsing. This tokenizer only needs to recognize strings, quoted names and
+ * comments, so that searches in a statement ignore their contents.
  */
 
 import { invalidQuery } from "./query-task.ts";
@@ -9,9 +9,9 @@ export type TokenKind = "word" | "quoted" | "string" | "number" | "symbol";
 
 export type Token = {
   readonly kind: TokenKind;
-  /** Text as written. */
+  /** The token's source text. */
   readonly text: string;
-  /** Offset in the statement. */
+  /** The token's offset in the statement. */
   readonly at: number;
 };
 
@@ -19,14 +19,14 @@ const SPACE = /\s+|--[^\n]*|\/\*[\s\S]*?\*\//y;
 const WORD = /[\p{L}_][\p{L}\p{N}_$]*/uy;
 const NUMBER = /\d[\w.]*|\.\d\w*/y;
 const SYMBOL = /<>|<=|>=|!=|==|\|\||->>|->|<<|>>|[^\s]/uy;
-/** Quotes with the character that ends them. Doubled, that character is part of the text. */
+/** Maps each opening quote to its closing character. A doubled closing character is an escape. */
 const QUOTES: Readonly<Record<string, { readonly end: string; readonly kind: TokenKind }>> = {
   "'": { end: "'", kind: "string" },
   '"': { end: '"', kind: "quoted" },
   "`": { end: "`", kind: "quoted" },
 };
 
-/** Throws if a string, name or comment is not closed. */
+/** Throws if a string, quoted name or comment is not terminated. */
 export function tokensOf(sql: string): Token[] {
   const tokens: Token[] = [];
   let at = 0;
@@ -77,7 +77,7 @@ export function isSymbol(token: Token | undefined, symbol: string): boolean {
   return token?.kind === "symbol" && token.text === symbol;
 }
 
-/** The name in a token, without quotes. */
+/** Returns the identifier in a token, without quotes. */
 export function nameOf(token: Token | undefined): string | undefined {
   if (token?.kind === "word") return token.text.toLowerCase();
   if (token?.kind !== "quoted") return undefined;

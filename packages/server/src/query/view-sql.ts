@@ -1,4 +1,4 @@
-/** Creates the SQL views from the table of views. */
+/** Creates the SQL views from the view definitions. */
 
 import { randomBytes } from "node:crypto";
 import type { DatabaseSync } from "node:sqlite";
@@ -9,7 +9,7 @@ import type { SnapshotRows } from "./snapshot-rows.ts";
 import type { Branch, View } from "./view.ts";
 import { views } from "./views/views.ts";
 
-/** Names of the types in Restate's engine. */
+/** The names that Restate's query engine uses for these types. */
 const TYPE_NAMES: Readonly<Record<ColumnType, string>> = {
   text: "Utf8",
   integer: "UInt32",
@@ -33,24 +33,24 @@ export const PUBLIC_VIEWS: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Prefix of the internal views, which may read the store. It is random, because a statement could otherwise define a WITH of the
- * same name and be treated like that view.
+ * Returns a prefix for the internal views, which may read the store. It is random, because a statement could otherwise
+ * define a WITH clause with the same name and gain that view's access.
  */
 export function privatePrefix(): string {
   return `q${randomBytes(12).toString("hex")}_`;
 }
 
-/** What a statement searches by, because other views answer it faster. */
+/** The filters that a statement uses. Specialized view definitions answer these faster. */
 export type Searched = {
-  /** It filters by a status that few invocations have. */
+  /** True if the statement filters by a status that few invocations have. */
   readonly byStatus: boolean;
-  /** It looks for the invocations that others have called. */
+  /** True if the statement looks up invocations by their caller. */
   readonly byCaller: boolean;
 };
 
 type ViewOptions = { readonly searched: Searched; readonly hidesPayloads: boolean };
 
-/** Needs the functions of `viewFunctions`, and the transaction in which the statement will run. */
+/** Requires the functions from `viewFunctions`, and must run in the same transaction as the statement. */
 export function createViews(database: DatabaseSync, prefix: string, options: ViewOptions): void {
   const { byStatus, byCaller } = options.searched;
   if (byCaller) database.exec(CALLERS);
@@ -68,8 +68,8 @@ export function createViews(database: DatabaseSync, prefix: string, options: Vie
 }
 
 /**
- * The callers of all invocations, with an index, made for one statement. Otherwise a search for the invocations that one has called
- * would decode every row, and a recursive one would do that for each invocation that it finds.
+ * Builds a temporary indexed table of all invocations' callers for one statement. Without it, a search by caller would
+ * decode every row, and a recursive search would do so for each invocation that it finds.
  */
 const CALLERS = `
   CREATE TEMP TABLE callers (number INTEGER PRIMARY KEY, caller TEXT NOT NULL);
@@ -93,7 +93,7 @@ export type ViewFunction = {
   readonly read: (snapshot: SnapshotRows, index: number, row: ReadonlyArray<string | number>) => Readable;
 };
 
-/** One function per view. Arguments: the number of the column, and the values that identify the row. */
+/** Returns one SQL function per view. Its arguments are the column index and the values that identify the row. */
 export function viewFunctions(): readonly ViewFunction[] {
   return views.map((view) => ({ name: functionOf(view), read: view.read }));
 }

@@ -1,4 +1,4 @@
-/** Definition of a view: its columns with their meaning, and how each is computed. `docs/sql.md` is generated from this. */
+/** Defines a view: its columns, their meaning and how each is computed. `docs/sql.md` is generated from the definitions. */
 
 import { detailed } from "../base/shown-length.ts";
 import type { ColumnType, Readable } from "./cell.ts";
@@ -8,7 +8,7 @@ export type ColumnOf<Row> = {
   readonly name: string;
   readonly type: ColumnType;
   readonly meaning: string;
-  /** It holds inputs, results or state, which viewers do not see. */
+  /** True if the column contains inputs, results or state, which are hidden from the viewer role. */
   readonly isPayload?: boolean;
 } & (
   | {
@@ -22,16 +22,16 @@ export type ColumnOf<Row> = {
 );
 
 export type Branch = {
-  /** Contents of FROM and WHERE. */
+  /** The contents of the FROM and WHERE clauses. */
   readonly from: string;
   readonly where?: string;
-  /** SQL of columns that differ in this branch of the view. */
+  /** The SQL for columns that differ in this branch of the view. */
   readonly columns?: Readonly<Record<string, string>>;
 };
 
 /**
- * Sources of a view's rows. With one branch, SQLite sorts and limits before it computes columns that are only shown. With several
- * branches, one per status, it only reads those that can have the requested status.
+ * The sources of a view's rows. With a single branch, SQLite sorts and limits before it computes output-only columns. With
+ * one branch per status, it reads only the branches that can have the requested status.
  */
 export type Branches = { readonly whole: Branch; readonly byStatus?: readonly Branch[] };
 
@@ -40,12 +40,12 @@ export type ViewOf<Row> = {
   readonly meaning: string;
   readonly columns: ReadonlyArray<ColumnOf<Row>>;
   readonly branches: Branches;
-  /** SQL expressions that identify a row, for `find`. */
+  /** SQL expressions that identify a row. Their values are passed to `find`. */
   readonly row: readonly string[];
   readonly find: (snapshot: SnapshotRows, ...row: ReadonlyArray<string | number>) => Row;
 };
 
-/** A view without its row type. */
+/** A view with its row type erased. */
 export type View = {
   readonly name: string;
   readonly meaning: string;
@@ -57,7 +57,7 @@ export type View = {
   }>;
   readonly branches: Branches;
   readonly row: readonly string[];
-  /** SQL of a column that needs no decoding, otherwise undefined. */
+  /** Returns the SQL for a column that needs no decoding, and undefined for other columns. */
   readonly sqlOf: (index: number) => string | undefined;
   /** Computes a column for the row with these identifying values. */
   readonly read: (snapshot: SnapshotRows, index: number, row: ReadonlyArray<string | number>) => Readable;
@@ -75,7 +75,7 @@ export function defineView<Row>(view: ViewOf<Row>): View {
       const column = columns[index];
       if (column === undefined || !("read" in column)) return undefined;
       const value = column.read(find(snapshot, ...row), snapshot);
-      // Who names a payload wants all of it, and JSON has shortened the texts within it.
+      // Do not truncate payloads, which users select to see in full, or JSON, whose strings are already truncated.
       const isWhole =
         column.type !== "text" || column.isPayload === true || /_json$|^tags$/.test(column.name);
       return typeof value === "string" && !isWhole ? detailed(value) : value;

@@ -1,4 +1,4 @@
-/** A program with a query that never ends, for the test that kills it. Prints the id of the process that runs the query. */
+/** Runs an endless query and prints the pid of the query process. The test then kills this program. */
 
 import { SqliteStore } from "@holdfast/storage/internals";
 import { TemporaryDirectory } from "@holdfast/testkit";

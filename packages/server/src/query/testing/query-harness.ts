@@ -53,14 +53,14 @@ export class QueryHarness {
     return (JSON.parse(text) as { rows: Row[] }).rows;
   }
 
-  /** Runs a query that must be refused, and returns the problem document. */
+  /** Runs a query that must be rejected, and returns the problem document. */
   async refusal(query: string): Promise<Row> {
     const response = await this.post({ query });
     assert.notEqual(response.status, 200, `${query} was answered`);
     return (await response.json()) as Row;
   }
 
-  /** Calls a handler through the ingress, and returns the answer. */
+  /** Calls a handler through the ingress and returns the response. */
   async call(
     path: string,
     input: unknown = null,
@@ -74,14 +74,14 @@ export class QueryHarness {
     return (await response.json()) as unknown;
   }
 
-  /** Sends through the ingress, and returns the invocation's id. */
+  /** Sends a one-way call through the ingress and returns the invocation id. */
   async send(path: string, input: unknown = null, options = ""): Promise<string> {
     const { invocationId } = (await this.call(`${path}/send${options}`, input)) as { invocationId: string };
     assert.equal(typeof invocationId, "string");
     return invocationId;
   }
 
-  /** Waits until an invocation has a status. */
+  /** Waits until an invocation reaches a status. */
   async until(id: string, status: string): Promise<void> {
     const now = () => this.server.engine.tables.invocations.get(id)?.status;
     await until(

@@ -50,7 +50,7 @@ const approval = workflow(
 
 export const worldServices: readonly Servable[] = [flow, counter, approval];
 
-/** `ids`: of the invocations, by their fate. */
+/** Starts the test server. The returned `ids` maps each scenario to its invocation id. */
 export async function startWorld(t: Pick<TestContext, "after">) {
   const harness = await QueryHarness.start(t, worldServices, { "session.inactivityTimeout": "50ms" });
   const started = async (path: string, status: string, input: unknown = null): Promise<string> => {

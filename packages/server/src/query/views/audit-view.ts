@@ -1,4 +1,4 @@
-/** The record of who did what. */
+/** The audit log view. */
 
 import type { AuditEntry } from "@holdfast/protocol";
 

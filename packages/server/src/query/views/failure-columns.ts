@@ -1,11 +1,11 @@
-/** Columns for failures of attempts, with the codes of Restate's tables. */
+/** Columns for failed attempts, using the error codes of Restate's tables. */
 
 import type { InvocationEvent } from "@holdfast/engine";
 import { errorCatalogue, isErrorCode, type Failure } from "@holdfast/protocol";
 
 type Named = { readonly status: number; readonly restate: string };
 
-/** Codes with an equivalent that Restate's tools know. */
+/** The error codes that have a Restate equivalent. */
 const NAMED: ReadonlyMap<string, Named> = new Map([
   ["journal-mismatch", { status: 570, restate: "RT0016" }],
   ["protocol-violation", { status: 571, restate: "RT0012" }],
@@ -20,7 +20,7 @@ const NAMED: ReadonlyMap<string, Named> = new Map([
   ["handler-error", { status: 500, restate: "RT0007" }],
 ]);
 
-/** Restate's documentation code, or the own code if there is none. */
+/** Returns Restate's documentation code, or Holdfast's code if there is no equivalent. */
 export function documentationCode({ code }: InvocationEvent): string | undefined {
   return NAMED.get(code)?.restate ?? (code === "" ? undefined : code);
 }
@@ -31,7 +31,7 @@ export function failureStatus({ code }: InvocationEvent): number {
   return isErrorCode(code) ? errorCatalogue[code].status : 500;
 }
 
-/** "[409] killed" */
+/** Formats a failure, for example as "[409] killed". */
 export function failureText({ code, message }: Failure): string {
   return `[${code}] ${message}`;
 }
