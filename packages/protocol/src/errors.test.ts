@@ -10,18 +10,18 @@ import { HoldfastError, isErrorCode, problemJson } from "./errors.ts";
 
 const entries: ReadonlyArray<readonly [string, ErrorEntry]> = Object.entries(errorCatalogue);
 
-test("docs/errors.md is what the catalogue says", () => {
+test("docs/errors.md matches the catalog", () => {
   assertGenerated("docs/errors.md", errorDocumentation());
 });
 
-test("every entry keeps to the grammar", () => {
+test("every entry follows the style rules", () => {
   for (const [code, { hint, message, source, status }] of entries) {
     assert.match(code, /^[a-z]+(-[a-z]+)*$/, code);
     assert.ok(status >= 400 && status <= 599, code);
     assert.match(message, /^["{A-Z]/, code);
     assert.doesNotMatch(message, /\.$/, code);
     assert.match(hint, /^[A-Za-z].*[.>]$/, code);
-    // Whatever the caller can mend is no fault of the server.
+    // An error that the caller can fix must not have a 5xx status.
     const serverFaults = [
       "not-ready",
       "paused",
@@ -39,7 +39,7 @@ test("every entry keeps to the grammar", () => {
   }
 });
 
-test("an error fills its details into the message and keeps them", () => {
+test("an error substitutes its details into the message and keeps them", () => {
   const cause = new Error("socket");
   const error = new HoldfastError("handler-not-found", { service: "Greeter", handler: "greet" }, { cause });
   assert.equal(error.message, 'Service "Greeter" has no handler "greet"');
@@ -49,7 +49,7 @@ test("an error fills its details into the message and keeps them", () => {
   assert.deepEqual(error.details, { service: "Greeter", handler: "greet" });
 });
 
-test("a detail that is missing shows, and one that looks like a placeholder is not filled in again", () => {
+test("a missing detail is shown as ?, and a detail that looks like a placeholder is not expanded", () => {
   assert.equal(new HoldfastError("service-not-found").message, 'Service "?" is not registered');
   const error = new HoldfastError("handler-not-found", { service: "{handler}", handler: "$&" });
   assert.equal(error.message, 'Service "{handler}" has no handler "$&"');
@@ -64,7 +64,7 @@ test("a problem document has everything a caller needs", () => {
   assert.ok(!("details" in problemJson(new HoldfastError("shutting-down"))));
 });
 
-test("isErrorCode() knows the catalogue and nothing else", () => {
+test("isErrorCode() accepts only the codes in the catalog", () => {
   assert.ok(isErrorCode("service-not-found"));
   assert.ok(!isErrorCode("toString"));
   assert.ok(!isErrorCode("__proto__"));

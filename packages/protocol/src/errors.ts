@@ -1,23 +1,23 @@
-/** The errors of the server: exceptions inside, problem documents over HTTP. The table is in `error-catalogue.ts`. */
+/** The server's errors, as exceptions internally and as problem documents over HTTP. The catalog is in `error-catalogue.ts`. */
 
 import { errorCatalogue, type ErrorCode } from "./error-catalogue.ts";
 import type { ErrorEntry, ErrorSource } from "./error-entry.ts";
 
-/** Facts about one error. The message includes those that it names in braces. */
+/** The details of one error. They fill the `{name}` placeholders in its message. */
 export type ErrorDetails = Readonly<Record<string, unknown>>;
 
-/** Body of every unsuccessful response, as `application/json`. `code`, `message` and `source` are as Restate's clients know them. */
+/** The `application/json` body of every error response. `code`, `message` and `source` are compatible with Restate's clients. */
 export type ProblemJson = {
   /** The HTTP status of the response. */
   readonly code: number;
-  /** Stable: a code of the catalogue, or with source `invocation` also one that the handler chose. */
+  /** A stable error code from the catalog. If `source` is `invocation`, it can also be a code that the handler chose. */
   readonly error: string;
   readonly message: string;
   readonly hint: string;
   /** Where the error is documented, relative to the repository: `docs/errors.md#<code>`. */
   readonly docs: string;
   readonly details?: ErrorDetails;
-  /** With source `invocation`: what the handler attached to its failure. */
+  /** If `source` is `invocation`, the metadata that the handler attached to its failure. */
   readonly metadata?: Readonly<Record<string, string>>;
   readonly source: ErrorSource;
 };
@@ -35,7 +35,7 @@ export class HoldfastError extends Error {
     details: ErrorDetails = {},
     options?: {
       readonly cause?: unknown;
-      /** Replaces the catalogue's message, if the code that throws knows more. */
+      /** Overrides the catalog's message, for callers that can be more specific. */
       readonly message?: string;
       readonly hint?: string;
       readonly source?: ErrorSource;
@@ -54,7 +54,10 @@ export class HoldfastError extends Error {
   }
 }
 
-/** Fills the commands of a hint in. A request's text gets into a command only if a shell takes it as one plain word. */
+/**
+ * Substitutes ids into the commands of a hint. Text from a request is substituted only if a shell would treat it as one
+ * plain word.
+ */
 function withIds(hint: string, { invocationId, deploymentId }: ErrorDetails): string {
   return hint.replace(/<(id|deployment)>/g, (mark, which) => {
     const id = which === "id" ? invocationId : deploymentId;
@@ -76,23 +79,26 @@ export function problemJson(error: HoldfastError, source: ErrorSource = error.so
   };
 }
 
-/** The reason for a rejection, as text. JavaScript programs also pass the error itself, or nothing. */
+/** Converts a rejection reason to a string. JavaScript callers may also pass an Error, or nothing. */
 export function reasonText(reason: unknown): string {
   const text: unknown = reason instanceof Error ? reason.message : (reason ?? "");
   return String(text).toWellFormed();
 }
 
-/** True if the text is a code of the catalogue. */
+/** Returns true if the string is a code in the catalog. */
 export function isErrorCode(code: string): code is ErrorCode {
   return Object.hasOwn(errorCatalogue, code);
 }
 
-/** Where a code is documented. */
+/** Returns the documentation link for a code. */
 export function errorDocument(code: ErrorCode): string {
   return `docs/errors.md#${code}`;
 }
 
-/** The candidate that is most similar to `name`, or undefined if none is similar enough. For hints. */
+/**
+ * Returns the candidate that is most similar to `name`, or undefined if none is similar enough. Used for "did you mean"
+ * hints.
+ */
 export function closestName(
   name: string,
   candidates: Iterable<string>,
@@ -111,8 +117,8 @@ export function closestName(
 }
 
 /**
- * Number of insertions, deletions, substitutions and swaps of neighbours that lead from `a` to `b`; `limit` if it is that or
- * more.
+ * Returns the number of insertions, deletions, substitutions and adjacent transpositions that turn `a` into `b`, capped at
+ * `limit`.
  */
 function editDistance(a: string, b: string, limit: number): number {
   if (Math.abs(a.length - b.length) >= limit) return limit;

@@ -1,4 +1,4 @@
-/** The part of the catalogue for attempts and their handlers. These errors are shown on invocations. */
+/** The part of the error catalog for attempts and their handlers. These errors are shown on invocations. */
 import type { ErrorEntry } from "./error-entry.ts";
 
 export const executionErrors = {

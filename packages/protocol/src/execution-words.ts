@@ -1,6 +1,6 @@
 import type { JournalEntryInfo } from "./admin/invocations.ts";
 
-/** How often a step was executed: "once", "3 times", "1 or 2 times". Undefined for other entries. */
+/** Describes how often a step was executed, such as "once", "3 times" or "1 or 2 times". Returns undefined for other entries. */
 export function executedTimes(entry: JournalEntryInfo): string | undefined {
   const { executions, executionsUnknown = 0 } = entry;
   if (executions === undefined) return undefined;

@@ -1,61 +1,62 @@
-/** `GET /invocations/failures`: what goes wrong, in groups of one cause. Of the last 24 hours, unless another time is asked for. */
+/** The response of `GET /invocations/failures`: failures grouped by cause. It covers the last 24 hours by default. */
 
 import type { BulkRequest } from "./admin/actions.ts";
 import type { InvocationFilter } from "./invocation-filter.ts";
 import type { TagValues } from "./tags.ts";
 
 export type FailureReport = {
-  /** The time in which failures are counted. */
+  /** The time range in which failures are counted. */
   readonly after: string;
   readonly until: string;
   /** The largest group first. */
   readonly items: readonly FailureGroupInfo[];
-  /** The newest deployment, if there was one before. */
+  /** The newest deployment, unless it is the first one. */
   readonly lastDeployment?: { readonly id: string; readonly at: string };
-  /** Set if there are too many to look at all of them: older ones than this are not counted, unless they are still retried. */
+  /** Set if there are too many failures to scan. Failures before this time are counted only if they are still being retried. */
   readonly completeSince?: string;
-  /** True if the store cannot be written at present, as on a full disk: the newest failures are missing then. */
+  /** True if the store is currently not writable, for example because the disk is full. The newest failures are then missing. */
   readonly isOld?: boolean;
 };
 
-/** Failures with the same message, but for ids, numbers, addresses and quoted values, at the same place of the same handler. */
+/** Failures at the same place in the same handler with the same message, ignoring ids, numbers, addresses and quoted values. */
 export type FailureGroupInfo = {
-  /** For the filter `failureGroup`. */
+  /** The value for the `failureGroup` filter. */
   readonly id: string;
   readonly service: string;
   readonly handler: string;
-  /** The command that failed: "step charge", "call bank/charge". Absent if it was the handler itself. */
+  /** The command that failed, such as "step charge" or "call bank/charge". Absent if the handler itself failed. */
   readonly where?: string;
-  /** Of the newest. */
+  /** The message of the newest failure. */
   readonly message: string;
-  /** They were cancelled or killed, or what they called was. No deployment is to blame for that. */
+  /** True if the invocations or their callees were cancelled or killed. Such failures are not attributed to a deployment. */
   readonly byRequest?: boolean;
-  /** Invocations that failed within the time. */
+  /** The number of invocations that failed in the time range. */
   readonly count: number;
-  /** Those of them that are retried or paused. The others have ended. */
+  /** How many of them are retrying or paused. The others have completed. */
   readonly open: number;
-  /** Those that have ended, and were run again since. */
+  /** How many of them have completed and were restarted since. */
   readonly repeated: number;
-  /** Who is hit: for each tag of those that are counted, how many values it has, and the five most frequent. */
+  /** The tags of the counted invocations. For each tag, the number of distinct values and the five most frequent ones. */
   readonly tags?: Readonly<Record<string, TagValues>>;
-  /** First and newest failure, also outside of the time. */
+  /** The times of the first and the newest failure, which may be outside the time range. */
   readonly since: string;
   readonly newest: string;
-  /** The counts of 24 equal parts of the time. */
+  /** A histogram of the failures, with the time range divided into 24 equal intervals. */
   readonly parts: readonly number[];
-  /** The deployments on which it occurred, the one with the first failure first. */
+  /** The deployments on which the failure occurred, ordered by first occurrence. */
   readonly deployments: ReadonlyArray<{
     readonly id: string;
     readonly count: number;
     readonly since: string;
   }>;
-  /** The deployment with which it began: the same handler ran before that without this failure, or did not exist. */
+  /** The deployment that introduced the failure. Before it, the handler either ran without this failure or did not exist. */
   readonly newWith?: { readonly id: string; readonly at: string };
 };
 
 /**
- * The bulk actions that try failed invocations once more, to be run one after the other: what has ended runs again from its failed step,
- * and what is retried or paused goes on now. In the other order, the first would find what the second has let fail for good.
+ * Returns the bulk actions that retry failed invocations, to be run in order. The first restarts completed invocations from
+ * their failed step. The second resumes those that are retrying or paused. In the reverse order, invocations that failed
+ * permanently after the resume would also be restarted.
  */
 export function tryAgain(filter: InvocationFilter): readonly BulkRequest[] {
   return [

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { bareMessage, withoutValues } from "./failure-text.ts";
 
-test("one failure is recognized whatever ids, numbers, addresses and values it names", () => {
+test("the same failure is recognized regardless of its ids, numbers, addresses and values", () => {
   const same: ReadonlyArray<readonly [string, string]> = [
     ["connect ECONNREFUSED 10.0.0.7:5432", "connect ECONNREFUSED 10.12.0.200:15432"],
     [
@@ -21,7 +21,7 @@ test("one failure is recognized whatever ids, numbers, addresses and values it n
   for (const [one, other] of same) assert.equal(withoutValues(one), withoutValues(other));
 });
 
-test("other failures stay apart", () => {
+test("different failures stay distinct", () => {
   const texts = [
     "a.read is not a function",
     "b.write is not a function",
@@ -33,7 +33,7 @@ test("other failures stay apart", () => {
   assert.equal(new Set(texts.map(withoutValues)).size, texts.length);
 });
 
-test("the error's own message stands behind what the SDK says about the step", () => {
+test("bareMessage() strips the step prefix that the SDK adds", () => {
   for (const message of [
     'step "charge \\"x\\"": Error: refused',
     'step "charge" failed 3 times, at last with: Error: refused',

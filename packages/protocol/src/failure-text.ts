@@ -1,25 +1,25 @@
 /**
- * Recognizes messages of one failure, whatever ids and values they name. The server's log counts repeats by this, and the admin API groups
- * failed invocations by it.
+ * Normalizes failure messages so that the same failure is recognized regardless of the ids and values in it. The server's
+ * log uses this to count repeats, and the admin API uses it to group failed invocations.
  */
 
-/** Characters of a message that are looked at, and those by which it is recognized. */
+/** The number of characters of a message that are read, and the number that are compared after normalization. */
 const READ_LENGTH = 1_000;
 const COMPARED_LENGTH = 200;
 const PREFIX_LENGTH_MAX = 10_000;
 
-/** What our SDK and the engine put before the error's own message. */
+/** The prefix that the Holdfast SDK and the engine add before the error's own message. */
 const PREFIX = /^(?:step "(?:[^"\\]|\\.)*"(?: failed [^,]{1,30}, at last with)?: )?(?:Error: )?/;
 
-/** A cut text has no second quote, and "can't" has an apostrophe. */
+/** Matches quoted values. A truncated message may lack the closing quote, and the apostrophe in "can't" is not a quote. */
 const QUOTED = /"(?:[^"\\]|\\.)*(?:"|$)|(?<!\w)'[^']*'(?!\w)|`[^`]*`/g;
 const UNKNOWN_HOST = /\b(ENOTFOUND|EAI_AGAIN) \S+/g;
 const WORD = /\S+/g;
 const NAME = /[\w-]+/g;
-/** Lists and addresses have several in a row. */
+/** Matches a run of placeholders, as lists and addresses produce. */
 const ROW = /#(?:[\s,.:;/-]*#)+/g;
 
-/** The same for texts that differ only in ids, numbers, addresses and quoted values. */
+/** Returns the same string for messages that differ only in ids, numbers, addresses and quoted values. */
 export function withoutValues(text: string): string {
   return text
     .slice(0, READ_LENGTH)
@@ -31,7 +31,7 @@ export function withoutValues(text: string): string {
     .slice(0, COMPARED_LENGTH);
 }
 
-/** Cuts a URL off where it begins, and leaves nothing of an email address. */
+/** Replaces a URL from its scheme onward, or a whole email address, with a placeholder. */
 function withoutAddress(word: string): string {
   const at = word.indexOf("@");
   if (at > 0 && at < word.length - 1) return "#";
@@ -41,14 +41,14 @@ function withoutAddress(word: string): string {
   return `${word.slice(0, start)}#`;
 }
 
-/** Numbers, and ids, which nearly always have a digit. What stands before a hyphen may be a word: "order-17". */
+/** Replaces numbers and ids, which nearly always contain a digit. A word before a hyphen is kept, as in "order-17". */
 function withoutNumber(name: string): string {
   const digit = name.search(/\d/);
   return digit < 0 ? name : `${name.slice(0, name.lastIndexOf("-", digit) + 1)}#`;
 }
 
-/** The error's own message. */
+/** Returns the error's own message, without the prefix. */
 export function bareMessage(message: string): string {
-  // The pattern needs stack for each character of the step's name.
+  // Limit the length, because the pattern uses stack space for each character of the step's name.
   return message.slice(PREFIX.exec(message.slice(0, PREFIX_LENGTH_MAX))?.[0].length);
 }

@@ -14,6 +14,6 @@ test("decodeText() reads UTF-8 and UTF-16, with a byte order mark", () => {
   assert.equal(decodeText(new Uint8Array()), "");
 });
 
-test("decodeText() refuses text that would lose letters", () => {
+test("decodeText() rejects an encoding that would lose characters", () => {
   assert.equal(decodeText(Buffer.from('{"name":"M\u00fcller"}', "latin1")), undefined);
 });

@@ -1,10 +1,10 @@
-/** Text files as people and their programs save them. */
+/** Decodes text files in the encodings that common editors and tools produce. */
 
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true });
 
 /**
- * The text of a file in UTF-8, or in UTF-16 with a byte order mark, as PowerShell writes it. The mark is dropped. Undefined for any
- * other encoding: letters would be lost.
+ * Decodes a file in UTF-8, or in UTF-16 with a byte order mark as PowerShell writes it. The mark is dropped. Returns
+ * undefined for any other encoding, because characters would be lost.
  */
 export function decodeText(bytes: Uint8Array): string | undefined {
   const [first, second] = bytes;

@@ -1,8 +1,8 @@
-/** Scopes and limit keys, by which limit rules bound how many invocations run at the same time. */
+/** Scopes and limit keys, which limit rules use to bound how many invocations run concurrently. */
 import type { FlowControl } from "./message.ts";
 import { HANDLER_NAME, SERVICE_NAME } from "./names.ts";
 
-/** Longest scope, and longest part of a limit key, in characters. */
+/** The maximum length of a scope and of each part of a limit key, in characters. */
 export const FLOW_PART_CHARACTERS_MAX = 36;
 const PART = /^[a-zA-Z0-9_.-]{1,36}$/;
 const LIMIT_KEY_PARTS_MAX = 2;
@@ -10,7 +10,7 @@ const PATTERN_PARTS_MAX = 1 + LIMIT_KEY_PARTS_MAX;
 /** Matches any single part in the pattern of a limit rule. */
 const ANY_PART = "*";
 
-/** Precedes the pattern of a rule for a service, a handler or a key. No scope has a ":". */
+/** The prefix of the pattern of a rule for a service, a handler or a key. A scope cannot contain ":". */
 export const HANDLER_RULE = "handler:";
 const RULE_KEY_CHARACTERS_MAX = 1_024;
 
@@ -18,17 +18,20 @@ const ALLOWED = `takes 1 to ${FLOW_PART_CHARACTERS_MAX} characters of a-z, A-Z, 
 
 type MaybeFlow = { readonly [Name in keyof FlowControl]: FlowControl[Name] | undefined };
 
-/** Only these two fields, and only those that are set. */
+/** Returns only `scope` and `limitKey`, omitting those that are undefined. */
 export function flowOf({ scope, limitKey }: MaybeFlow): FlowControl {
   return { ...(scope === undefined ? {} : { scope }), ...(limitKey === undefined ? {} : { limitKey }) };
 }
 
-/** True if the text can be a scope, or a part of a limit key. */
+/** Returns true if the string is a valid scope or a valid part of a limit key. */
 export function isFlowPart(text: string): boolean {
   return PART.test(text);
 }
 
-/** Says why scope and limit key are invalid, or returns `undefined` if they are valid. The text does not repeat them. */
+/**
+ * Returns the reason why a scope and limit key are invalid, or `undefined` if they are valid. The message does not include
+ * the values.
+ */
 export function flowProblem({ scope, limitKey }: FlowControl): string | undefined {
   if (scope !== undefined && !isFlowPart(scope)) return `A scope ${ALLOWED}`;
   if (limitKey === undefined) return undefined;
@@ -38,14 +41,20 @@ export function flowProblem({ scope, limitKey }: FlowControl): string | undefine
   return parts.every(isFlowPart) ? undefined : `Each part of a limit key ${ALLOWED}`;
 }
 
-/** The pattern in its normal form: without surrounding blanks and a final slash; a service alone stands for all its handlers. */
+/**
+ * Normalizes a pattern by removing surrounding whitespace and a trailing slash. A bare service name matches all of its
+ * handlers.
+ */
 export function limitPatternOf(text: string): string {
   const trimmed = text.trim();
   if (trimmed.startsWith(HANDLER_RULE)) return trimmed.includes("/") ? trimmed : `${trimmed}/${ANY_PART}`;
   return trimmed.endsWith("/") ? trimmed.slice(0, -1) : trimmed;
 }
 
-/** Says why the pattern of a limit rule is invalid, or returns `undefined` if it is valid. The text does not repeat it. */
+/**
+ * Returns the reason why a rule's pattern is invalid, or `undefined` if it is valid. The message does not include the
+ * pattern.
+ */
 export function limitPatternProblem(pattern: string): string | undefined {
   if (pattern.startsWith(HANDLER_RULE)) return handlerPatternProblem(pattern.slice(HANDLER_RULE.length));
   const parts = pattern.split("/");
@@ -65,12 +74,12 @@ function handlerPatternProblem(pattern: string): string | undefined {
   return "A rule names all handlers of a service (mail/*), one handler (mail/send), or one key of an object (cart/ada/*)";
 }
 
-/** The service in the pattern of a rule for handlers. */
+/** Returns the service name from the pattern of a handler rule. */
 export function serviceOfRule(pattern: string): string {
   return pattern.slice(HANDLER_RULE.length, pattern.indexOf("/"));
 }
 
-/** A pattern as people write it. */
+/** Returns a pattern as users write it, without the "handler:" prefix. */
 export function shownPattern(pattern: string): string {
   return pattern.startsWith(HANDLER_RULE) ? pattern.slice(HANDLER_RULE.length) : pattern;
 }

@@ -29,7 +29,7 @@ test("a frame has the documented bytes", () => {
   );
 });
 
-test("appending tells what it costs in credit: the body, without the header", () => {
+test("appending returns the credit used, which is the body length without the header", () => {
   const writer = new FrameWriter();
   assert.equal(writer.appendMessage(7, RUN), 8);
   assert.equal(writer.append(MessageType.Run, 7, new Uint8Array(300)), 300);
@@ -37,7 +37,7 @@ test("appending tells what it costs in credit: the body, without the header", ()
   assert.equal(writer.length, 308 + 3 * FRAME_HEADER_BYTES);
 });
 
-test("the same frames come out of any chunks", () => {
+test("the decoded frames do not depend on how the stream is chunked", () => {
   const frame = fc.record({
     type: fc.nat(0xffff),
     session: fc.nat(0xffff_ffff),
@@ -65,7 +65,7 @@ test("the same frames come out of any chunks", () => {
   );
 });
 
-test("messages encoded in place are those encoded apart", () => {
+test("messages encoded in place equal messages encoded separately", () => {
   fc.assert(
     fc.property(fc.array(anyMessage, { maxLength: 20 }), fc.nat(3), (messages, every) => {
       const inPlace = new FrameWriter({ bufferSize: 256 });
@@ -82,7 +82,7 @@ test("messages encoded in place are those encoded apart", () => {
   );
 });
 
-test("byte fields that are not copied leave the same bytes", () => {
+test("byte fields that are not copied produce the same output", () => {
   const step = fc.record({ message: anyMessage, isWritten: fc.boolean(), isRefused: fc.boolean() });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 20 }), (steps) => {
@@ -106,7 +106,7 @@ test("byte fields that are not copied leave the same bytes", () => {
   );
 });
 
-test("a large value is sent from where it is, together with what is around it", () => {
+test("a large value is sent without copying, corked together with the surrounding bytes", () => {
   const value = new Uint8Array(20_000).fill(1);
   const writer = new FrameWriter();
   writer.appendMessage(1, RUN);
@@ -121,7 +121,7 @@ test("a large value is sent from where it is, together with what is around it", 
   assert.equal(calls[2], value);
 });
 
-test("bytes that were taken are never written again", () => {
+test("bytes that were taken are never overwritten", () => {
   const writer = new FrameWriter({ bufferSize: 512 });
   const decoder = new FrameDecoder();
   const taken: Uint8Array[] = [];
@@ -138,7 +138,7 @@ test("bytes that were taken are never written again", () => {
   }
 });
 
-test("a body beyond the limit is refused when it is announced, not when it has arrived", () => {
+test("an oversized body is rejected as soon as its header arrives", () => {
   const writer = new FrameWriter();
   writer.append(MessageType.Run, 1, new Uint8Array(1001));
   const header = writer.take().subarray(0, FRAME_HEADER_BYTES);
@@ -149,7 +149,7 @@ test("a body beyond the limit is refused when it is announced, not when it has a
   assert.deepEqual(new FrameDecoder({ maxBodyBytes: 1001 }).push(header), []);
 });
 
-test("a body above the limit can be skipped: the frames around it arrive, however the bytes are split", () => {
+test("an oversized body can be skipped, and the frames around it arrive however the bytes are split", () => {
   const writer = new FrameWriter();
   writer.appendMessage(1, RUN);
   writer.append(MessageType.Output, 2, new Uint8Array(5_000));
@@ -173,14 +173,14 @@ test("a body above the limit can be skipped: the frames around it arrive, howeve
   );
 });
 
-test("a frame of the connection itself is never skipped", () => {
+test("a connection-level frame is never skipped", () => {
   const writer = new FrameWriter();
   writer.appendPing(new Uint8Array(5_000));
   const decoder = new FrameDecoder({ maxBodyBytes: 100, tooLarge: "skip" });
   assert.throws(() => decoder.push(writer.take()), isRefused("frame-too-large", /5000/));
 });
 
-test("a writer refuses what its peer would, and goes on", () => {
+test("a writer rejects what its peer would reject, and stays usable", () => {
   const writer = new FrameWriter({ maxBodyBytes: 100 });
   writer.appendMessage(1, RUN);
   assert.throws(
@@ -195,7 +195,7 @@ test("a writer refuses what its peer would, and goes on", () => {
   );
 });
 
-test("a lost place in the stream is noticed at the next header", () => {
+test("lost frame alignment is detected at the next header", () => {
   const writer = new FrameWriter();
   writer.appendMessage(1, RUN);
   writer.appendMessage(2, RUN);
@@ -208,7 +208,7 @@ test("a lost place in the stream is noticed at the next header", () => {
   }
 });
 
-test("every flipped bit of a header is noticed", () => {
+test("every flipped bit in a header is detected", () => {
   const writer = new FrameWriter();
   writer.appendMessage(1, RUN);
   const bytes = writer.take();
@@ -223,7 +223,7 @@ test("every flipped bit of a header is noticed", () => {
   }
 });
 
-test("an announcement alone does not set memory aside for its body", () => {
+test("a header alone does not allocate memory for the whole body", () => {
   const writer = new FrameWriter();
   writer.append(MessageType.Run, 1, new Uint8Array(32 * 1024 * 1024));
   const bytes = writer.take();
@@ -234,7 +234,7 @@ test("an announcement alone does not set memory aside for its body", () => {
   assert.equal(decoders[0]?.push(bytes.subarray(1000))[0]?.body.length, 32 * 1024 * 1024);
 });
 
-test("a frame under way is told from the end of one", () => {
+test("isBetweenFrames is false inside a frame and true after it", () => {
   const writer = new FrameWriter();
   writer.appendMessage(1, RUN);
   const bytes = writer.take();
@@ -247,7 +247,7 @@ test("a frame under way is told from the end of one", () => {
   assert.ok(decoder.isBetweenFrames);
 });
 
-test("frames of the connection carry what they are for", () => {
+test("connection-level frames carry their payloads", () => {
   const writer = new FrameWriter();
   writer.appendPing(Uint8Array.of(1, 2));
   writer.appendPong(Uint8Array.of(1, 2));
@@ -265,7 +265,7 @@ test("frames of the connection carry what they are for", () => {
   assert.equal(decodeReason(goAway?.body ?? new Uint8Array(0)), "shutting down");
 });
 
-test("a list of invocations at work comes in frames of less than a kilobyte, the last of which says so", () => {
+test("an AtWork list is split into frames of less than a kilobyte, and the last frame is marked", () => {
   const ids = Array.from({ length: 100 }, (_, number) => `inv_1${String(number).padStart(33, "0")}`);
   for (const count of [0, 1, 32, 33, 100]) {
     const writer = new FrameWriter({ maxBodyBytes: 1_000 });
@@ -285,7 +285,7 @@ test("a list of invocations at work comes in frames of less than a kilobyte, the
   assert.throws(() => decodeAtWork(Uint8Array.of(0x0a, 1, 7)), isRefused("value-invalid", /1 bytes/));
 });
 
-test("types of frames and of messages do not meet", () => {
+test("frame types and message types do not overlap", () => {
   for (const type of Object.values(FrameType)) {
     assert.throws(() => decodeMessage(type, new Uint8Array(0)), isRefused("message-type-unknown", /unknown/));
   }

@@ -1,24 +1,23 @@
 /**
- * The native wire: one connection between engine and SDK that carries all sessions.
+ * The native transport: one connection between the engine and an SDK that carries all sessions.
  *
- * After the upgrade (the protocol's version is in the handshake) both directions carry frames: a header of 16 bytes, big-endian,
- * and a body.
+ * The protocol version is part of the upgrade handshake. After the upgrade, both directions carry frames. A frame is a
+ * 16-byte big-endian header followed by a body.
  * | bytes | content                                                                                    |
  * |-------|--------------------------------------------------------------------------------------------|
  * | 0-3   | length of the body                                                                         |
- * | 4-5   | type: a message of `message.ts`, or one of `FrameType` for the connection itself            |
- * | 6-7   | flags; none is defined, all 0, ignored by receivers                                        |
- * | 8-11  | session: chosen by the engine, counted up from 1, never used twice on a connection; 0 is   |
- * |       | the connection                                                                             |
- * | 12-15 | check word over the twelve bytes before, see `checkWord`                                   |
+ * | 4-5   | type: a message type from `message.ts`, or a `FrameType` for the connection itself         |
+ * | 6-7   | flags: none are defined, so they are 0 and receivers ignore them                           |
+ * | 8-11  | session: assigned by the engine, starting at 1, never reused on a connection; 0 means the  |
+ * |       | connection itself                                                                          |
+ * | 12-15 | check word over the preceding twelve bytes, see `checkWord`                                |
  *
+ * Credit bounds the bytes of a session that are in flight in one direction. It counts the bodies of message frames,
+ * including Start, but not their headers. A frame may be sent while any credit is left, and may overdraw it, so no message
+ * has to be split. The receiver returns credit for exactly the body bytes that it has processed.
  *
- * Credit bounds the bytes of a session that are on their way in one direction. It counts the bodies of message frames, Start
- * included, without headers. A frame may be sent while any credit is left, and may overdraw it, so no message has to be split.
- * The receiver returns exactly the bytes of the bodies that it has processed.
- *
- * A session begins with a Start frame from the engine, and ends with End, Suspension, Error or CloseSession. The receiver drops
- * later frames of that session: they were already on their way when it ended.
+ * A session starts with a Start frame from the engine, and ends with End, Suspension, Error or CloseSession. The receiver
+ * drops later frames of that session, because they were already in flight when it ended.
  */
 
 import { formatInvocationId, parseInvocationId, RAW_INVOCATION_ID_BYTES } from "./ids.ts";
@@ -29,14 +28,14 @@ import { ProtobufWriter } from "./protobuf-writer.ts";
 import { ProtocolError } from "./protocol-error.ts";
 
 export const FRAME_HEADER_BYTES = 16;
-/** Default limit of one body. Larger ones are refused before anything is buffered. */
+/** The default size limit of one body. Larger bodies are rejected before anything is buffered. */
 export const FRAME_BODY_BYTES_MAX: number = 32 * 1024 * 1024;
 /** Bytes of bodies that a sender may send in a new session before the receiver returns credit. */
 export const INITIAL_SESSION_CREDIT_BYTES: number = 1024 * 1024;
 
-/** Types of frames that concern the connection, or a session as a whole. The message model leaves these codes free. */
+/** The types of frames that apply to the connection or to a whole session. No message type uses these codes. */
 export const FrameType = {
-  /** Session 0, any body: answer with Pong and the same body. */
+  /** Session 0, with any body. The receiver responds with a Pong that has the same body. */
   Ping: 0xfc00,
   Pong: 0xfc01,
   /** The session ends without a result: the engine aborts the attempt, or the SDK has lost it. Body `{1: reason}`. */
@@ -46,9 +45,10 @@ export const FrameType = {
   /** Session 0: no new sessions on this connection; running ones continue. Body `{1: reason}`. */
   GoAway: 0xfc04,
   /**
-   * Session 0, from the SDK: its process is executing functions of steps of these invocations, which may outlive their attempts.
-   * Body `{1: raw invocation id, repeated; 2: true if the list continues in the next frame}`. Sent only if the engine asked for
-   * the instance (`INSTANCE_HEADER`): one list, possibly empty, before any other frame, and later ones when necessary.
+   * Session 0, from the SDK. Lists the invocations whose step functions its process is executing, because those may outlive
+   * their attempts. Body `{1: raw invocation id, repeated; 2: true if the list continues in the next frame}`. Sent only if
+   * the engine requested the instance id (`INSTANCE_HEADER`). The first list, which may be empty, precedes all other frames.
+   * Later lists are sent when necessary.
    */
   AtWork: 0xfc05,
 } as const;
@@ -57,24 +57,27 @@ export type Frame = {
   readonly type: number;
   readonly flags: number;
   readonly session: number;
-  /** May be a view into the chunk it came in: copy what is kept for longer than the chunk. */
+  /** May be a view into the received chunk. Copy any part that must outlive the chunk. */
   readonly body: Uint8Array;
   /** Length of a body that was skipped because it is too large; `body` is then empty. Only with the option `tooLarge: "skip"`. */
   readonly skippedBytes?: number;
 };
 
 const CHECK_SEED = 0x484f4c44;
-/** First allocation for a body that arrives in pieces, so that the mere announcement of one does not cost 32 MiB. */
+/** The initial allocation for a body that arrives in pieces, so that a header alone cannot cause a 32 MiB allocation. */
 const FIRST_BODY_BYTES = 64 * 1024;
 const EMPTY = new Uint8Array(0);
-/** Byte fields above this size are sent from where they are. For smaller ones a copy costs less than one more buffer to send. */
+/** Byte fields above this size are sent without copying. For smaller ones, a copy is cheaper than sending another buffer. */
 const COPIED_BYTES_MAX = 16 * 1024;
-/** Ids in one AtWork frame: it stays below 1 KiB, and so below any limit of message sizes that leaves room for messages. */
+/**
+ * The maximum number of ids in one AtWork frame. This keeps the frame below 1 KiB, and so below any usable message size
+ * limit.
+ */
 const AT_WORK_IDS_MAX = 32;
 
 /**
- * Detects that the decoder has lost its place in the stream: without it, any four bytes would be taken for a length. It is no
- * checksum of the content; the transport has one.
+ * Computes the word that lets the decoder detect that it has lost frame alignment. Without it, any four bytes would be
+ * accepted as a length. It is not a checksum of the content, which the underlying transport provides.
  */
 export function checkWord(length: number, typeAndFlags: number, session: number): number {
   return (
@@ -103,15 +106,18 @@ export class FrameDecoder {
   #bodyFilled = 0;
 
   /**
-   * @param options.tooLarge What becomes of a session's frame beyond `maxBodyBytes`: "throw" (default), or "skip", which
-   *   passes over its body as it arrives, so that one session's mistake does not cost the others their connection.
+   * @param options.tooLarge How to handle a session's frame that exceeds `maxBodyBytes`: "throw" (default) or "skip". "skip"
+   * discards the body as it arrives, so that one session's error does not close the connection for the others.
    */
   constructor(options?: { readonly maxBodyBytes?: number; readonly tooLarge?: "throw" | "skip" }) {
     this.#bodyBytesMax = options?.maxBodyBytes ?? FRAME_BODY_BYTES_MAX;
     this.#skipsTooLarge = options?.tooLarge === "skip";
   }
 
-  /** The frames that `chunk` completes, in order. Throws ProtocolError; frames before the faulty one are lost with it. */
+  /**
+   * Returns the frames that `chunk` completes, in order. Throws ProtocolError, in which case the chunk's earlier frames are
+   * lost too.
+   */
   push(chunk: Uint8Array): readonly Frame[] {
     const frames: Frame[] = [];
     let position = 0;
@@ -218,7 +224,7 @@ export class FrameDecoder {
 export interface FrameSink {
   /** Returns false if the caller should wait before it writes more. */
   write(bytes: Uint8Array): boolean;
-  /** Holds back what is written until `uncork`, and sends it together. */
+  /** Buffers writes until `uncork`, and then sends them together. */
   cork?(): void;
   uncork?(): void;
 }
@@ -226,12 +232,12 @@ export interface FrameSink {
 /** Collects frames for one socket write. Large byte fields are not copied: they must not change after they were appended. */
 export class FrameWriter {
   readonly #writer: ProtobufWriter;
-  /** What comes before the content of `#writer`: its earlier content, and byte fields that were not copied. */
+  /** The data that precedes the content of `#writer`: its earlier content, and byte fields that were not copied. */
   #pieces: Uint8Array[] = [];
   #pieceBytes = 0;
   readonly #bodyBytesMax: number;
 
-  /** @param options.copiedBytesMax Tests set less, to have more byte fields that are not copied. */
+  /** @param options.copiedBytesMax Tests lower this so that more byte fields are sent without copying. */
   constructor(options?: {
     readonly maxBodyBytes?: number;
     readonly bufferSize?: number;
@@ -244,7 +250,7 @@ export class FrameWriter {
     this.#bodyBytesMax = options?.maxBodyBytes ?? FRAME_BODY_BYTES_MAX;
   }
 
-  /** Bytes that wait for `take` or `writeTo`. */
+  /** The number of bytes that are waiting for `take` or `writeTo`. */
   get length(): number {
     return this.#pieceBytes + this.#writer.length;
   }
@@ -309,7 +315,7 @@ export class FrameWriter {
     } while (at < invocationIds.length);
   }
 
-  /** Everything appended since the last `take`. The bytes belong to the caller. */
+  /** Returns everything appended since the last `take`. The caller owns the bytes. */
   take(): Uint8Array {
     if (this.#pieces.length === 0) return this.#writer.take();
     const taken = new Uint8Array(this.length);
@@ -392,7 +398,7 @@ export function decodeCredit(body: Uint8Array): number {
   return bytes;
 }
 
-/** What an AtWork frame holds. Throws ProtocolError. */
+/** Decodes the body of an AtWork frame. Throws ProtocolError. */
 export function decodeAtWork(body: Uint8Array): {
   readonly invocationIds: readonly string[];
   readonly goesOn: boolean;

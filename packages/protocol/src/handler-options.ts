@@ -1,23 +1,29 @@
 /**
- * The options of services and handlers, each defined once. The manifest and its check, the engine's defaults, the admin API,
- * `holdfast services describe` and the console take them from here.
+ * The single definition of each service and handler option. The manifest and its validation, the engine's defaults, the
+ * admin API, `holdfast services describe` and the console all derive from it.
  */
 
 import { DAY, MINUTE, formatDuration } from "./duration.ts";
 
 type DurationOption = {
   readonly defaultMs: number;
-  /** The setting with which a server changes that default. */
+  /** The server setting that changes the default. */
   readonly setting: string;
-  /** Its column in `holdfast services describe`. Of two options with one column, people see the later one if it applies. */
+  /**
+   * The option's column in `holdfast services describe`. If two options share a column, the later one is shown when it
+   * applies.
+   */
   readonly column: string;
-  /** The console's words before and behind its value. */
+  /** The text that the console shows before and after the value. */
   readonly words: readonly [before: string, behind?: string];
-  /** It applies only to the main handler of a workflow. */
+  /** Set if the option applies only to the main handler of a workflow. */
   readonly isOfWorkflows?: true;
 };
 
-/** By their names in the SDK. Everywhere else the name ends in "Ms". Stored manifests and settings have them in this order. */
+/**
+ * Keyed by the SDK's option names. Everywhere else the names end in "Ms". Stored manifests and settings list them in this
+ * order.
+ */
 const DURATION_OPTIONS = {
   inactivityTimeout: {
     defaultMs: MINUTE,
@@ -52,7 +58,7 @@ const DURATION_OPTIONS = {
   },
 } as const satisfies Record<string, DurationOption>;
 
-/** Options that are true or false, and false unless a handler or its service sets them. */
+/** The boolean options. They are false unless a handler or its service sets them. */
 export const FLAG_OPTIONS = ["lazyState", "ingressPrivate"] as const;
 
 type DurationName = keyof typeof DURATION_OPTIONS;
@@ -66,19 +72,25 @@ export type RetryPolicy = {
   readonly initialIntervalMs: number;
   readonly factor: number;
   readonly maxIntervalMs: number;
-  /** Counts the first attempt. */
+  /** Includes the first attempt. */
   readonly maxAttempts: number;
   readonly onMaxAttempts: "pause" | "kill";
 };
 
-/** Absent means: the next level's value (handler, then service, then server default). */
+/** An absent option falls back to the next level: handler, then service, then the server's default. */
 export type HandlerOptions = Partial<HandlerDurations & HandlerFlags> & {
   readonly retryPolicy?: Partial<RetryPolicy>;
-  /** Default "pinned". The fold does not read it: the server moves what the code says it can take. */
+  /**
+   * Defaults to "pinned". The state machine does not read it. The server moves the invocations that the new code reports as
+   * compatible.
+   */
   readonly versioning?: Versioning;
 };
 
-/** Where open invocations go on when a newer deployment is registered: on their own, or on the newest if they fit. */
+/**
+ * Where in-flight invocations continue when a newer deployment is registered: on their own deployment, or on the newest one
+ * if they are compatible.
+ */
 export type Versioning = "pinned" | "newest";
 
 type NamedDuration = DurationOption & {
@@ -106,7 +118,7 @@ export function eachFlag<Value>(valueOf: (name: FlagName) => Value): Record<Flag
 
 type ShownDuration = Pick<DurationOption, "words"> & { readonly text: string };
 
-/** The durations that apply to a handler as people read them, by column. */
+/** Formats the durations that apply to a handler for display, keyed by column. */
 export function shownDurations(handler: Partial<HandlerDurations>): ReadonlyMap<string, ShownDuration> {
   const shown = new Map<string, ShownDuration>();
   for (const { field, column, words } of DURATIONS) {

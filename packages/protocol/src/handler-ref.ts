@@ -1,9 +1,10 @@
 /**
- * How callers name a handler: by a reference taken from its definition, never by a string. The SDK makes references,
- * the SDK's context and the client accept them, and neither of those two needs to know the other.
+ * Callers identify a handler by a reference taken from its definition, never by a string. The SDK creates references, and
+ * both the SDK's context and the client accept them, so those two do not depend on each other.
  *
- * A reference carries three facts at run time and the handler's types at compile time. A program that lives in another
- * repository can write one by hand: `{ service: "mail", handler: "send", kind: "plain" } as HandlerRef<[input: Mail], void>`.
+ * A reference carries the service, the handler and the kind at run time, and the handler's types at compile time. A program
+ * in another repository can write one by hand:
+ * `{ service: "mail", handler: "send", kind: "plain" } as HandlerRef<[input: Mail], void>`.
  */
 
 import type { HandlerKind } from "./manifest.ts";
@@ -18,7 +19,7 @@ export interface HandlerRef<Args extends readonly unknown[], Output> {
   readonly service: string;
   readonly handler: string;
   readonly kind: HandlerKind;
-  /** Workflows that declare a key: derives it from the input. Callers then pass no key. */
+  /** Derives the key from the input, for workflows that declare a key. Callers then pass no key. */
   readonly keyOf?: ((input: never) => string) | undefined;
   /** Types only, never present at run time. */
   readonly "~args": Args;
@@ -32,7 +33,10 @@ export type AnyHandlerRef = HandlerRef<readonly unknown[], unknown>;
 export type ArgsOf<Ref extends AnyHandlerRef> = Ref["~args"];
 export type OutputOfRef<Ref extends AnyHandlerRef> = Ref["~output"];
 
-/** What a workflow takes from a caller who has named its key. If it derives the key from its input, `ArgsOf` has no key. */
+/**
+ * The arguments of a workflow for a caller that has already specified its key. If the workflow derives the key from its
+ * input, `ArgsOf` has no key.
+ */
 export type SubmitArgs<Ref extends AnyHandlerRef> =
   ArgsOf<Ref> extends readonly [key: string, ...input: infer Input]
     ? Input extends readonly []
@@ -60,7 +64,8 @@ type Declared<Ref extends AnyWorkflowRef> = NonNullable<Ref["~promises"]>;
 export type PromiseNames<Ref extends AnyWorkflowRef> = keyof Declared<Ref> & string;
 
 /**
- * Type of the value that `resolve` takes, and of the one that the promise then holds, from the schema that the workflow declares.
+ * The types of a promise's value, from the schema that the workflow declares: `input` is what `resolve` accepts, and
+ * `output` is what the promise then holds.
  */
 export type PayloadOf<
   Ref extends AnyWorkflowRef,

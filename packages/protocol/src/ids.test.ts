@@ -21,7 +21,7 @@ import {
 const ID = "inv_1foAirY4KKzi4tTP0Tg6aeuiRBSQFCQt9k";
 const RAW = "548ae3cba54055b35616a8c03f04b9d5a805b5e7f5e94593";
 
-test("an invocation id has the text of its raw bytes", () => {
+test("an invocation id is formatted from its raw bytes", () => {
   assert.equal(formatInvocationId(bytes(RAW)), ID);
   assert.equal(hex(parseInvocationId(ID)), RAW);
 });
@@ -34,7 +34,7 @@ test("the smallest and the largest id are padded and bounded", () => {
   assert.equal(hex(parseInvocationId(largest)), "ff".repeat(24));
 });
 
-test("partition keys follow from keys", () => {
+test("partition keys are derived from keys", () => {
   assert.equal(hex(partitionKeyOf("k1")), "548ae3cba54055b3");
   assert.equal(hex(partitionKeyOf("w1")), "5164c775648d211b");
 });
@@ -59,7 +59,7 @@ const DETERMINED: ReadonlyArray<readonly [parts: string, uuid: string, key: stri
 ];
 
 for (const [parts, uuid, key, id] of DETERMINED) {
-  test(`the id of ${parts} is determined`, () => {
+  test(`the id of ${parts} is deterministic`, () => {
     const actual = deterministicUuid(parts.split(","), sha256);
     assert.equal(hex(actual), uuid);
     assert.equal(formatInvocationId(rawInvocationIdOf(partitionKeyOf(key), actual)), id);
@@ -86,7 +86,7 @@ test("an awakeable id names its invocation and signal", () => {
   assert.deepEqual(parseAwakeableId(id), { invocationId: ID, signalIndex: 17 });
 });
 
-test("invocation ids survive both ways", () => {
+test("invocation ids survive a round trip", () => {
   fc.assert(
     fc.property(fc.uint8Array({ minLength: 24, maxLength: 24 }), (raw) => {
       const text = formatInvocationId(raw);
@@ -96,7 +96,7 @@ test("invocation ids survive both ways", () => {
   );
 });
 
-test("deployment ids survive both ways", () => {
+test("deployment ids survive a round trip", () => {
   fc.assert(
     fc.property(fc.uint8Array({ minLength: 16, maxLength: 16 }), (raw) => {
       const text = formatDeploymentId(raw);
@@ -106,7 +106,7 @@ test("deployment ids survive both ways", () => {
   );
 });
 
-test("an awakeable id may have the padding of its base64, as Restate's SDK for Java writes it", () => {
+test("an awakeable id may have base64 padding, as Restate's Java SDK writes it", () => {
   const id = formatAwakeableId(ID, 17);
   assert.deepEqual(parseAwakeableId(`${id}==`), { invocationId: ID, signalIndex: 17 });
   for (const text of [`${id}=`, `${id}===`, `${id}====`, `${id.slice(0, -2)}==`, "=="]) {
@@ -114,7 +114,7 @@ test("an awakeable id may have the padding of its base64, as Restate's SDK for J
   }
 });
 
-test("awakeable ids survive both ways", () => {
+test("awakeable ids survive a round trip", () => {
   const raw = fc.uint8Array({ minLength: 24, maxLength: 24 });
   fc.assert(
     fc.property(raw, fc.nat(0xffff_ffff), (invocation, signalIndex) => {
@@ -127,7 +127,7 @@ test("awakeable ids survive both ways", () => {
   );
 });
 
-test("any other text is no id", () => {
+test("other strings are not accepted as ids", () => {
   const wrong = [
     "",
     "inv_1",
@@ -157,7 +157,7 @@ test("any other text is no id", () => {
   }
 });
 
-test("a text that is accepted is the only one for its bytes", () => {
+test("an accepted string is the only encoding of its bytes", () => {
   const alphabet = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
   const character = fc.constantFrom(...alphabet.split(""));
   fc.assert(
@@ -168,7 +168,7 @@ test("a text that is accepted is the only one for its bytes", () => {
   );
 });
 
-test("ids of the wrong size are refused", () => {
+test("ids of the wrong size are rejected", () => {
   assert.throws(() => formatInvocationId(new Uint8Array(23)), RangeError);
   assert.throws(() => newUlid(0, new Uint8Array(9)), RangeError);
   assert.throws(() => formatAwakeableId("inv_1", 17), TypeError);

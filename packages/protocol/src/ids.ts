@@ -1,5 +1,5 @@
 /**
- * Identifiers, in the formats of the Restate service protocol so that its SDKs can build and show them:
+ * Identifiers, in the formats of the Restate service protocol so that its SDKs can build and display them:
  *
  * | id         | text                                          | raw                                      |
  * |------------|-----------------------------------------------|------------------------------------------|
@@ -7,7 +7,7 @@
  * | awakeable  | `sign_1` + 38 base64url characters            | invocation (24) ‖ signal index (u32 BE)  |
  * | deployment | `dp_1` + 22 base-62 characters                | ULID (16)                                |
  *
- * The `1` is the version of the format. Raw forms are big-endian, so they sort by partition key, then by time of birth.
+ * The `1` is the version of the format. Raw forms are big-endian, so they sort by partition key, then by creation time.
  */
 
 import { readBase62, writeBase62 } from "./base62.ts";
@@ -26,7 +26,7 @@ const INVOCATION_LENGTH = INVOCATION_PREFIX.length + WIDTH_64 + WIDTH_128;
 const DEPLOYMENT_LENGTH = DEPLOYMENT_PREFIX.length + WIDTH_128;
 const AWAKEABLE_RAW_BYTES = RAW_INVOCATION_ID_BYTES + 4;
 const AWAKEABLE_LENGTH = AWAKEABLE_PREFIX.length + 38;
-/** Restate's SDK for Java appends it to awakeable ids, and programs may pass it on. */
+/** Restate's Java SDK appends this padding to awakeable ids, and programs may pass it on. */
 const AWAKEABLE_PADDING = "==";
 
 const invocationText = new Uint8Array(WIDTH_64 + WIDTH_128);
@@ -38,7 +38,7 @@ const decoder = new TextDecoder();
 
 export type AwakeableId = { readonly invocationId: string; readonly signalIndex: number };
 
-/** Text of a raw invocation id of 24 bytes. */
+/** Formats a raw invocation id of 24 bytes. */
 export function formatInvocationId(raw: Uint8Array): string {
   requireLength(raw, RAW_INVOCATION_ID_BYTES, "invocation id");
   writeBase62(raw, 0, 8, invocationText, 0, WIDTH_64);
@@ -46,7 +46,7 @@ export function formatInvocationId(raw: Uint8Array): string {
   return INVOCATION_PREFIX + decoder.decode(invocationText);
 }
 
-/** The 24 raw bytes of an invocation id, or undefined when the text is none. */
+/** Returns the 24 raw bytes of an invocation id, or undefined if the string is not one. */
 export function parseInvocationId(text: string): Uint8Array | undefined {
   if (text.length !== INVOCATION_LENGTH || !text.startsWith(INVOCATION_PREFIX)) return undefined;
   const raw = new Uint8Array(RAW_INVOCATION_ID_BYTES);
@@ -81,7 +81,7 @@ export function newUlid(timeMs: number, random: Uint8Array): Uint8Array {
   return ulid;
 }
 
-/** Id of awakeable number `signalIndex` of an invocation. Anyone who has it may settle the awakeable. */
+/** Returns the id of an invocation's awakeable number `signalIndex`. Anyone who has the id can settle the awakeable. */
 export function formatAwakeableId(invocationId: string, signalIndex: number): string {
   const invocation = parseInvocationId(invocationId);
   if (invocation === undefined) throw new TypeError(`Not an invocation id: ${invocationId}`);
@@ -92,8 +92,8 @@ export function formatAwakeableId(invocationId: string, signalIndex: number): st
 }
 
 /**
- * Invocation and signal index of an awakeable id, or undefined if the text is none. It may have the complete padding of its
- * base64 form.
+ * Returns the invocation and the signal index of an awakeable id, or undefined if the string is not one. Complete base64
+ * padding is accepted.
  */
 export function parseAwakeableId(padded: string): AwakeableId | undefined {
   const text = padded.endsWith(AWAKEABLE_PADDING) ? padded.slice(0, -AWAKEABLE_PADDING.length) : padded;
@@ -106,21 +106,21 @@ export function parseAwakeableId(padded: string): AwakeableId | undefined {
   };
 }
 
-/** Text of a deployment's ULID. */
+/** Formats a deployment's ULID as its id. */
 export function formatDeploymentId(ulid: Uint8Array): string {
   requireLength(ulid, 16, "deployment id");
   writeBase62(ulid, 0, 16, deploymentText, 0, WIDTH_128);
   return DEPLOYMENT_PREFIX + decoder.decode(deploymentText);
 }
 
-/** The ULID of a deployment id, or undefined when the text is none. */
+/** Returns the ULID of a deployment id, or undefined if the string is not one. */
 export function parseDeploymentId(text: string): Uint8Array | undefined {
   if (text.length !== DEPLOYMENT_LENGTH || !text.startsWith(DEPLOYMENT_PREFIX)) return undefined;
   const raw = new Uint8Array(16);
   return readBase62(text, DEPLOYMENT_PREFIX.length, WIDTH_128, raw, 0, 16) ? raw : undefined;
 }
 
-/** The partition key of everything that is addressed by `key`: XXH3 of the key's UTF-8 and a closing 0xff, big-endian. */
+/** Returns the partition key of everything that `key` addresses: the big-endian XXH3 of the key's UTF-8 followed by 0xff. */
 export function partitionKeyOf(key: string): Uint8Array {
   const bytesMax = key.length * 3 + 1;
   const buffer = bytesMax <= keyBuffer.length ? keyBuffer : new Uint8Array(bytesMax);

@@ -1,4 +1,4 @@
-/** What separately deployed programs must agree on. */
+/** The types and formats that separately deployed programs must agree on. */
 
 export { counted, numberText } from "./counted.ts";
 export { executedTimes } from "./execution-words.ts";

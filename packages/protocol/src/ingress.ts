@@ -1,20 +1,20 @@
-/** Bodies and headers of the ingress: HTTP for callers. Unsuccessful responses have a `ProblemJson` body. */
+/** Bodies and headers of the ingress, the HTTP API for callers. Error responses have a `ProblemJson` body. */
 
-/** Headers the ingress reads or writes, named as Restate's clients know them. Names are lower case. */
+/** The headers that the ingress reads or writes. Their names are lowercase and compatible with Restate's clients. */
 export const IngressHeader = {
-  /** Request: calls with the same key and target are one invocation. The later ones get the result of the first. */
+  /** Request: calls with the same key and target share one invocation, so later calls get the result of the first. */
   idempotencyKey: "idempotency-key",
   /** Response: id of the invocation. */
   invocationId: "x-restate-id",
   /** Response: time until which the stored result can be read again, as an ISO date. */
   idempotencyExpires: "idempotency-expires",
-  /** Unsuccessful response: the `source` of the problem. */
+  /** Error response: the `source` of the problem. */
   errorSource: "x-restate-error-source",
-  /** For handlers of Restate's SDKs: path and query of the request that called them. */
+  /** For Restate SDK handlers: the path and query of the request that called them. */
   ingressPath: "x-restate-ingress-path",
   /** Request, from Restate's clients: the limit key of the call. */
   limitKey: "x-restate-limit-key",
-  /** Request: the options of the call for its wait, such as "priority=3, expireAfter=5m". */
+  /** Request: the queueing options of the call, such as "priority=3, expireAfter=5m". */
   queue: "x-holdfast-queue",
 } as const;
 
@@ -27,7 +27,7 @@ export type SendResponse = {
   readonly executionTime?: string;
 };
 
-/** Names an invocation in the body of `POST /restate/attach`, `/restate/output` and `/restate/lookup`. */
+/** Identifies an invocation in the body of `POST /restate/attach`, `/restate/output` and `/restate/lookup`. */
 export type InvocationAddress =
   | { readonly target: "invocation"; readonly invocationId: string }
   | {
@@ -39,12 +39,12 @@ export type InvocationAddress =
     }
   | { readonly target: "workflow"; readonly workflowName: string; readonly workflowKey: string };
 
-/** Response of a lookup: the id follows from the address; it does not mean that the invocation exists. */
+/** The response to a lookup. The id is derived from the address, so the invocation may not exist. */
 export type LookupResponse = { readonly invocationId: string };
 
 /** Response to completing an awakeable (202). */
 export type CompletionResponse = {
-  /** `ignored`: it was settled before, or its invocation has ended or is unknown. */
+  /** `ignored`: the awakeable was already settled, or its invocation has completed or is unknown. */
   readonly status: "accepted" | "ignored";
 };
 
@@ -56,7 +56,7 @@ export type PromiseState =
 
 /** Response to `POST /restate/promises/{workflow}/{key}/{name}/resolve` and `/reject` (200). */
 export type SettlePromiseResponse = PromiseState & {
-  /** `already`: the promise already had this outcome. A different one is refused as `promise-already-completed`. */
+  /** `already`: the promise already had this outcome. A different outcome is rejected with `promise-already-completed`. */
   readonly settled: "now" | "already";
 };
 

@@ -24,11 +24,11 @@ for (const [text, iso] of INSTANTS) {
   });
 }
 
-test("parseInstant() takes a time without a zone for one of this machine", () => {
+test("parseInstant() reads a time without a zone as local time", () => {
   assert.equal(parseInstant("2030-01-31T08:00"), new Date(2030, 0, 31, 8).getTime());
 });
 
-test("parseInstant() refuses what does not exist or can be read in two ways", () => {
+test("parseInstant() rejects nonexistent and ambiguous dates", () => {
   const wrong = [
     "",
     "tomorrow",

@@ -1,16 +1,16 @@
-/** Points in time as users write them. */
+/** Parses timestamps as users write them. */
 
-/** ISO-8601, also with a space in place of the "T", with slashes, and with single digits ("2030-1-31"). */
+/** Matches ISO 8601, also allowing a space instead of the "T", slashes, and single digits ("2030-1-31"). */
 const WRITTEN =
   /^(\d{4})([-/])(\d{1,2})\2(\d{1,2})(?:[T ]+(\d{1,2})(:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|UTC|GMT|[+-]\d\d(?::?\d\d)?)?)?$/i;
-/** "24 Nov 2026 …", "Nov 24, 2026 …", as mail and HTTP have it. */
+/** Matches "24 Nov 2026 …" and "Nov 24, 2026 …", as used in email and HTTP. */
 const WITH_MONTH_NAME =
   /(?:\b(\d{1,2}) )?\b(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*\.?(?: (\d{1,2}),?)? (\d{4})\b/i;
 const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 
 /**
- * Milliseconds since the Unix epoch. Undefined for days that do not exist ("2030-02-30") and for what can be read in two ways
- * ("01/02/2030"). A day begins in UTC; a time without a zone is in that of this process.
+ * Parses a timestamp into epoch milliseconds. Returns undefined for nonexistent days ("2030-02-30") and ambiguous formats
+ * ("01/02/2030"). A date without a time is midnight UTC. A time without a zone is in the local time zone.
  */
 export function parseInstant(text: string): number | undefined {
   const trimmed = text.trim();
@@ -37,7 +37,7 @@ function isDay(year: number, month: number, day: number): boolean {
   return month >= 1 && month <= 12 && day >= 1 && date.getUTCDate() === day;
 }
 
-/** "+0100" and "+01" as "+01:00", which is the only form that every engine reads. */
+/** Normalizes "+0100" and "+01" to "+01:00", the only form that every JavaScript engine parses. */
 function zoned(zone: string): string {
   const [, hours, minutes = "00"] = /^([+-]\d\d):?(\d\d)?$/.exec(zone) ?? [];
   if (hours !== undefined) return `${hours}:${minutes}`;

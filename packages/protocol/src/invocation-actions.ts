@@ -1,6 +1,6 @@
 /**
- * The actions of operators on invocations. The admin API, the client, the command line, the console, the pages and the simulator all
- * take them from this table. docs/hacking.md has the recipe for another one.
+ * The operator actions on invocations. The admin API, the client, the CLI, the console, the documentation and the simulator
+ * all derive from this table. docs/hacking.md explains how to add an action.
  */
 
 import type { InvocationDetail } from "./admin/invocations.ts";
@@ -8,41 +8,41 @@ import { OPEN_STATUSES, type InvocationStatus } from "./invocation-filter.ts";
 import type { Role } from "./roles.ts";
 
 export type ActionInfo = {
-  /** In the console's list of jobs, in front of "3 invocations": "Cancel". */
+  /** The label that precedes "3 invocations" in the console's job list, such as "Cancel". */
   readonly title: string;
-  /** One line, for the list of commands and the pages. */
+  /** One line, for the command list and the documentation. */
   readonly summary: string;
-  /** A paragraph, for the command's help and its page. */
+  /** A paragraph, for the command's help and documentation. */
   readonly description: string;
-  /** Behind an id or a number: "killed". */
+  /** The text that follows an id or a count on success, such as "killed". */
   readonly past: string;
-  /** Behind an id, if there was nothing to do: "is already paused". */
+  /** The text that follows an id if there was nothing to do, such as "is already paused". */
   readonly unchanged: string;
-  /** A filter without a status selects these. The fold decides what it refuses. */
+  /** The statuses that a filter without a status selects. The state machine decides which invocations it rejects. */
   readonly appliesTo: readonly InvocationStatus[];
-  /** Who may do it. Viewers never may. */
+  /** The role that the action requires. Viewers cannot perform any action. */
   readonly role: Exclude<Role, "viewer">;
-  /** True if it can be done to all that match a filter. */
+  /** True if the action can be applied to all invocations that match a filter. */
   readonly isBulk: boolean;
   /** The fields of the request's body, in the order of the command's help. */
   readonly fields: Readonly<Record<string, ActionField>>;
-  /** Two fields that exclude each other. */
+  /** Two mutually exclusive fields. */
   readonly notBoth?: readonly [one: string, other: string, why?: string];
-  /** A body that is accepted for an invocation to which the action applies. The simulator and tests send it. */
+  /** A request body that is accepted for any invocation that the action applies to. The simulator and tests send it. */
   readonly sample: Readonly<Record<string, unknown>>;
-  /** For the help: what follows `holdfast invocations NAME`, and what that does. */
+  /** Examples for the help: the arguments after `holdfast invocations NAME`, and an explanation. */
   readonly examples: ReadonlyArray<readonly [line: string, help: string]>;
-  /** Buttons on the console's page of an invocation. */
+  /** The buttons on the console's invocation page. */
   readonly offers: readonly ActionOffer[];
 };
 
 export type ActionField = {
   readonly kind: keyof ActionValues;
   readonly help: string;
-  /** On the command line, without the dashes. It takes the place of a filter with the same name. */
+  /** The CLI option name, without dashes. It takes precedence over a filter with the same name. */
   readonly option?: string;
   readonly isRequired?: boolean;
-  /** Set if the field is only for a request about one invocation, or only for one about many. */
+  /** Set if the field applies only to single-invocation requests, or only to bulk requests. */
   readonly only?: "one" | "many";
 };
 
@@ -59,31 +59,31 @@ export type ActionValues = {
   readonly value: unknown;
   readonly deployment: "keep" | "latest" | (string & {});
   readonly restartPoint: RestartFrom;
-  /** Of a command by its number, or of the step with this name. */
+  /** A new result for a command, identified by its index or by its step name. */
   readonly editedResult: ({ readonly command: number } | { readonly step: string }) & {
     readonly value: unknown;
   };
-  /** A JSON Merge Patch: its fields take the place of those with the same names, at any depth, and null removes one. */
+  /** A JSON Merge Patch. Its fields replace those with the same names at any depth, and null removes a field. */
   readonly patch: Readonly<Record<string, unknown>>;
 };
 
 /**
- * The last command that a restart keeps. "failed" keeps what still holds, and repeats the failures that ended the run. "all-failed"
- * repeats those as well after which the handler went on.
+ * The index of the last command that a restart keeps. "failed" keeps the results that are still valid, and retries the
+ * failures that ended the run. "all-failed" also retries the failures that the handler recovered from.
  */
 export type RestartFrom = number | "failed" | "all-failed";
 
 export type ActionOffer = {
-  /** On the button. */
+  /** The button's label. */
   readonly name: string;
   readonly statuses: readonly InvocationStatus[];
-  /** A condition beside the status. */
+  /** A condition in addition to the status. */
   readonly when?: (detail: InvocationDetail) => boolean;
-  /** The most likely next step, or the last resort. */
+  /** The button's style: "main" for the most likely next step, and "final" for a last resort. */
   readonly look?: "main" | "final";
-  /** Said afterwards. */
+  /** The message that is shown afterward. */
   readonly done: string;
-  /** Asked before. `inputs`: the fields that the dialog asks for, with their labels. */
+  /** The confirmation dialog. `inputs` maps the fields that it asks for to their labels. */
   readonly question?: {
     readonly title: string;
     readonly text: string;
@@ -273,7 +273,7 @@ const INVOCATION_ACTIONS = {
         "what would be kept and done again with a mended input",
       ],
     ],
-    // The console has a dialog of its own, which shows the plan.
+    // The console has a dedicated dialog that shows the plan.
     offers: [],
   },
   purge: {
@@ -365,7 +365,7 @@ const INVOCATION_ACTIONS = {
       {
         name: "Give a step its result…",
         statuses: ["paused"],
-        // Of a long journal the page has only the beginning.
+        // The page loads only the beginning of a long journal.
         when: ({ journal, journalEntries }) =>
           journal.length < journalEntries ||
           journal.some(({ type, completed }) => type === "Run" && completed === false),
@@ -420,12 +420,12 @@ export type InvocationAction = keyof typeof INVOCATION_ACTIONS;
 
 export const ACTION_NAMES = Object.keys(INVOCATION_ACTIONS) as readonly InvocationAction[];
 
-/** The row of an action, with the type that all rows have. */
+/** Returns the table entry of an action, widened to `ActionInfo`. */
 export function actionInfo(action: InvocationAction): ActionInfo {
   return INVOCATION_ACTIONS[action];
 }
 
-/** The fields of an action's request about one invocation, or about many. */
+/** Returns the request fields of an action, for a single-invocation or a bulk request. */
 export function actionFields(
   action: InvocationAction,
   about: "one" | "many",
@@ -435,7 +435,7 @@ export function actionFields(
 
 type FieldsOf<Action extends InvocationAction> = (typeof INVOCATION_ACTIONS)[Action]["fields"];
 
-/** Every field of the table as a pair of name and kind, without those that only a request about many has. */
+/** Every field in the table as a pair of name and kind, excluding the fields that are only for bulk requests. */
 export type ActionFieldKinds<Action extends InvocationAction = InvocationAction> = {
   [Each in Action]: {
     [Name in keyof FieldsOf<Each>]: FieldsOf<Each>[Name] extends { readonly only: "many" }
@@ -447,8 +447,8 @@ export type ActionFieldKinds<Action extends InvocationAction = InvocationAction>
 }[Action];
 
 /**
- * Body of `POST` or `PATCH /invocations/{id}/{action}`. Without `Action` it has the fields of all actions; the server refuses those that
- * an action does not know.
+ * The body of `POST` or `PATCH /invocations/{id}/{action}`. Without `Action`, the type has the fields of all actions. The
+ * server rejects fields that the action does not support.
  */
 export type InvocationActionRequest<Action extends InvocationAction = InvocationAction> = {
   readonly [Field in ActionFieldKinds<Action> as Field["name"]]?: ActionValues[Field["kind"]];

@@ -117,8 +117,8 @@ export interface Schedules {
    * Creates a schedule. Repeating the call with the same settings changes nothing. With different settings it throws
    * `schedule-exists`.
    *
-   * @example await schedules.create("report.acme", reports.nightly, { cron: "0 2 * * *", zone: "Europe/Berlin", scope:
-   * "acme" });
+   * @example
+   * await schedules.create("report.acme", reports.nightly, { cron: "0 2 * * *", zone: "Europe/Berlin", scope: "acme" });
    */
   create(
     name: string,
