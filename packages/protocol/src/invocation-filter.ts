@@ -1,13 +1,13 @@
 /**
- * The statuses of invocations, and the filters that select them. The admin API and the command line are made from these tables, and
- * tests compare the documentation with them. A new filter in `InvocationFilter` does not compile until it is in `INVOCATION_FILTERS` and
- * the server has a condition for it.
+ * Invocation statuses, and the filters that select invocations. The admin API and the CLI are generated from these tables,
+ * and tests check the documentation against them. A new filter in `InvocationFilter` does not compile until it is in
+ * `INVOCATION_FILTERS` and the server has a condition for it.
  */
 
 import type { Tags } from "./tags.ts";
 
 export const INVOCATION_STATUSES = [
-  /** Its start is in the future. */
+  /** Has a start time in the future. */
   "scheduled",
   /** Waits for the lock of its key, which another invocation holds. */
   "queued",
@@ -25,20 +25,20 @@ export const INVOCATION_STATUSES = [
 
 export type InvocationStatus = (typeof INVOCATION_STATUSES)[number];
 
-/** Of invocations that have not ended. */
+/** The statuses of in-flight invocations. */
 export const OPEN_STATUSES: readonly InvocationStatus[] = INVOCATION_STATUSES.filter(
   (status) => status !== "completed",
 );
 
-/** What an open invocation waits for, in one word. Each has exactly one of them, and one that has completed has none. */
+/** The reasons why an invocation waits. Every in-flight invocation has exactly one, and a completed invocation has none. */
 export const INVOCATION_REASONS = [
-  /** A promise or an awakeable, which someone outside settles. */
+  /** A promise or an awakeable that must be settled externally. */
   "decision",
   /** Stopped until an operator resumes, cancels or kills it. */
   "paused",
-  /** An attempt is due, and no process serves the deployment that it is bound to. */
+  /** An attempt is due, but no process serves the deployment that the invocation is pinned to. */
   "no-process",
-  /** An attempt or a step failed, and is tried again. */
+  /** An attempt or a step failed and will be retried. */
   "retry",
   /** Another invocation holds the lock of its key. */
   "key",
@@ -49,9 +49,9 @@ export const INVOCATION_REASONS = [
   /** The result of another invocation. */
   "call",
   "signal",
-  /** Its start is in the future. */
+  /** The start time is in the future. */
   "scheduled",
-  /** Its handler executes a step, or its own code. */
+  /** The handler is executing a step or its own code. */
   "running",
 ] as const;
 
@@ -66,7 +66,7 @@ export type InvocationFilter = {
   readonly handler?: string;
   readonly key?: string;
   readonly scope?: string;
-  /** It has all of these tags: `{ customer: "ada" }`. */
+  /** Matches invocations that have all of these tags, such as `{ customer: "ada" }`. */
   readonly tags?: Tags;
   readonly status?: readonly InvocationStatus[];
   readonly reason?: readonly WaitReason[];
@@ -74,26 +74,29 @@ export type InvocationFilter = {
   readonly result?: "success" | "failure";
   readonly createdBefore?: string;
   readonly createdAfter?: string;
-  /** Completed ones that took longer than this from creation to completion: "5s". */
+  /** Matches completed invocations that took longer than this duration from creation to completion, such as "5s". */
   readonly longerThan?: string;
   readonly shorterThan?: string;
   readonly idempotencyKey?: string;
   /** Text in the message of the last failure. */
   readonly failureContains?: string;
-  /** Failures with one cause, by the id in `GET /invocations/failures`. */
+  /** Matches the failures with one cause, by their group id from `GET /invocations/failures`. */
   readonly failureGroup?: string;
-  /** Id of the invocation whose handler called it. */
+  /** The id of the calling invocation. */
   readonly caller?: string;
 };
 
-/** In JSON a text, a list or an object. In a query and on the command line a list is one text with commas. */
+/**
+ * The type of a filter's value. In JSON it is a string, an array or an object. In a query string and in the CLI, a list is
+ * comma-separated.
+ */
 export type FilterKind = "text" | "texts" | "tags" | "statuses" | "reasons" | "result" | "time" | "duration";
 
 export type FilterInfo = {
   readonly kind: FilterKind;
-  /** The option of `holdfast invocations`. Absent where ids are arguments. */
+  /** The option of `holdfast invocations`. Absent for ids, which are positional arguments. */
   readonly option?: string;
-  /** Stands for the value in the option's help. */
+  /** The placeholder for the value in the option's help. */
   readonly value?: string;
   readonly help?: string;
 };
@@ -168,8 +171,8 @@ export const INVOCATION_FILTERS = {
 export type FilterName = keyof typeof INVOCATION_FILTERS;
 
 /**
- * What `GET /invocations` can sort by. By duration, it lists those that have completed. By start, it lists those that are
- * delayed, and only with the soonest first. By a text, the newest of each text come first.
+ * The sort keys of `GET /invocations`. Sorting by duration lists only completed invocations. Sorting by start lists only
+ * delayed invocations, and always puts the soonest first. When sorting by a string, ties are ordered newest first.
  */
 export const INVOCATION_SORTS = [
   "created",
@@ -183,26 +186,32 @@ export const INVOCATION_SORTS = [
 ] as const;
 export type InvocationSort = (typeof INVOCATION_SORTS)[number];
 
-/** "desc" begins with the newest, with the longest, or with Z. */
+/** "desc" starts with the newest, the longest, or Z. */
 export const SORT_DIRECTIONS = ["desc", "asc"] as const;
 export type SortDirection = (typeof SORT_DIRECTIONS)[number];
 
-/** The direction of a list that gives none: texts begin with A. */
+/** Returns the default direction for a sort key. Strings sort from A to Z. */
 export function usualDirection(sort: InvocationSort): SortDirection {
   return sort === "created" || sort === "duration" ? "desc" : "asc";
 }
 
-/** What `GET /invocations/count` can count by. */
+/** The fields that `GET /invocations/count` can group by. */
 export const COUNTED_BY = ["status", "service", "handler", "deployment", "reason"] as const;
-/** Before the name of a tag, to count by its values. */
+/** The prefix of a tag name, to group by the tag's values. */
 export const BY_TAG = "tag:";
 export type CountedBy = (typeof COUNTED_BY)[number] | `${typeof BY_TAG}${string}`;
 
-/** `GET /invocations/count`: how many invocations match, in groups of one status, service, handler, deployment, reason or value of a tag. */
+/**
+ * The response of `GET /invocations/count`: the number of matching invocations, grouped by status, service, handler,
+ * deployment, reason or tag value.
+ */
 export type InvocationCounts = {
   readonly by: CountedBy;
   readonly total: number;
-  /** By a tag: the number of its values. `items` has the thousand most frequent, and last those without the tag. */
+  /**
+   * When grouping by a tag, the number of distinct values. `items` has the 1,000 most frequent, followed by the invocations
+   * without the tag.
+   */
   readonly distinct?: number;
   /** The largest group first. */
   readonly items: readonly InvocationCount[];
@@ -210,18 +219,18 @@ export type InvocationCounts = {
 
 export type InvocationCount = {
   readonly status?: InvocationStatus;
-  /** By service and by handler. */
+  /** Set when grouping by service or by handler. */
   readonly service?: string;
   readonly handler?: string;
-  /** By deployment; absent for those that have not begun. */
+  /** Set when grouping by deployment. Absent for invocations that have not started. */
   readonly deployment?: string;
-  /** By reason; absent for those that have completed. */
+  /** Set when grouping by reason. Absent for completed invocations. */
   readonly reason?: WaitReason;
-  /** By a tag: its value; absent for those without it. */
+  /** The tag's value when grouping by a tag. Absent for invocations without the tag. */
   readonly value?: string;
   readonly count: number;
-  /** When the oldest of them was created. */
+  /** The creation time of the oldest invocation in the group. */
   readonly oldest: string;
-  /** By reason: the services that they are of, the one with the most first. */
+  /** When grouping by reason, the services in the group, most frequent first. */
   readonly services?: readonly string[];
 };

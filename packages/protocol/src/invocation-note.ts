@@ -1,9 +1,9 @@
-/** Says in one sentence why an invocation does not run, or with which failure it ended. The command line and the console show it. */
+/** Summarizes in one sentence why an invocation is not running, or how it failed. The CLI and the console show this note. */
 import type { InvocationSummary } from "./admin/invocations.ts";
 
-/** Empty if there is nothing to say. */
+/** Returns "" if there is nothing to report. */
 export function invocationNote({ failure, reason, waitingFor, cancelRequested }: InvocationSummary): string {
-  // Older servers send no sentence.
+  // Older servers do not send `reason`.
   const why = failure?.message ?? reason?.text ?? waitingFor?.[0]?.detail;
   const parts = [cancelRequested === true ? "cancel requested" : undefined, why];
   return parts.filter((part) => part !== undefined).join("; ");

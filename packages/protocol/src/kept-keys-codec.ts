@@ -1,4 +1,7 @@
-/** `KeptKeys` in a Start. Bases (field 1) and keys of steps (field 2) are both a text, a number, and for steps a second text. */
+/**
+ * Encodes `KeptKeys` in a Start message. Bases (field 1) and step keys (field 2) both consist of a string and a number. Step
+ * keys have a second string.
+ */
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import type { ProtobufWriter } from "./protobuf-writer.ts";
 import type { KeptKeys } from "./step-keys.ts";

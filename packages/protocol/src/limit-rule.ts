@@ -1,21 +1,24 @@
-/** What a limit rule can say: as users write it, as it is stored, and in words. */
+/** The settings of a limit rule: as users write them, as they are stored, and as display text. */
 import { formatDuration, parseDuration } from "./duration.ts";
 import { HANDLER_RULE } from "./flow-control.ts";
 import { queueOptionsOf, readQueueOptions, type Queueing, type QueueOptions } from "./queue-options.ts";
 
-/** The options of calls in it are defaults for the calls that it matches. */
+/** The settings of a limit rule. Its call options are defaults for the calls that the rule matches. */
 export type LimitRuleOptions = Omit<QueueOptions, "group"> & {
-  /** Most invocations that run at once. 0 is a pause. */
+  /** The maximum number of invocations that run concurrently. 0 pauses them. */
   readonly concurrency?: number;
-  /** Most attempts that begin in a time, such as "100/1s" or "5/m". They are spread evenly. */
+  /** The maximum number of attempts that start per period, such as "100/1s" or "5/m". Starts are spread evenly. */
   readonly rate?: string;
-  /** With `rate`: most attempts that begin at once after a quiet time. Default: those of a tenth of a second, at least 1. */
+  /**
+   * With `rate`, the maximum number of attempts that start together after an idle period. Defaults to the number allowed in
+   * a tenth of a second, and at least 1.
+   */
   readonly burst?: number;
-  /** Starts that it gets in a row when its turn comes, from 1 to 100. Default: 1. */
+  /** The number of consecutive starts per round-robin turn, from 1 to 100. Defaults to 1. */
   readonly weight?: number;
-  /** Takes neither concurrency nor rate from a less specific rule. A rule that says nothing at all means this too. */
+  /** Inherits neither concurrency nor rate from a less specific rule. A rule without any settings has the same effect. */
   readonly unlimited?: boolean;
-  /** With a limit of 0: callers from outside get 503 with the rule's description, instead of waiting. */
+  /** With a limit of 0, rejects external calls with status 503 and the rule's description, instead of queueing them. */
   readonly refuse?: boolean;
 };
 
@@ -23,7 +26,7 @@ export type Rate = { readonly limit: number; readonly periodMs: number; readonly
 
 /** `LimitRuleOptions` as they are stored. */
 export type RuleLimits = {
-  /** Undefined: it sets none. */
+  /** Undefined if the rule sets no concurrency limit. */
   readonly concurrency: number | undefined;
   readonly rate?: Rate;
   readonly weight?: number;
@@ -34,15 +37,15 @@ export type RuleLimits = {
 
 export const CONCURRENCY_MAX = 2 ** 32 - 1;
 const WEIGHT_MAX = 100;
-/** These two keep the product of a burst and a period a safe integer. */
+/** These two limits ensure that the product of a burst and a period is a safe integer. */
 const RATE_MAX = 1_000_000;
 const PERIOD_MS_MAX = 31 * 24 * 3_600_000;
-/** The default burst has the starts of this time, ms: timers come late, and starts must not be lost by that. */
+/** The default burst covers this many milliseconds of starts, so that late timers do not reduce throughput. */
 const BURST_MS = 100;
 
 type Given = { readonly [Name in keyof LimitRuleOptions]?: unknown };
 
-/** Checks what a rule says. Returns what is wrong with it as a text. */
+/** Validates a rule's settings. Returns the stored form, or an error message. */
 export function readRuleLimits(pattern: string, given: Given): RuleLimits | string {
   const { concurrency, weight } = given;
   if (!isCount(concurrency, 0, CONCURRENCY_MAX))
@@ -88,12 +91,12 @@ function readRate({ rate, burst }: Given): Rate | string | undefined {
   return { limit, periodMs, burst: burst ?? usual };
 }
 
-/** True if the rule is an exception from the concurrency and the rate of less specific ones. */
+/** Returns true if the rule is exempt from the concurrency and rate limits of less specific rules. */
 export function isUnlimited({ concurrency, rate, weight, queueing, unlimited }: RuleLimits): boolean {
   return unlimited ?? (concurrency ?? rate ?? weight ?? queueing) === undefined;
 }
 
-/** The limits as users write them: `readRuleLimits` reads them back. */
+/** Converts stored limits to the form that users write. This is the inverse of `readRuleLimits`. */
 export function ruleOptionsOf(limits: RuleLimits): LimitRuleOptions {
   const { concurrency, rate, weight, unlimited, refuse, queueing = {} } = limits;
   return {

@@ -1,4 +1,4 @@
-/** `LookAhead` in a Start. */
+/** Encodes `LookAhead` in a Start message. */
 import type { LookAhead, Result } from "./message.ts";
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import type { ProtobufWriter } from "./protobuf-writer.ts";

@@ -1,41 +1,45 @@
-/** The manifest of an endpoint: its services, and the protocols that it speaks. Served as JSON at GET {base}/discover. */
+/** The manifest of an endpoint, which lists its services and supported protocols. Served as JSON at GET {base}/discover. */
 
 import type { HandlerOptions } from "./handler-options.ts";
 import type { SchemaFingerprints } from "./message.ts";
 import type { DeclaredSchedule } from "./schedules.ts";
 
-/** Media type of the manifest. Versioned by the number in it. */
+/** The media type of the manifest, which includes its version. */
 export const MANIFEST_MEDIA_TYPE = "application/vnd.holdfast.manifest.v1+json";
 
-/** Path (below the deployment's URL) and upgrade token of the native wire. */
+/** The path (relative to the deployment's URL) and the upgrade token of the native transport. */
 export const NATIVE_WIRE_PATH = "/holdfast/v1";
 export const NATIVE_WIRE_PROTOCOL = "holdfast/1";
 /**
- * In the request of an upgrade: the id of the engine's process. In the response: the id of the process that it has reached. Both
- * are new with every start, and have 1 to 64 characters of base64url. An older SDK sends none.
+ * In an upgrade request, the id of the engine's process. In the response, the id of the process that the request reached.
+ * Both ids change at every start, and consist of 1 to 64 base64url characters. Older SDKs do not send this header.
  */
 export const INSTANCE_HEADER = "holdfast-instance";
 
 /**
- * In the request of an upgrade by an engine whose log is shared: the log's id, and the epoch in which the engine leads. What a leader has sent
- * may arrive when another one has long taken over, so an endpoint serves only the newest epoch of a log.
+ * In an upgrade request from an engine with a shared log, the log's id and the epoch in which the engine is the leader. A
+ * request may arrive long after another leader has taken over, so an endpoint serves only the newest epoch of a log.
  */
 export const TERM_HEADER = "holdfast-term";
 
 /**
- * Media type of the wire "request-response". Each attempt is a POST to {base}/invoke/{service}/{handler}. The request has the frames of
- * Start and the journal, the response those of the handler's messages, until it ends or has to wait. Ping frames may be in between.
+ * The media type of the "request-response" transport. Each attempt is a POST to {base}/invoke/{service}/{handler}. The
+ * request contains the frames of Start and the journal. The response contains the frames of the handler's messages until the
+ * handler completes or has to wait. Ping frames may be interleaved.
  */
 export const FRAMES_MEDIA_TYPE = "application/vnd.holdfast.frames.v1";
 
 export type ServiceKind = "service" | "object" | "workflow";
 
-/** `run` is a workflow's main handler; `shared` runs beside others; `exclusive` is one at a time per key. Plain services have `plain`. */
+/**
+ * `run` is a workflow's main handler. `shared` handlers run concurrently with others. `exclusive` handlers run one at a time
+ * per key. The handlers of plain services are `plain`.
+ */
 export type HandlerKind = "plain" | "exclusive" | "shared" | "run";
 
-/** What a handler of a Restate SDK requires of requests. Absent: nothing. */
+/** The requirements of a Restate SDK handler for requests. An absent field imposes no requirement. */
 export type InputRule = {
-  /** A request may not lack a body. */
+  /** True if a request must have a body. */
   readonly isRequired?: boolean;
   /** Media type that a request's body must have; wildcards as in "application/*". */
   readonly contentType?: string;
@@ -43,31 +47,34 @@ export type InputRule = {
   readonly jsonSchema?: unknown;
 };
 
-/** What a handler of a Restate SDK declares about its responses. */
+/** The response properties that a Restate SDK handler declares. */
 export type OutputRule = {
   readonly contentType?: string;
-  /** An empty response also has the content type. */
+  /** True if the content type is also set on an empty response. */
   readonly setContentTypeIfEmpty?: boolean;
   readonly jsonSchema?: unknown;
 };
 
 /**
- * What a schema of the handler is certain to refuse. The engine refuses such a value before it starts anything; the handler may
- * refuse others.
+ * A conservative approximation of a handler's schema: the handler is certain to reject any value that this rejects. The
+ * engine rejects such values before it starts anything. The handler may still reject other values.
  */
 export type CertainSchema = {
   /** JSON Schema, 2020-12. */
   readonly schema: unknown;
-  /** A missing value is refused too. */
+  /** True if a missing value is also rejected. */
   readonly isRequired: boolean;
 };
 
-/** Where a part is absent, nothing is certain. */
+/** If a part is absent, the engine rejects no values for it. */
 export type CertainSchemas = {
   readonly input?: CertainSchema;
-  /** By name of the promise. */
+  /** Keyed by promise name. */
   readonly promises?: Readonly<Record<string, CertainSchema>>;
-  /** Present if the handler has a schema for its input or for promises. The engine keeps them with each call that it accepts. */
+  /**
+   * Present if the handler has a schema for its input or for promises. The engine stores the fingerprints with each call
+   * that it accepts.
+   */
   readonly fingerprints?: SchemaFingerprints;
 };
 
@@ -83,9 +90,12 @@ export type HandlerManifest = HandlerOptions & {
   readonly inputSchema?: unknown;
   readonly outputSchema?: unknown;
   readonly certain?: CertainSchemas;
-  /** Names that its own text passes to `ctx.since`. */
+  /** The names that the handler's own source text passes to `ctx.since`. */
   readonly since?: readonly string[];
-  /** Present if the handler has a function for tags. By name, the JSON path of each in the input; null if the function computes it. */
+  /**
+   * Present if the handler has a tag function. Maps each tag name to its JSON path in the input, or to null if the function
+   * computes the value.
+   */
   readonly tags?: Readonly<Record<string, string | null>>;
   readonly schedules?: readonly DeclaredSchedule[];
   readonly inputRule?: InputRule;
@@ -102,25 +112,28 @@ export type ServiceManifest = HandlerOptions & {
   readonly handlers: readonly HandlerManifest[];
 };
 
-/** Properties of an endpoint that speaks the Restate service protocol. */
+/** The properties of an endpoint that uses the Restate service protocol. */
 export type RestateEndpoint = {
   readonly minProtocolVersion: number;
   readonly maxProtocolVersion: number;
-  /** In mode `request-response` it receives nothing after the journal, so each wait ends the attempt. */
+  /** In `request-response` mode the endpoint receives nothing after the journal, so every wait ends the attempt. */
   readonly mode: "bidirectional" | "request-response";
   /** Version of HTTP that discovery found. Over HTTP/1.1 every endpoint is driven in mode `request-response`. */
   readonly http: "1.1" | "2";
-  /** A function like those of AWS Lambda: the URL calls it, and each request and response is JSON in a body. */
+  /**
+   * Set for an AWS Lambda-style function. The URL invokes the function, and each request and response is wrapped in a JSON
+   * body.
+   */
   readonly lambda?: {
-    /** Compression that it accepts for large bodies. */
+    /** The compression that the function accepts for large bodies. */
     readonly compression?: "zstd";
   };
 };
 
 export type EndpointManifest = {
-  /** Wires the endpoint serves, best first. */
+  /** The transports that the endpoint supports, in order of preference. */
   readonly wires: ReadonlyArray<"in-process" | "native" | "request-response" | "restate">;
-  /** Set by the engine, for "request-response": the endpoint speaks HTTP/2. */
+  /** Set by the engine if a "request-response" endpoint supports HTTP/2. */
   readonly http?: "2";
   /** E.g. "holdfast-sdk-typescript/0.1.0". */
   readonly sdk: string;
@@ -128,15 +141,15 @@ export type EndpointManifest = {
   readonly runtime: string;
   /** Name of the release, such as a Git commit. Sent only in response to `ACCEPTS_RELEASE_HEADER`. */
   readonly release?: string;
-  /** Its SDK can deliver a named signal to the newest wait for its name. The engine asks for this with each signal. */
+  /** The SDK can deliver a named signal to the newest wait for that name. The engine requests this with each signal. */
   readonly signalsToNewest?: true;
-  /** Its SDK can tell what a handler waits for. */
+  /** The SDK can report what a handler is waiting for. */
   readonly tellsAwaited?: true;
-  /** Its SDK takes `keptKeys` and `firstAwakeable` from a Start. */
+  /** The SDK supports `keptKeys` and `firstAwakeable` in Start. */
   readonly keepsKeys?: true;
-  /** Its SDK takes `passedEntries` and `givenEntries` from a Start. */
+  /** The SDK supports `passedEntries` and `givenEntries` in Start. */
   readonly takesPassed?: true;
-  /** Its SDK can judge a journal without executing anything: see `verdict.ts`. */
+  /** The SDK can run a replay check on a journal without executing anything. See `verdict.ts`. */
   readonly judges?: true;
   /** Present if and only if `wires` contains "restate". */
   readonly restate?: RestateEndpoint;

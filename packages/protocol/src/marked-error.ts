@@ -1,7 +1,8 @@
 /**
- * Base of error classes for which `instanceof` works across installed copies of these packages. A library may bring its own copy,
- * whose classes are different objects. So each class has a mark that all copies share, and an error is an instance of the class
- * if it inherits the mark. Classes that users derive have no mark, and are recognized by their prototype as usual.
+ * The base class of errors for which `instanceof` works across installed copies of these packages. A library may bring its
+ * own copy, whose classes are different objects. Each class therefore has a mark that all copies share, and an error is an
+ * instance of the class if it inherits the mark. User-defined subclasses have no mark, and are recognized by their prototype
+ * as usual.
  */
 export abstract class MarkedError extends Error {
   static override [Symbol.hasInstance](value: unknown): boolean {
@@ -19,7 +20,7 @@ const marks = new Map<unknown, symbol>();
 
 type ErrorConstructor = abstract new (...args: never[]) => Error;
 
-/** Marks classes under their names here. These names must never change. */
+/** Marks each class with its key in `classes`. These names must never change. */
 export function markErrorClasses(classes: Readonly<Record<string, ErrorConstructor>>): void {
   for (const [name, errorClass] of Object.entries(classes)) {
     const mark = Symbol.for(`holdfast.${name}`);

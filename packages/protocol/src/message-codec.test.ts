@@ -77,7 +77,7 @@ const GOLDEN: ReadonlyArray<readonly [what: string, body: string, message: Messa
 ];
 
 for (const [what, body, message] of GOLDEN) {
-  test(`the bytes of ${what} are those that were seen on the wire`, () => {
+  test(`the bytes of ${what} match those captured on the wire`, () => {
     assert.equal(hex(encodeMessage(message)), body);
     assert.deepEqual(decodeMessage(message.type, unhex(body)), message);
   });
@@ -125,7 +125,7 @@ test("results of many encodings do not overlap", () => {
   );
 });
 
-test("bytes of the first version mean what they meant, for every type", () => {
+test("bytes from the first version keep their meaning, for every type", () => {
   const file = new URL("fixtures/messages.v1.json", import.meta.url);
   const fixtures = JSON.parse(readFileSync(file, "utf8")) as Record<
     string,
@@ -147,7 +147,7 @@ test("unknown fields are skipped, whatever their wire type", () => {
   }
 });
 
-test("a call's scope and limit key are fields of Restate's, which stand elsewhere in a send", () => {
+test("scope and limit key use Restate's field numbers, which differ between a call and a send", () => {
   const parts = { service: "S", handler: "h", scope: "sl", limitKey: "lk" };
   const found = [
     decodeMessage(MessageType.OneWayCall, unhex("0a01531201684202736c4a026c6b5005")),
@@ -156,13 +156,13 @@ test("a call's scope and limit key are fields of Restate's, which stand elsewher
   for (const { type, ...fields } of found) assert.partialDeepStrictEqual(fields, parts, String(type));
 });
 
-test("numbers in a list may come packed or one by one", () => {
+test("numbers in a list may be packed or unpacked", () => {
   const expected = { type: MessageType.Suspension, completions: [1, 300], signals: [], namedSignals: [] };
   assert.deepEqual(decodeMessage(MessageType.Suspension, unhex("0a0301ac02")), expected);
   assert.deepEqual(decodeMessage(MessageType.Suspension, unhex("080108ac02")), expected);
 });
 
-test("named signals without counts are taken as not consumed", () => {
+test("named signals without counts are treated as not consumed", () => {
   const message = decodeMessage(MessageType.Suspension, unhex("1a01611a0162"));
   assert.deepEqual(message.type === MessageType.Suspension && message.namedSignals, [
     ["a", 0],
@@ -170,7 +170,7 @@ test("named signals without counts are taken as not consumed", () => {
   ]);
 });
 
-test("the last of several results counts, as of any protobuf field", () => {
+test("the last of several results wins, as for any protobuf field", () => {
   const message = decodeMessage(MessageType.SleepCompletion, unhex("08022a030a01782200"));
   assert.deepEqual(message, { type: MessageType.SleepCompletion, completionId: 2, result: { kind: "void" } });
 });
@@ -180,7 +180,7 @@ test("a Start without its textual id gets one from the raw id", () => {
   assert.equal(message.type === MessageType.Start && message.invocationId, START.invocationId);
 });
 
-test("a byte order mark and NUL belong to a text", () => {
+test("a byte order mark and NUL are preserved in a string", () => {
   const name = `\u{feff}a\0b${"x".repeat(60)}`;
   const message: Message = { type: MessageType.Run, completionId: 1, name };
   assert.deepEqual(decodeMessage(MessageType.Run, encodeMessage(message)), message);
@@ -229,7 +229,7 @@ const MALFORMED: ReadonlyArray<
 ];
 
 for (const [what, type, body, reason] of MALFORMED) {
-  test(`${what} is refused as ${reason}`, () => {
+  test(`${what} is rejected as ${reason}`, () => {
     assert.throws(
       () => decodeMessage(type, unhex(body)),
       (error) => error instanceof ProtocolError && error.reason === reason,
@@ -237,7 +237,7 @@ for (const [what, type, body, reason] of MALFORMED) {
   });
 }
 
-test("more parts than a message may have are refused before they fill the memory", () => {
+test("a message with too many parts is rejected before it exhausts memory", () => {
   const body = new Uint8Array(3 << 20).fill(0x0a);
   for (let index = 1; index < body.length; index += 2) body[index] = 0;
   assert.throws(() => decodeMessage(MessageType.Input, body), /more than 1048576 parts/);
@@ -245,7 +245,7 @@ test("more parts than a message may have are refused before they fill the memory
   assert.throws(() => decodeMessage(MessageType.Suspension, packed), /more than 1048576 parts/);
 });
 
-test("only commands and notifications have a place in a journal", () => {
+test("only commands and notifications are accepted as journal messages", () => {
   assert.throws(() => decodeJournalMessage(MessageType.End, new Uint8Array(0)), ProtocolError);
   assert.equal(
     decodeJournalMessage(MessageType.ClearAllState, new Uint8Array(0)).type,
@@ -277,7 +277,7 @@ test("bytes of a decoded message are views into its body", () => {
   assert.equal(message.value.buffer, body.buffer);
 });
 
-test("completion ids and types are told", () => {
+test("completion ids and completion types are derived from messages", () => {
   assert.equal(completionIdOf({ type: MessageType.RunAck, completionId: 3 }), 3);
   assert.equal(completionIdOf({ type: MessageType.End }), undefined);
   fc.assert(

@@ -1,9 +1,9 @@
 /**
- * Encodes the bodies of messages: protobuf 3 with the field numbers of the Restate service protocol. Fields from 100 on are ours,
- * and only used on the native wire. Unknown fields are ignored.
+ * Encodes message bodies as protobuf 3, with the field numbers of the Restate service protocol. Fields from 100 upward are
+ * Holdfast extensions, used only on the native transport. Unknown fields are ignored.
  *
- * Ownership: the bytes that `encodeMessage` returns belong to the caller. Byte fields of a decoded message are views into the
- * body that was decoded: a caller that keeps them longer than the body must copy them.
+ * Ownership: the caller owns the bytes that `encodeMessage` returns. The byte fields of a decoded message are views into the
+ * decoded body, so a caller must copy them if they need to outlive it.
  */
 
 import { readCommand } from "./command-decoder.ts";
@@ -27,21 +27,21 @@ import { ProtocolError } from "./protocol-error.ts";
 const sharedWriter = new ProtobufWriter();
 const sharedReader = new ProtobufReader();
 
-/** The body of a message, without its type. Throws a RangeError for values that a field cannot hold. */
+/** Encodes the body of a message, without its type. Throws a RangeError for values that a field cannot hold. */
 export function encodeMessage(message: Message): Uint8Array {
   sharedWriter.truncate(0);
   writeMessage(sharedWriter, message);
   return sharedWriter.finish();
 }
 
-/** The body of a Start for an SDK of that version of the Restate protocol. */
+/** Encodes the body of a Start for an SDK that uses the given Restate protocol version. */
 export function encodeRestateStart(start: StartMessage, version: number): Uint8Array {
   sharedWriter.truncate(0);
   writeRestateStart(sharedWriter, start, version);
   return sharedWriter.finish();
 }
 
-/** Appends the body of a message to what is in `writer`. */
+/** Appends the body of a message to `writer`. */
 export function writeMessage(writer: ProtobufWriter, message: Message): void {
   if (isJournalMessage(message)) {
     if (isCommand(message)) writeCommand(writer, message);
@@ -51,7 +51,7 @@ export function writeMessage(writer: ProtobufWriter, message: Message): void {
   }
 }
 
-/** Decodes a body. Throws nothing but ProtocolError. */
+/** Decodes a body. Throws only ProtocolError. */
 export function decodeMessage(type: number, body: Uint8Array): Message {
   sharedReader.open(body);
   const message = isCommandType(type)
@@ -73,15 +73,15 @@ export function decodeJournalMessage(type: number, body: Uint8Array): JournalMes
 }
 
 /**
- * The completion id in a message: the one under which a command will be completed (for a call, that of its result), or the one to
- * which a completion, proposal or acknowledgement belongs. Undefined for all others.
+ * Returns the completion id in a message. For a command, it is the id that will complete it (for a call, the id of its
+ * result). For a completion, proposal or acknowledgement, it is the id of the command. Returns undefined for other messages.
  */
 export function completionIdOf(message: Message): number | undefined {
   if ("completionId" in message) return message.completionId;
   return message.type === MessageType.OneWayCall ? message.invocationIdCompletionId : undefined;
 }
 
-/** All completion ids that a command claims: a call has two, the first for the id of its callee. */
+/** Returns all completion ids that a command uses. A call has two, and the first is for the id of its callee. */
 export function completionIdsOf(command: Command): number[] {
   const ids: number[] = [];
   if ("invocationIdCompletionId" in command) ids.push(command.invocationIdCompletionId);

@@ -1,10 +1,10 @@
 /**
- * The messages of a session, which engine and SDK exchange during one attempt.
+ * The messages of a session, which the engine and the SDK exchange during one attempt.
  *
- * There is one message model for every wire. The in-process wire passes these objects on as they are; the native wire and the
- * Restate wire encode them with `message-codec.ts`. Type codes and field meanings are those of the Restate service protocol
- * V5-V7, so that the same engine can serve every Restate SDK. Codes marked "ours" are in ranges that this protocol leaves free,
- * and are only sent on the native and in-process wires.
+ * All transports share one message model. The in-process transport passes these objects unchanged. The native and Restate
+ * transports encode them with `message-codec.ts`. Type codes and field meanings are those of the Restate service protocol
+ * V5-V7, so that the same engine can serve every Restate SDK. Codes marked as Holdfast extensions are in ranges that this
+ * protocol leaves free, and are sent only on the native and in-process transports.
  *
  * A command or notification is stored in the journal as its type code and its encoded body, byte for byte as it arrived.
  */
@@ -21,17 +21,23 @@ export const MessageType = {
   End: 0x0003,
   ProposeRunCompletion: 0x0005,
   RunAck: 0x0007,
-  /** Ours, from the SDK: a step's function failed, and the SDK will retry it within this attempt. */
+  /** Holdfast extension, from the SDK: a step's function failed, and the SDK will retry it within this attempt. */
   RunAttemptFailed: 0x0300,
-  /** Ours, from the engine: finish what is running, then suspend. What half-closing the stream means on the Restate wire. */
+  /**
+   * Holdfast extension, from the engine: finish the running work, then suspend. Equivalent to half-closing the stream on the
+   * Restate transport.
+   */
   SuspendRequest: 0x0301,
-  /** Ours, from the engine: report what the handler waits for. Sent only to SDKs with `tellsAwaited` in their manifest. */
+  /**
+   * Holdfast extension, from the engine: report what the handler waits for. Sent only to SDKs with `tellsAwaited` in their
+   * manifest.
+   */
   AwaitingRequest: 0x0302,
-  /** Ours, from the SDK: the response to AwaitingRequest. It is only shown to operators, and not recorded. */
+  /** Holdfast extension, from the SDK: the response to AwaitingRequest. It is shown to operators but not recorded. */
   Awaiting: 0x0303,
-  /** Ours, from the SDK: record a `SchemaNote`. Sent only if the Start has `takesSchemaNotes`. */
+  /** Holdfast extension, from the SDK: record a `SchemaNote`. Sent only if the Start has `takesSchemaNotes`. */
   ProposeSchemaNote: 0x0310,
-  /** Ours, from the SDK: the tags of the invocation are these. Sent only if the Start has `tags`, and they are others. */
+  /** Holdfast extension, from the SDK: replace the invocation's tags. Sent only if the Start has `tags` and they differ. */
   SetTags: 0x0320,
 
   // Commands.
@@ -55,7 +61,10 @@ export const MessageType = {
   AttachInvocation: 0x0412,
   GetInvocationOutput: 0x0413,
   CompleteAwakeable: 0x0414,
-  /** Ours: change when a scheduled invocation starts. Completes with void, or with a failure when it is no longer scheduled. */
+  /**
+   * Holdfast extension: change when a scheduled invocation starts. Completes with void, or with a failure if it is no longer
+   * scheduled.
+   */
   Reschedule: 0x0440,
 
   // Notifications. A completion's code is 0x8000 + the low bits of its command.
@@ -70,14 +79,17 @@ export const MessageType = {
   RunCompletion: 0x8011,
   AttachInvocationCompletion: 0x8012,
   GetInvocationOutputCompletion: 0x8013,
-  /** Ours: completion of `Reschedule`. */
+  /** Holdfast extension: the completion of `Reschedule`. */
   RescheduleCompletion: 0x8040,
   Signal: 0xfbff,
 } as const;
 
 /** Signal index that means "cancel". Indexes 1-16 are reserved; awakeables count from `FIRST_AWAKEABLE_SIGNAL`. */
 export const CANCEL_SIGNAL = 1;
-/** Ours: index of the signals that hold a `SchemaNote`. Nothing waits for it in an older SDK, which so ignores them. */
+/**
+ * Holdfast extension: the index of signals that carry a `SchemaNote`. Older SDKs never wait for this index, so they ignore
+ * them.
+ */
 export const SCHEMA_SIGNAL = 16;
 export const FIRST_AWAKEABLE_SIGNAL = 17;
 
@@ -85,14 +97,17 @@ export const FIRST_AWAKEABLE_SIGNAL = 17;
 export type Failure = {
   readonly code: number;
   readonly message: string;
-  /** Free key/value pairs. The SDK keeps an error's name, stack, cause and own data here under keys that begin with "holdfast.". */
+  /**
+   * Arbitrary key/value pairs. The SDK stores an error's name, stack, cause and own data here, under keys that start with
+   * "holdfast.".
+   */
   readonly metadata?: ReadonlyArray<readonly [key: string, value: string]>;
 };
 
-/** Code of the failure, in its metadata "holdfast.code", with which the SDK refuses a handler's input. */
+/** The "holdfast.code" metadata value of the failure with which the SDK rejects a handler's input. */
 export const INPUT_REFUSED = "input-invalid";
 
-/** The outcome of something that ends once: bytes, nothing, or a failure. Exactly one of the variants. */
+/** The outcome of an operation: a value, void, or a failure. */
 export type Result =
   | { readonly kind: "value"; readonly value: Uint8Array }
   | { readonly kind: "void" }
@@ -100,7 +115,7 @@ export type Result =
 
 export type Header = readonly [name: string, value: string];
 
-/** Fields that every command may have. `name` and `callSite` are for operators; the engine decides nothing by them. */
+/** Fields that every command may have. `name` and `callSite` are for operators, and do not affect the engine's decisions. */
 export type CommandMeta = {
   /** Name given by the user. Part of the replay comparison. */
   readonly name?: string;
@@ -109,11 +124,14 @@ export type CommandMeta = {
   /** 32-bit hash of what the user passed in (input of a call, value of a state write), for survival checks. */
   readonly inputHash?: number;
   /**
-   * The handler got no notification between the command before and this one, so it cannot be a reaction to a result that the journal
-   * has between the two. Never part of the replay comparison.
+   * Set if the handler received no notification between the previous command and this one. The command therefore cannot be a
+   * reaction to a result that the journal has between the two. Never part of the replay comparison.
    */
   readonly isAlongside?: true;
-  /** Completion id of the last notification that the handler had got, if that was a result. Never part of the replay comparison. */
+  /**
+   * The completion id of the last notification that the handler had received, if it was a result. Never part of the replay
+   * comparison.
+   */
   readonly afterResult?: number;
   /** The command is a step without an undo function. Older SDKs do not set this. Never part of the replay comparison. */
   readonly hasNoUndo?: true;
@@ -123,8 +141,8 @@ export type CommandMeta = {
    */
   readonly cancelsBefore?: number;
   /**
-   * Number of waits without a command (signals and awakeables) that the handler had begun before the last of those cancellations.
-   * A zero is omitted. Never part of the replay comparison.
+   * The number of waits without a command (signals and awakeables) that the handler had started before the last of those
+   * cancellations. Omitted if zero. Never part of the replay comparison.
    */
   readonly waitsBeforeCancel?: number;
   /**
@@ -138,13 +156,13 @@ export type CommandMeta = {
 export type FlowControl = {
   /** Namespace of keys, idempotency keys and limits: 1 to 36 of a-z, A-Z, 0-9, "_", "." and "-". */
   readonly scope?: string;
-  /** "a" or "a/b", of the same characters: divides the scope for limit rules. Needs a scope. */
+  /** "a" or "a/b", with the same allowed characters. Subdivides the scope for limit rules, and requires a scope. */
   readonly limitKey?: string;
 };
 
 // -- control -------------------------------------------------------------------------------------------------------
 
-/** Opens an attempt. `knownEntries` journal messages follow at once, the input first. */
+/** Starts an attempt. It is immediately followed by `knownEntries` journal messages, starting with the input. */
 export type StartMessage = FlowControl & {
   readonly type: typeof MessageType.Start;
   readonly invocationId: string;
@@ -162,16 +180,16 @@ export type StartMessage = FlowControl & {
   readonly sinceLastEntryMs: number;
   /** Constant over all attempts of an invocation. Unsigned 64 bit. */
   readonly randomSeed: bigint;
-  /** Ours (fields 100-105): */
+  /** Holdfast extensions (fields 100-105): */
   readonly service: string;
   readonly handler: string;
   readonly attempt: number;
   /** Failed executions of steps that have no recorded result yet: completion id and count. Survives restarts. */
   readonly stepFailures: ReadonlyArray<readonly [completionId: number, count: number]>;
-  /** Steps whose next execution is not due yet: completion id and the rest of the back-off in milliseconds. */
+  /** The steps whose next execution is not due yet: the completion id and the remaining backoff in milliseconds. */
   readonly stepDelays?: ReadonlyArray<readonly [completionId: number, ms: number]>;
   readonly idempotencyKey?: string;
-  /** Idempotency keys of steps, if they do not all begin with `invocationId`. */
+  /** The idempotency keys of steps, if they do not all start with `invocationId`. */
   keptKeys?: KeptKeys;
   /** Index of the first awakeable, if it is not `FIRST_AWAKEABLE_SIGNAL`. */
   firstAwakeable?: number;
@@ -180,8 +198,8 @@ export type StartMessage = FlowControl & {
   /** Deployment of this attempt. */
   readonly deployment: string;
   /**
-   * Position of the log when the attempt began: greater than in every earlier attempt. Older engines do not send it; those also
-   * ignore `ErrorMessage.awaiting`.
+   * The log position when the attempt started, which is greater than in every earlier attempt. Older engines do not send it,
+   * and they also ignore `ErrorMessage.awaiting`.
    */
   fence?: number;
   /** The engine records `ProposeSchemaNote`. Older engines do not. */
@@ -190,22 +208,31 @@ export type StartMessage = FlowControl & {
   acceptedBy?: SchemaFingerprints;
   /** The handler has schemas, and its code may have been replaced since the invocation was accepted. */
   isCodeReplaced?: true;
-  /** Number of first entries that the handler had got when it last suspended. Only if the manifest has `takesPassed`. */
+  /**
+   * The number of leading entries that the handler had received when it last suspended. Sent only if the manifest has
+   * `takesPassed`.
+   */
   passedEntries?: number;
-  /** Number of first entries that the attempt which recorded the last command was given. It may have ended before it got them. */
+  /**
+   * The number of leading entries that were sent to the attempt that recorded the last command. That attempt may have ended
+   * before it received them.
+   */
   givenEntries?: number;
-  /** A rate counts the attempts. So no step has a second try in this one: it ends when one is due. */
+  /** Set if a rate limit counts the attempts. Steps are then not retried within this attempt, which ends when a retry is due. */
   isMetered?: true;
-  /** Present if the handler has tags: those that the engine knows. */
+  /** The tags that the engine currently has. Present if the handler has tags. */
   tags?: Tags;
-  /** The SDK only judges the journal, see `verdict.ts`. Sent only to SDKs with `judges` in their manifest. */
+  /**
+   * Set for a replay check, in which the SDK only returns a verdict on the journal (see `verdict.ts`). Sent only to SDKs
+   * with `judges` in their manifest.
+   */
   isTrial?: true;
-  /** For a trial: what the invocation waits for, if it is suspended. */
+  /** In a replay check of a suspended invocation, what the invocation is waiting for. */
   awaitedBefore?: AwaitingSet;
   lookAhead?: LookAhead;
 };
 
-/** Asks a trial to wake the invocation in simulation, and to continue up to its next step. */
+/** Asks a replay check to wake the invocation in a simulation, and to continue up to its next step. */
 export type LookAhead = {
   /** Start of the simulated clock, in milliseconds since the Unix epoch. */
   readonly now: number;
@@ -213,27 +240,31 @@ export type LookAhead = {
   readonly promises?: ReadonlyArray<readonly [name: string, result: Result]>;
 };
 
-/** Short texts that change with a handler's schemas; "" where it has none, or where they are not known. */
+/** Short strings that change when a handler's schemas change. "" if the handler has no such schema, or if it is unknown. */
 export type SchemaFingerprints = { readonly input: string; readonly promises: string };
 
 /**
- * What a schema made of a value. Notes are no commands, so they change neither the numbers of commands nor completion ids. The
- * result beside a note is the schema's output, a failure if it refused the value, and void if it left the value as it was.
+ * Records the result of applying a schema to a value. Notes are not commands, so they affect neither command indexes nor
+ * completion ids. A note's result is the schema's output, a failure if the schema rejected the value, or void if it left the
+ * value unchanged.
  */
 export type SchemaNote = {
-  /** Names the value, e.g. "input". The newest note of a subject counts. */
+  /** Identifies the value, such as "input". The newest note for a subject wins. */
   readonly subject: string;
   /** Fingerprint of the schema. In a note of `ctx.since`, whose result is void: a `SinceState`. */
   readonly schema: string;
-  /** The schema answered with a promise. */
+  /** Set if the schema returned a promise. */
   readonly isAsync?: true;
   /** The schema accepted the value, but its output cannot be stored. */
   readonly isUnstorable?: true;
 };
 
-/** Answered by a signal with `SCHEMA_SIGNAL`, the note and the result, when it is durable. */
 export type SetTagsMessage = { readonly type: typeof MessageType.SetTags; readonly tags: Tags };
 
+/**
+ * Asks the engine to record a note. Once it is durable, the engine responds with a `SCHEMA_SIGNAL` that has the note and the
+ * result.
+ */
 export type ProposeSchemaNoteMessage = {
   readonly type: typeof MessageType.ProposeSchemaNote;
   readonly note: SchemaNote;
@@ -241,14 +272,14 @@ export type ProposeSchemaNoteMessage = {
 };
 
 /**
- * Subject of the note that tells which schema an awakeable was created with. Its result is the JSON of a `CertainSchema`, or void
- * if nothing is certain.
+ * Returns the subject of the note that records an awakeable's schema. The note's result is a `CertainSchema` as JSON, or
+ * void if there is none.
  */
 export function awakeableSchemaSubject(signalIndex: number): string {
   return `schema of awakeable ${signalIndex}`;
 }
 
-/** The answer of `ctx.since`. "known": the code has the name, and has not asked yet. */
+/** The recorded result of `ctx.since`. "known" means that the code contains the name but has not evaluated it yet. */
 export type SinceState = "known" | "true" | "false";
 
 const SINCE_PREFIX = "since ";
@@ -263,7 +294,7 @@ export function sinceNameOf({ subject }: SchemaNote): string | undefined {
   return subject.startsWith(SINCE_PREFIX) ? subject.slice(SINCE_PREFIX.length) : undefined;
 }
 
-/** What wakes a handler without an attempt. */
+/** The notifications that wake an invocation that has no attempt. */
 export type AwaitingSet = {
   readonly completions: readonly number[];
   readonly signals: readonly number[];
@@ -278,7 +309,7 @@ export type SuspensionMessage = AwaitingSet & { readonly type: typeof MessageTyp
 export const ErrorBehavior = { Retry: 0, Pause: 1, Fail: 2 } as const;
 export type ErrorBehavior = (typeof ErrorBehavior)[keyof typeof ErrorBehavior];
 
-/** Code of the error with which an attempt ends if its code does not fit its journal. */
+/** The error code of an attempt whose code is incompatible with its journal. */
 export const JOURNAL_MISMATCH = 570;
 
 /** Ends an attempt with an error that is not the invocation's outcome. Codes: 500 user error, 570 journal mismatch, 571 protocol violation. */
@@ -295,17 +326,21 @@ export type ErrorMessage = {
   readonly nextRetryDelayMs?: number;
   readonly behavior: ErrorBehavior;
   /**
-   * Ours: what else the handler waits for. When one of these arrives, the next attempt begins, even if its retry is due later.
+   * Holdfast extension: the other notifications that the handler waits for. If one arrives, the next attempt starts even if
+   * the retry is not due yet.
    */
   readonly awaiting?: AwaitingSet;
-  /** Ours: the SDK had received a cancellation when the attempt failed. Older SDKs do not set this. */
+  /** Holdfast extension: the SDK had received a cancellation when the attempt failed. Older SDKs do not set this. */
   readonly sawCancel?: true;
 };
 
 /** Ends an attempt and the invocation, with the last Output as the outcome (empty success when there was none). */
 export type EndMessage = { readonly type: typeof MessageType.End };
 
-/** The function of a `Run` command has ended: record its result. Answered by `RunAck` when it is durable. */
+/**
+ * Asks the engine to record the result of a `Run` command's function. The engine responds with `RunAck` once the result is
+ * durable.
+ */
 export type ProposeRunCompletionMessage = {
   readonly type: typeof MessageType.ProposeRunCompletion;
   readonly completionId: number;
@@ -313,8 +348,8 @@ export type ProposeRunCompletionMessage = {
 };
 
 /**
- * The proposed result of a run is durable. For the attempt that proposed it, this takes the place of the completion among the
- * notifications.
+ * Confirms that the proposed result of a run is durable. The attempt that proposed it receives this instead of the
+ * completion.
  */
 export type RunAckMessage = { readonly type: typeof MessageType.RunAck; readonly completionId: number };
 
@@ -333,7 +368,7 @@ export type RunAttemptFailedMessage = {
 
 export type SuspendRequestMessage = {
   readonly type: typeof MessageType.SuspendRequest;
-  /** No further step begins in this attempt. Older SDKs ignore it, and suspend only when the handler waits. */
+  /** If set, the attempt must not start any more steps. Older SDKs ignore this, and suspend only when the handler waits. */
   readonly drains?: true;
 };
 export type AwaitingRequestMessage = { readonly type: typeof MessageType.AwaitingRequest };
@@ -369,7 +404,10 @@ export type GetLazyStateKeysCommand = CommandMeta & {
   readonly type: typeof MessageType.GetLazyStateKeys;
   readonly completionId: number;
 };
-/** A read answered from the state that came with Start. Journaled with its answer (`undefined`: the key was absent). */
+/**
+ * A read served from the state in the Start message. It is journaled with its result, which is `undefined` if the key was
+ * absent.
+ */
 export type GetEagerStateCommand = CommandMeta & {
   readonly type: typeof MessageType.GetEagerState;
   readonly key: string;
@@ -396,11 +434,11 @@ export type CompletePromiseCommand = CommandMeta & {
   readonly completionId: number;
 };
 /**
- * A command that names a time, in milliseconds since the Unix epoch. The SDK says it by its own clock, the engine records it by its
- * own (docs/decisions/engine-clock.md). A replay does not compare it.
+ * A command that specifies a time, in epoch milliseconds. The SDK computes the time with its own clock, and the engine
+ * records it with the engine's clock (docs/decisions/engine-clock.md). A replay does not compare it.
  */
 type Timed = {
-  /** The same time as a duration from now on. The engine goes by it, and does not record it. Other SDKs do not send it. */
+  /** The same time as a duration from now. The engine uses this value but does not record it. Other SDKs do not send it. */
   readonly afterMs?: number;
 };
 export type SleepCommand = CommandMeta &
@@ -409,7 +447,7 @@ export type SleepCommand = CommandMeta &
     readonly wakeUpAt: number;
     readonly completionId: number;
   };
-/** Ours. Never part of the replay comparison. */
+/** Holdfast extension. Never part of the replay comparison. */
 type Queued = { readonly queueing?: Queueing };
 export type CallCommand = CommandMeta &
   Queued &
@@ -422,7 +460,7 @@ export type CallCommand = CommandMeta &
     readonly parameter: Uint8Array;
     readonly headers: readonly Header[];
     readonly idempotencyKey?: string;
-    /** Completes with the callee's invocation id, at once. */
+    /** Completes immediately with the callee's invocation id. */
     readonly invocationIdCompletionId: number;
     /** Completes with the callee's outcome. */
     readonly completionId: number;
@@ -534,7 +572,7 @@ export type CompletionType =
   | typeof MessageType.GetInvocationOutputCompletion
   | typeof MessageType.RescheduleCompletion;
 
-/** The answer to the command that was given `completionId`. At most one per id in a journal. */
+/** The result of the command with this `completionId`. A journal has at most one for each id. */
 export type CompletionNotification = {
   readonly type: CompletionType;
   readonly completionId: number;
@@ -549,11 +587,11 @@ export type SignalNotification = {
   readonly signalName?: string;
   readonly result: Result;
   /**
-   * Ours, for named signals: deliver it to the newest wait for its name, not to the oldest. The engine sets this for SDKs that
-   * support it, so signals that were recorded without it are delivered as before.
+   * Holdfast extension for named signals: deliver the signal to the newest wait for its name instead of the oldest. The
+   * engine sets this only for SDKs that support it, so signals that were recorded without it are delivered as before.
    */
   readonly toNewest?: boolean;
-  /** Ours, with `SCHEMA_SIGNAL`. */
+  /** Holdfast extension, present with `SCHEMA_SIGNAL`. */
   readonly note?: SchemaNote;
 };
 
@@ -584,7 +622,7 @@ export type SdkMessage =
 
 export type Message = EngineMessage | SdkMessage;
 
-/** True if nothing of the attempt follows this message. */
+/** Returns true if this is the last message of an attempt. */
 export function endsAttempt({ type }: SdkMessage): boolean {
   return type === MessageType.End || type === MessageType.Suspension || type === MessageType.Error;
 }

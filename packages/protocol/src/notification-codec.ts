@@ -1,4 +1,7 @@
-/** Bodies of notifications. All share one shape: an id in field 1, 2 or 3, a result in one of 4, 5, 6, 16 and 17. */
+/**
+ * Encodes and decodes notifications. They all have the same shape: an id in field 1, 2 or 3, and a result in field 4, 5, 6,
+ * 16 or 17.
+ */
 
 import { readKeys } from "./command-decoder.ts";
 import { SIGNAL_RESULT, writeKeys } from "./command-encoder.ts";
@@ -54,7 +57,7 @@ export function isCompletionType(type: number): type is CompletionType {
   }
 }
 
-/** The notification of that type, or undefined when there is no such notification. */
+/** Decodes a notification of the given type. Returns undefined if the type is not a notification. */
 export function readNotification(reader: ProtobufReader, type: number): Notification | undefined {
   if (type === MessageType.Signal) return readSignal(reader);
   return isCompletionType(type) ? readCompletion(reader, type) : undefined;

@@ -1,6 +1,6 @@
 /** What code does after the end of a journal, in a form in which two versions of the code can be compared. */
 
-/** A wait for outside input is written "signal:NAME", "promise:NAME" or "awakeable:INDEX". */
+/** The result of a look-ahead. A wait for external input is written as "signal:NAME", "promise:NAME" or "awakeable:INDEX". */
 export type Outlook = {
   /**
    * Where the look-ahead ended:
@@ -19,15 +19,15 @@ export type Outlook = {
   readonly current: readonly string[];
   /** All waits of the look-ahead. */
   readonly waits: readonly string[];
-  /** Waits that may follow the end: the handler has begun them, or its source text names them. */
+  /** The waits that may follow the end of the look-ahead, because the handler has started them or its source text names them. */
   readonly ahead: readonly string[];
-  /** Signals that have arrived and that the handler has not taken, each with their number. */
+  /** The signals that have arrived but that the handler has not consumed, each with a count. */
   readonly untaken: ReadonlyArray<readonly [wait: string, count: number]>;
   readonly failure?: OutlookFailure;
   readonly detour?: Detour;
   /** The next step or call, in the form of `Detour.at`, if the SDK cannot find it in a source file. It may be in any block. */
   readonly unlocatedWork?: string;
-  /** What completed steps take from the handler's variables. Absent if they take nothing. */
+  /** The values that completed steps capture from the handler's variables. Absent if they capture none. */
   readonly stepValues?: readonly StepValues[] | "unreadable";
   /** `stepValues` lacks some completed steps, because a limit was reached or a value could not be read. */
   readonly hasUnreadSteps?: true;
@@ -37,9 +37,12 @@ export type Outlook = {
   readonly isReplacement?: true;
 };
 
-/** A next step or call that is a sign of trouble, unless the current code does the same. */
+/** A next step or call that suggests a problem, unless the current code does the same. */
 export type Detour = {
-  /** `catch`, `finally`: it is in such a block. `repeat`: it has the name of a recorded step, and follows without a wait. */
+  /**
+   * `catch`, `finally`: the step or call is in such a block. `repeat`: it has the name of a recorded step, and follows
+   * without a wait.
+   */
   readonly kind: "catch" | "finally" | "repeat";
   /** The step or call, such as "`refund`". */
   readonly at: string;
@@ -47,7 +50,7 @@ export type Detour = {
 
 export type StepValues = {
   readonly name: string;
-  /** Counts the steps with this name, from 0. */
+  /** The 0-based index among the steps with this name. */
   readonly index: number;
   /** A hash of each primitive value, by a path such as "item.sku". */
   readonly hashes: ReadonlyArray<readonly [path: string, hash: number]>;
@@ -66,11 +69,11 @@ export type OutlookFailure = {
   /** Absent from exports that omit fields. */
   readonly message?: string;
   readonly place?: string;
-  /** The error ends the invocation. Any other error fails only the attempt. */
+  /** True if the error is terminal for the invocation. Any other error fails only the attempt. */
   readonly isTerminal: boolean;
   /** Number of timers that had fired. */
   readonly timers: number;
-  /** A timer fired while the handler was also waiting for outside input, so the error may never occur. */
+  /** True if a timer fired while the handler was also waiting for external input, so the error may never occur. */
   readonly followsTimeout: boolean;
 };
 

@@ -1,6 +1,6 @@
 /**
- * Reads the parts of the protobuf 3 wire format that the protocol uses. A reader is made once, and pointed at new bytes with
- * `open`. It calls no other code. Its time and memory are bounded by the length of the bytes.
+ * Reads the parts of the protobuf 3 wire format that the protocol uses. A reader is created once, and pointed at new bytes
+ * with `open`. It calls no other code. Its time and memory use are bounded by the length of the input.
  */
 
 import { ProtocolError } from "./protocol-error.ts";
@@ -11,10 +11,13 @@ const FIXED_64 = 1;
 const LENGTH_DELIMITED = 2;
 const FIXED_32 = 5;
 
-/** Up to this length texts are looked up in `recentTexts`; TextDecoder is faster for longer ones. */
+/** Strings up to this length are looked up in `recentTexts`. TextDecoder is faster for longer ones. */
 const SHORT_TEXT = 24;
 const RECENT_TEXTS = 1024;
-/** Most fields in one message and its sub-messages. Two bytes of input can take a hundred bytes of memory. */
+/**
+ * The maximum number of fields in a message, including its sub-messages. Two bytes of input can take a hundred bytes of
+ * memory.
+ */
 const FIELDS_MAX = 1 << 20;
 
 const textDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -23,8 +26,8 @@ const wordView = new DataView(new ArrayBuffer(8));
 const EMPTY: Uint8Array = new Uint8Array(0);
 
 /**
- * Recent short texts, by a hash of their bytes. Names of services, handlers, steps and state keys repeat: finding one costs a
- * third of decoding it, and all messages then share one string.
+ * A cache of recent short strings, indexed by a hash of their bytes. Names of services, handlers, steps and state keys
+ * repeat. A lookup costs a third as much as decoding, and all messages then share one string.
  */
 const recentTexts: string[] = Array.from({ length: RECENT_TEXTS }, () => "");
 
@@ -65,7 +68,7 @@ export class ProtobufReader {
     return this.#varint32();
   }
 
-  /** A uint64 as a number; values beyond 2^53 are refused. */
+  /** Reads a uint64 as a number. Values beyond 2^53 are rejected. */
   uint64(): number {
     this.#expect(VARINT);
     const low = this.#varint64();
@@ -202,7 +205,7 @@ export class ProtobufReader {
     return length;
   }
 
-  /** A text of ASCII characters only; undefined when it has others. */
+  /** Decodes an ASCII string. Returns undefined if it contains other characters. */
   #shortText(start: number, length: number): string | undefined {
     const bytes = this.#bytes;
     const end = start + length;
