@@ -4,11 +4,11 @@ import fc from "fast-check";
 
 import { anyMoments, compareTwoYears, FORMS, ZONES } from "./testing/slow-calendar.ts";
 
-/** Of each form in each zone. HOLDFAST_EXPRESSIONS=20 looks longer. */
+/** The number of expressions per form and zone. Set HOLDFAST_EXPRESSIONS=20 for a more thorough run. */
 const RUNS = Number(process.env["HOLDFAST_EXPRESSIONS"] ?? 2);
 
 for (const zone of ZONES) {
-  test(`two years of every form in ${zone} are those of a calculation that walks through them`, () => {
+  test(`two years of occurrences of every form in ${zone} match a brute-force calculation`, () => {
     for (const form of Object.values(FORMS))
       fc.assert(fc.property(form, fc.constant(zone), anyMoments, compareTwoYears), { numRuns: RUNS });
   });

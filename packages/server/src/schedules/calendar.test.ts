@@ -11,21 +11,21 @@ function inBerlin(cron: string, from: string, count: number): string[] {
   return times.map((at) => new Date(at).toISOString().slice(8, 16));
 }
 
-test("a time that the clocks jump over fires once, when they have jumped", () => {
+test("a time that a DST change skips fires once, right after the change", () => {
   assert.deepEqual(inBerlin("30 2 * * *", "2027-03-27", 3), ["27T01:30", "28T01:00", "29T00:30"]);
   assert.deepEqual(inBerlin("0,30 2,3 * * *", "2027-03-28", 3), ["28T01:00", "28T01:30", "29T00:00"]);
 });
 
-test("a time that the clocks show twice fires the first time", () => {
+test("a time that a DST change repeats fires only the first time", () => {
   assert.deepEqual(inBerlin("30 2,14 * * *", "2027-10-31", 3), ["31T00:30", "31T13:30", "01T01:30"]);
 });
 
-test("an hourly schedule keeps its distance through both nights", () => {
+test("an hourly schedule keeps its spacing across both DST changes", () => {
   assert.deepEqual(inBerlin("30 * * * *", "2027-03-28", 3), ["28T00:30", "28T01:30", "28T02:30"]);
   assert.deepEqual(inBerlin("30 * * * *", "2027-10-31", 3), ["31T00:30", "31T01:30", "31T02:30"]);
 });
 
-test("an interval counts from its start, and start and end are times of it", () => {
+test("an interval counts from its start, and both start and end are inclusive", () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 90_000 }), fc.nat(2e9), fc.nat(50), (seconds, begin, count) => {
       const times = Array.from({ length: count + 1 }, (_, index) => (begin + index * seconds) * 1_000);
@@ -39,8 +39,8 @@ test("an interval counts from its start, and start and end are times of it", () 
   );
 });
 
-// calendar.long.test.ts has every form in ten zones.
-test("two years of some forms are those of a calculation that walks through them", () => {
+// calendar.long.test.ts covers every form in ten zones.
+test("two years of occurrences of some forms match a brute-force calculation", () => {
   const forms = fc.oneof(...Object.values(FORMS));
   fc.assert(
     fc.property(forms, fc.constantFrom("Europe/Berlin", "America/Nuuk"), anyMoments, compareTwoYears),
@@ -48,7 +48,7 @@ test("two years of some forms are those of a calculation that walks through them
   );
 });
 
-test("the spellings of other schedulers mean the same", () => {
+test("the syntax of other schedulers has the same meaning", () => {
   for (const [theirs, ours] of [
     ["0 0/20 * * * ?", "*/20 * * * *"],
     ["5/15 2 * * *", "5,20,35,50 2 * * *"],
@@ -59,7 +59,7 @@ test("the spellings of other schedulers mean the same", () => {
     assert.deepEqual(inBerlin(theirs, "2027-01-01", 40), inBerlin(ours, "2027-01-01", 40), theirs);
 });
 
-test("times are counted as if one by one, also where the clocks change", () => {
+test("counting occurrences matches enumerating them, including across DST changes", () => {
   const changes = fc.constantFrom(
     ["Europe/Berlin", "2027-03-28T01:00Z"],
     ["Europe/Berlin", "2027-10-31T01:00Z"],

@@ -1,6 +1,7 @@
 /**
- * The times of a schedule. The library reads cron expressions and finds the wall times that match. Which instants those are is decided
- * here, because its own rule skips the 02:30 of "30 2,14 * * *" in spring, and runs it twice in autumn.
+ * Computes the occurrences of a schedule. The cron library parses expressions and finds matching wall-clock times. This file
+ * maps those times to instants, because the library's own DST handling skips the 02:30 of "30 2,14 * * *" in spring and runs
+ * it twice in autumn.
  */
 
 import { DAY, HOUR, parseInstant, parseStoredDuration, type ScheduleFields } from "@holdfast/protocol";
@@ -9,24 +10,24 @@ import type { CronPattern } from "croner";
 import { cronRules, NEVER, nextWallTime, type CronRule } from "./cron-rules.ts";
 import { Zone } from "./zone.ts";
 
-/** The first instant after the given one. Infinite if there is none. */
+/** Returns the first instant after the given one, or infinity if there is none. */
 type Next = (after: number) => number;
 
-/** The times of one rule of an expression. */
+/** The occurrences of one rule of an expression. */
 type Cron = { readonly next: Next; readonly pattern: CronPattern };
 
-/** The year 9999 begins. The library knows no later one. */
+/** The start of the year 9999. The library supports no later year. */
 const LAST_TIME = 253_370_764_800_000;
 
 export class Calendar {
   readonly #crons: readonly Cron[];
-  /** 0 if it has expressions. */
+  /** The interval, or 0 if the schedule uses cron expressions. */
   readonly #everyMs: number;
   readonly #zone: Zone;
   readonly #start: number;
   readonly #end: number;
 
-  /** Throws if an expression cannot be read, or if the zone is unknown. */
+  /** Throws if an expression is invalid or the time zone is unknown. */
   constructor({ cron = [], every, zone = "UTC", start, end }: ScheduleFields) {
     this.#start = parseInstant(start ?? "") ?? 0;
     this.#end = Math.min(parseInstant(end ?? "") ?? LAST_TIME, LAST_TIME);
@@ -37,7 +38,7 @@ export class Calendar {
     this.#crons = rules.map((rule) => cronTimes(rule, this.#zone));
   }
 
-  /** The first time after `after`. Undefined if there is none. */
+  /** Returns the first occurrence after `after`, or undefined if there is none. */
   next(after: number): number | undefined {
     const from = Math.max(after, this.#start - 1);
     if (from >= this.#end) return undefined;
@@ -48,7 +49,7 @@ export class Calendar {
     return next <= this.#end ? next : undefined;
   }
 
-  /** At most `limit` times after `after`, up to and including `until`. */
+  /** Returns at most `limit` occurrences after `after`, up to and including `until`. */
   between(after: number, until: number, limit: number): number[] {
     const times: number[] = [];
     while (times.length < limit) {
@@ -59,7 +60,7 @@ export class Calendar {
     return times;
   }
 
-  /** The last of those times, in about forty steps however many there are. */
+  /** Returns the last occurrence in that range. The binary search takes about 40 steps, however many occurrences there are. */
   last(after: number, until: number): number | undefined {
     let found: number | undefined;
     for (let [low, high] = [after, until]; low < high;) {
@@ -71,7 +72,10 @@ export class Calendar {
     return found;
   }
 
-  /** Counts those times. For a cron expression it counts hour by hour, and stops after `hoursMax` hours that have occurrences. */
+  /**
+   * Counts the occurrences in that range. For a cron expression, it counts hour by hour and stops after `hoursMax` hours
+   * that have occurrences.
+   */
   count(after: number, until: number, hoursMax: number): { count: number; isMore: boolean } {
     const last = Math.min(until, this.#end);
     let first = this.next(after) ?? NEVER;
@@ -84,7 +88,8 @@ export class Calendar {
       let end = Math.min(hour + HOUR - 1, last);
       if (this.#zone.offsetAt(end) !== offset) end = this.#zone.changeBetween(first, end) - 1;
       const secondOf = (instant: number): number => Math.floor((instant - hour) / 1_000);
-      // The first may stand for times that the clocks jumped over. After it, an expression has all its seconds from its next one on.
+      // `first` may stand in for times that a DST change skipped, so it is counted separately. After it, each expression
+      // contributes all of its matching seconds, starting with its next occurrence.
       let seconds = 0n;
       let following = NEVER;
       for (const { next, pattern } of this.#crons) {
@@ -100,7 +105,7 @@ export class Calendar {
   }
 }
 
-/** A bit for each second of an hour, set if minute and second match. */
+/** Returns a bitmap with one bit per second of an hour. A bit is set if both the minute and the second match. */
 function secondsInHour({ minute, second }: CronPattern): bigint {
   const inMinute = BigInt(`0b${second.toReversed().join("")}`);
   return minute.reduceRight((bits, matches) => (bits << 60n) | (matches === 1 ? inMinute : 0n), 0n);
@@ -113,7 +118,7 @@ function cronTimes(rule: CronRule, zone: Zone): Cron {
   return { pattern, next: isEveryHour ? wheneverShown(nextWall, zone) : onceEach(nextWall, zone) };
 }
 
-/** Each wall time fires once, when the clocks first reach it or jump over it. */
+/** Fires once for each wall-clock time, when the clock first reaches it or jumps past it. */
 function onceEach(nextWall: Next, zone: Zone): Next {
   return (after) => {
     for (let wall = nextWall(after + zone.offsetAt(after)); wall !== NEVER; wall = nextWall(wall)) {
@@ -124,11 +129,11 @@ function onceEach(nextWall: Next, zone: Zone): Next {
   };
 }
 
-/** Fires whenever the clocks show a time that matches: not in an hour that is left out, and twice in one that is repeated. */
+/** Fires whenever the clock shows a matching time: never in a skipped hour, and twice in a repeated hour. */
 function wheneverShown(nextWall: Next, zone: Zone): Next {
   return (after) => {
     for (let from = after; ;) {
-      // Offsets change at most once within a day, so that is how far this one is trusted.
+      // The UTC offset changes at most once per day, so this offset is checked at most one day ahead.
       const offset = zone.offsetAt(from + 1);
       const instant = nextWall(from + offset) - offset;
       const until = Math.min(instant, from + DAY);

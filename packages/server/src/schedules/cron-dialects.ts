@@ -1,6 +1,7 @@
 /**
- * Rewrites an expression, as another scheduler reads it, into Holdfast's syntax. Weekdays are written as names, which mean the same in
- * every dialect. A function returns undefined if the expression is invalid in its dialect; the caller still has to parse the result.
+ * Translates cron expressions from other schedulers' dialects into Holdfast's syntax. Weekdays are written as names, which
+ * mean the same in every dialect. Each function returns undefined if the expression is invalid in its dialect. The caller
+ * still has to parse the result.
  */
 
 import { withShortNames } from "./cron-rules.ts";
@@ -16,12 +17,12 @@ export type CronFields = {
 };
 
 type FieldRange = {
-  /** Where "*" starts, and where "*" and "5/2" end. */
+  /** The value at which "*" starts, and the value at which "*" and "5/2" end. */
   readonly first: number;
   readonly last: number;
   /** The smallest and largest numbers that can be written, if they differ from `first` and `last`. */
   readonly limits?: readonly [number, number];
-  /** The names of the numbers from `firstName` on. */
+  /** The names of the values, starting at the value `firstName`. */
   readonly names?: readonly string[];
   readonly firstName?: number;
 };
@@ -44,7 +45,7 @@ const SPRING_WEEK: FieldRange = { ...UNIX_WEEK, first: 1, last: 7 };
 
 const ITEM = /^(?:\*|(\w+)(?:-(\w+))?)?(?:\/(\d+))?$/;
 
-/** From five, six or seven fields in Holdfast's order. */
+/** Builds the fields from five, six or seven parts in Holdfast's order. */
 export function cronFields(parts: readonly string[]): CronFields | undefined {
   if (parts.length < 5 || parts.length > 7) return undefined;
   const [second = "", minute = "", hour = "", day = "", month = "", weekday = "", year = "*"] = (
@@ -53,7 +54,7 @@ export function cronFields(parts: readonly string[]): CronFields | undefined {
   return { second, minute, hour, day, month, weekday, year };
 }
 
-/** The shortest form: without a second that is 0 and a year that is "*". */
+/** Formats the fields in their shortest form, omitting a second of 0 and a year of "*". */
 export function cronText({ second, minute, hour, day, month, weekday, year }: CronFields): string {
   const five = [minute, hour, day, month, weekday];
   const parts = year !== "*" ? [second, ...five, year] : second !== "0" ? [second, ...five] : five;
@@ -70,7 +71,10 @@ export function fromQuartz(fields: CronFields): CronFields | undefined {
   return fromAws({ ...fields, month, weekday });
 }
 
-/** AWS, after a second is added. Weekdays are 1 (Sunday) to 7, "L" alone is Saturday, and steps of years start in 1970. */
+/**
+ * Translates from AWS, once a seconds field has been added. Weekdays are 1 (Sunday) to 7, "L" alone is Saturday, and year
+ * steps start in 1970.
+ */
 export function fromAws(fields: CronFields): CronFields | undefined {
   const weekday = namedWeekdays(fields.weekday === "L" ? "SAT" : fields.weekday, QUARTZ_WEEK);
   if (weekday === undefined) return undefined;
@@ -95,13 +99,13 @@ export function fromVixie(fields: CronFields): CronFields {
   return /^[*?]/.test(fields.day) || /^[*?]/.test(fields.weekday) ? withBothDays(fields) : fields;
 }
 
-/** Holdfast's own numbering, with wrapping ranges and oversized steps written out. */
+/** Translates from Unix cron, whose numbering Holdfast shares. Wrapping ranges and oversized steps are expanded into lists. */
 export function fromUnix(fields: CronFields): CronFields | undefined {
   const plus = fields.weekday.startsWith("+") ? "+" : "";
   const weekday = namedWeekdays(fields.weekday.slice(plus.length), UNIX_WEEK);
   if (weekday === undefined) return undefined;
   const spelled = { ...withPlainRanges(fields), weekday: plus + weekday };
-  // Writing out a step removes the "*" that Vixie's rule depends on.
+  // Expanding a step removes the "*" that Vixie's rule depends on.
   return fromVixie(fields) === fields ? spelled : withBothDays(spelled);
 }
 
@@ -112,7 +116,7 @@ function withBothDays(fields: CronFields): CronFields {
     : fields;
 }
 
-/** Writes out the items that Holdfast does not parse: ranges that wrap around, and steps that are larger than their field. */
+/** Expands the items that Holdfast does not parse: ranges that wrap around, and steps that are larger than their field. */
 function withPlainRanges(fields: CronFields): CronFields {
   const plain = (name: keyof typeof RANGES): string => {
     const range: FieldRange = RANGES[name];
@@ -176,7 +180,7 @@ function isWrapping(item: string, range: FieldRange): boolean {
   return numberOf(from, range) > numberOf(to, range);
 }
 
-/** The values of a number, range or step, in the order in which it reaches them. Undefined for any other item. */
+/** Returns the values of a number, range or step, in order. Returns undefined for any other item. */
 function valuesOf(item: string, range: FieldRange): number[] | undefined {
   const match = ITEM.exec(item);
   if (match === null || item === "") return undefined;
@@ -193,7 +197,7 @@ function valuesOf(item: string, range: FieldRange): number[] | undefined {
   );
 }
 
-/** E.g. "22,23,0-2". */
+/** Formats values as a list with ranges, such as "22,23,0-2". */
 function listOf(values: readonly number[], name: (value: number) => string): string {
   const follows = (index: number): boolean => values[index] === (values[index - 1] ?? Number.NaN) + 1;
   return values

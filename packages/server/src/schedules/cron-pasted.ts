@@ -47,7 +47,7 @@ export function unpasted(expression: string): Pasted {
   return { parts, isAws: wrapped !== undefined, faults, ...(zone === undefined ? {} : { zone }) };
 }
 
-/** The number of words before a trailing command, comment or time zone. */
+/** Returns the number of words before a trailing command, comment or time zone. */
 function fieldCount(words: readonly string[]): number {
   const [first = ""] = words;
   if (/^@every$/i.test(first)) return words.length;

@@ -22,7 +22,7 @@ function followingAdvice(dialect: Dialect, text: string): string | undefined {
 }
 
 for (const [dialect, expressions] of Object.entries(EXPRESSIONS) as Array<[Dialect, fc.Arbitrary<string>]>)
-  test(`an expression of ${dialect} runs at its own times, or its error or warning names one that does`, () => {
+  test(`an expression from ${dialect} keeps its times, or its error or warning suggests an expression that does`, () => {
     fc.assert(
       fc.property(expressions, (text) => {
         const expected = timesIn(dialect, text, AFTER, UNTIL, COUNT);
@@ -96,7 +96,7 @@ test("an expression without an equivalent is rejected with the reason", () => {
   }
 });
 
-test("a wrapping range and an oversized step are each named only if the expression has one", () => {
+test("an error mentions a wrapping range or an oversized step only if the expression has one", () => {
   for (const [text, reason] of [
     ["*/90 * * * *", "a step cannot be larger than its field"],
     ["*/90 * * * FRI-SUN", "a step cannot be larger than its field"],
@@ -122,7 +122,7 @@ test("an expression that several dialects accept has a warning only if they disa
     assert.deepEqual(reviewCron(text), {}, text);
 });
 
-test("any text gets a review, and one that the calendar cannot use gets an objection", () => {
+test("any string can be reviewed, and one that the calendar cannot use is rejected", () => {
   const unit = fc.constantFrom(..."0 1 7 60 * ? L W # / - , + H MON @ ( ) L-2".split(" "));
   const words = fc.array(fc.oneof(fc.constant("*"), fc.string({ unit, maxLength: 3 })), {
     minLength: 4,
@@ -139,7 +139,7 @@ test("any text gets a review, and one that the calendar cannot use gets an objec
   );
 });
 
-test("the words say what the calendar does", () => {
+test("the English description matches what the calendar does", () => {
   for (const [text, words] of [
     ["@weekly", "at 00:00 on Sunday"],
     ["* * * * *", "every minute"],
@@ -183,7 +183,7 @@ test("the parts of a day field that never match are not searched", () => {
   }
 });
 
-test("abbreviations of zones with daylight saving time are rejected alike", () => {
+test("abbreviations of zones with daylight saving time are all rejected", () => {
   assert.match(reviewZone("EST").objection ?? "", /"America\/New_York".*"-05:00"/);
   assert.match(reviewZone("pst").objection ?? "", /"America\/Los_Angeles".*"-08:00"/);
   assert.match(reviewZone("IST").objection ?? "", /several time zones/);

@@ -25,7 +25,7 @@ import { cronWords } from "./cron-words.ts";
 import type { Equivalent, Review } from "./review.ts";
 import { reviewZone } from "./zone-review.ts";
 
-/** A review before it is put into words. `reason` and `advice` are set if the expression is rejected. */
+/** A review before it is formatted as a message. `reason` and `advice` are set if the expression is rejected. */
 type Finding = {
   readonly reason?: string;
   readonly equivalent?: Equivalent;
@@ -33,7 +33,7 @@ type Finding = {
   readonly warning?: string;
 };
 
-/** An expression in Holdfast's syntax, with its meaning. */
+/** An expression in Holdfast's syntax, with its English description. */
 type Reading = { readonly cron: string; readonly words: string };
 
 const REASON_LENGTH_MAX = 200;
@@ -69,7 +69,7 @@ export function reviewCron(expression: string): Review {
   return { objection, ...(equivalent === undefined ? {} : { equivalent }) };
 }
 
-/** Why the calendar cannot use the expression at all. Undefined if it can. */
+/** Returns why the calendar cannot use the expression, or undefined if it can. */
 export function cronDefect(expression: string): string | undefined {
   try {
     const fires = cronRules(expression).some(everFires);
@@ -83,7 +83,7 @@ export function cronDefect(expression: string): string | undefined {
   }
 }
 
-/** Intervals, single times and macros that other schedulers accept in place of an expression. */
+/** Reviews the intervals, one-off times and macros that other schedulers accept in place of an expression. */
 function nonCronFinding(text: string): Finding | undefined {
   const [, rate, every] = /^(?:rate ?\((.*)\)|@every\b(.*))$/i.exec(text) ?? [];
   const ms = parseDuration(rate ?? every ?? text) ?? 0;
@@ -113,7 +113,10 @@ function nonCronFinding(text: string): Finding | undefined {
   return undefined;
 }
 
-/** AWS has no second, and its sixth field is the year. Its "?" is in a position where no dialect with seconds allows one. */
+/**
+ * AWS has no seconds field, and its sixth field is the year. Its "?" is in a position where no dialect with seconds allows
+ * one.
+ */
 function awsFinding(parts: readonly string[], isWrapped: boolean): Finding | undefined {
   const looksLikeAws = parts[2] === "?" || parts[4] === "?" || /^\d{4}/.test(parts[5] ?? "");
   if (!isWrapped && !(parts.length === 6 && looksLikeAws)) return undefined;
@@ -149,12 +152,12 @@ function cronFinding(parts: readonly string[]): Finding {
   return { ...found, warning: [`It runs ${cronWords(String(cron))}`, ...notes].join(". ") };
 }
 
-/** Quartz has a second, and "?" in exactly one of the day fields. */
+/** Quartz has a seconds field and requires "?" in exactly one of the day fields. */
 function hasQuartzFormat(parts: readonly string[], { day, weekday }: CronFields): boolean {
   return parts.length > 5 && (day === "?") !== (weekday === "?");
 }
 
-/** For an expression that the calendar can use. */
+/** Reviews an expression that the calendar can use. */
 function supportedFinding(parts: readonly string[], fields: CronFields): Finding {
   const words = cronWords(parts.join(" "));
   const vixie = fromVixie(fields);
@@ -210,7 +213,7 @@ function starFinding(parts: readonly string[], fields: CronFields): Finding {
   };
 }
 
-/** For an expression that the calendar cannot use. */
+/** Reviews an expression that the calendar cannot use. */
 function unsupportedFinding(parts: readonly string[], fields: CronFields, defect: string): Finding {
   const all = Object.values(fields);
   if (all.some((field) => /(?:^|,)H(?:$|[,/(])|~/.test(field))) return hashedFinding(fields);
@@ -224,7 +227,7 @@ function unsupportedFinding(parts: readonly string[], fields: CronFields, defect
     : ((isSpring ? fromSpring(fields) : undefined) ?? unix);
   const reading = readingOf(translated);
   if (reading === undefined) {
-    // Report the defect that remains after ranges and steps are written out.
+    // Report the defect that remains after ranges and steps are expanded.
     const reason = (translated && cronDefect(cronText(translated))) ?? defect;
     const names = FIELD_NAMES.slice(0, parts.length).join(", ");
     return parts.length === 5

@@ -1,14 +1,14 @@
 /**
- * Parses a cron expression into rules, and finds the wall times that match a rule.
+ * Parses a cron expression into rules, and finds the wall-clock times that match a rule.
  *
- * Stored schedules are parsed with this code after every upgrade, so an expression that it accepts must never change its meaning.
- * `cron-review.ts` decides which expressions a new schedule may use.
+ * Stored schedules are parsed with this code after every upgrade, so an expression that it accepts must never change its
+ * meaning. `cron-review.ts` decides which expressions a new schedule may use.
  */
 
 import { DAY } from "@holdfast/protocol";
 import { CronDate, CronPattern } from "croner";
 
-/** The day "L-3", or "L-3W" for the Monday to Friday nearest to it. The library supports neither. */
+/** A day such as "L-3", or "L-3W" for the nearest weekday (Monday to Friday). The library supports neither. */
 export type BeforeLast = { readonly days: number; readonly isNearestWeekday: boolean };
 
 /** An expression matches the times of any of its rules. With `beforeLast`, a time must match both that day and the pattern. */
@@ -20,14 +20,14 @@ const LONG_NAME =
   /\b(?:(?:sun|mon|tues|wednes|thurs|fri|satur)day|january|february|march|april|june|july|august|september|october|november|december)\b/gi;
 const BEFORE_LAST = /^L-(\d+)(W?)$/i;
 const DAYS_BEFORE_LAST_MAX = 30;
-/** Each "L-n" is a rule with a search of its own. */
+/** Limited, because each "L-n" is a separate rule that needs its own search. */
 const BEFORE_LAST_ITEMS_MAX = 7;
 /** Each round of a search advances by half a month or more, and a date falls on every weekday within 40 years. */
 const SEARCH_ROUNDS_MAX = 1_000;
 const LAST_DECADES = Date.UTC(9970, 0);
 const CACHED_EXPRESSIONS_MAX = 10_000;
 
-/** For each expression with several rules, whether each rule ever fires. An expression is parsed again at every occurrence. */
+/** Caches whether each rule of a multi-rule expression ever fires, because an expression is parsed at every occurrence. */
 const firingRules = new Map<string, readonly boolean[]>();
 
 /** Shortens "MONDAY" to "MON". */
@@ -74,7 +74,7 @@ function beforeLastOf(item: string): BeforeLast {
   return { days: Number(days), isNearestWeekday: suffix !== "" };
 }
 
-/** False if no date ever matches, such as February 30. */
+/** Returns false if no date ever matches, such as February 30. */
 export function everFires(rule: CronRule): boolean {
   // The library gives up only after centuries. Its last decades contain every kind of year, so a search there fails much sooner.
   const pattern: CronPattern = Object.assign(Object.create(rule.pattern) as CronPattern, { starYear: true });
@@ -82,7 +82,7 @@ export function everFires(rule: CronRule): boolean {
   return rule.pattern.starYear || nextWallTime(rule, 0) !== NEVER;
 }
 
-/** The first matching wall time after `wall`, or `NEVER`. */
+/** Returns the first matching wall-clock time after `wall`, or `NEVER`. */
 export function nextWallTime({ pattern, beforeLast }: CronRule, wall: number): number {
   if (beforeLast === undefined) return nextOfPattern(pattern, wall);
   for (let [round, from] = [0, wall]; round < SEARCH_ROUNDS_MAX; round++) {
@@ -97,11 +97,11 @@ export function nextWallTime({ pattern, beforeLast }: CronRule, wall: number): n
 }
 
 function nextOfPattern(pattern: CronPattern, wall: number): number {
-  // Not through the library's `Cron`, which reads the machine's clock.
+  // Avoid the library's `Cron` class, which reads the machine's clock.
   return new CronDate(new Date(wall), 0).increment(pattern, { domAndDow: false }, false)?.getTime() ?? NEVER;
 }
 
-/** Undefined if the month is too short. The nearest weekday is always in the same month. */
+/** Returns the start of the day, or undefined if the month is too short. The nearest weekday is always in the same month. */
 function startOfDay({ days, isNearestWeekday }: BeforeLast, year: number, month: number): number | undefined {
   const day = new Date(Date.UTC(year, month + 1, -days));
   if (day.getUTCMonth() !== month) return undefined;

@@ -13,14 +13,14 @@ const MONTHS = "January February March April May June July August September Octo
 );
 /** The library stores one bit for each of these in `dayOfWeek`. */
 const WEEKS = ["first", "second", "third", "fourth", "fifth", "last"];
-/** The first five cover every week of a month. */
+/** The first five bits together cover every week of a month. */
 const EVERY_WEEK = 0b11111;
 const FIRST_YEAR = 1970;
 const CLOCK_TIMES_MAX = 6;
-/** Only a list of years can be longer. */
+/** The maximum length of a list. Only a list of years can exceed it. */
 const LIST_ITEMS_MAX = 60;
 
-/** E.g. "at 02:00 on Monday through Friday". Throws if the expression is invalid. */
+/** Returns a description such as "at 02:00 on Monday through Friday". Throws if the expression is invalid. */
 export function cronWords(expression: string): string {
   return cronRules(expression).map(ruleWords).join(", and ");
 }
@@ -62,14 +62,17 @@ function timeWords({ second, minute, hour }: CronPattern): string {
   return parts.join(" of ");
 }
 
-/** Only if the values start at 0 and are evenly spaced across the end of the minute or hour. A step of 45 is not an interval. */
+/**
+ * Describes the values as an interval if they start at 0 and stay evenly spaced across the end of the minute or hour. For
+ * example, a step of 45 is not an interval.
+ */
 function intervalWords(values: readonly number[], unit: string): string | undefined {
   const step = 60 / values.length;
   if (values.length === 1 || values.some((value, index) => value !== index * step)) return undefined;
   return step === 1 ? `every ${unit}` : `every ${step} ${unit}s`;
 }
 
-/** Undefined if every day matches. */
+/** Returns undefined if every day matches. */
 function dayWords({ pattern, beforeLast }: CronRule): string | undefined {
   const days = beforeLast === undefined ? monthDayWords(pattern) : beforeLastWords(beforeLast);
   const needsBoth = needsBothDays(pattern);
@@ -128,7 +131,7 @@ function twoDigits(value: number): string {
   return String(value).padStart(2, "0");
 }
 
-/** E.g. "minute 5" or "minutes 0 and 45". */
+/** Returns a phrase such as "minute 5" or "minutes 0 and 45". */
 function numbered(unit: string, values: readonly number[]): string {
   return `${unit}${values.length === 1 ? "" : "s"} ${numberList(values)}`;
 }

@@ -1,4 +1,4 @@
-/** Dates without a time, as the bounds of a schedule or of a backfill. */
+/** Handles dates without a time that are used as the bounds of a schedule or a backfill. */
 
 import { DAY, type ScheduleFields } from "@holdfast/protocol";
 
@@ -10,7 +10,7 @@ export function isDate(value: unknown): value is string {
   return typeof value === "string" && /^\d{4}-\d\d-\d\d$/.test(value);
 }
 
-/** The first and the last millisecond of a day in a zone. `midnight` is the start of that day in UTC. */
+/** Returns the first and last millisecond of a day in a time zone. `midnight` is the start of that day in UTC. */
 export function dayIn(
   zoneName: string | undefined,
   midnight: number,
@@ -20,8 +20,8 @@ export function dayIn(
 }
 
 /**
- * A date in `start` or `end` means 00:00 UTC, and existing programs depend on that. Warns if the whole day in the schedule's zone
- * would give other occurrences. `given` has the bounds as the user wrote them.
+ * A date in `start` or `end` means 00:00 UTC, and existing programs depend on that. Returns a warning if using the whole day
+ * in the schedule's zone would give different occurrences. `given` contains the bounds as the user wrote them.
  */
 export function dateWarnings(
   settings: ScheduleFields,

@@ -1,5 +1,5 @@
 /**
- * Many schedules in a real process that is killed again and again. Full size:
+ * Tests many schedules in a real process that is killed repeatedly. To run it at full size:
  * HOLDFAST_SCHEDULES=10000 HOLDFAST_PERIOD=10 npm run test:long -- --only schedules/kills
  */
 import assert from "node:assert/strict";
@@ -14,7 +14,7 @@ import { Holdfast } from "../embedded/holdfast.ts";
 
 const PROGRAM = fileURLToPath(new URL("testing/customers-program.ts", import.meta.url));
 const COUNT = Number(process.env["HOLDFAST_SCHEDULES"] ?? 500);
-/** In seconds; it has to divide a minute. */
+/** HOLDFAST_PERIOD is in seconds and must divide a minute evenly. */
 const PERIOD_MS = Number(process.env["HOLDFAST_PERIOD"] ?? 2) * 1_000;
 const TIMES = 8;
 const PATIENCE = { msMax: 300_000 };
@@ -23,7 +23,7 @@ const directory = new TemporaryDirectory();
 const ledger = directory.file("ledger");
 const ledgerBytes = (): number => (existsSync(ledger) ? statSync(ledger).size : 0);
 
-test(`each time of ${COUNT} schedules has one outcome, and at most one run, whenever the process is killed`, async (t) => {
+test(`each occurrence of ${COUNT} schedules has one outcome and at most one run, whenever the process is killed`, async (t) => {
   const start = (Math.ceil(Date.now() / PERIOD_MS) + 2) * PERIOD_MS;
   const end = start + (TIMES - 1) * PERIOD_MS;
   const args = [
@@ -39,7 +39,7 @@ test(`each time of ${COUNT} schedules has one outcome, and at most one run, when
     const child = new Child({ command: process.execPath, args: args.map(String) });
     let hasEnded = false;
     void child.exited.then(() => (hasEnded = true));
-    // Killed while it works: after so many more runs, which are another number each time.
+    // Kill the process while it is working, after a number of runs that varies from kill to kill.
     const enough = ledgerBytes() + (1 + (kills % 4)) * COUNT * 20;
     const isLate = (): boolean => Date.now() > end + PERIOD_MS;
     await until(() => hasEnded || (ledgerBytes() >= enough && !isLate()), "runs", PATIENCE);

@@ -7,8 +7,8 @@ export type Equivalent = Pick<ScheduleFields, "cron" | "every" | "zone">;
 export type Review = {
   /** Why a new schedule cannot use the value, and what to write instead. A schedule that already has the value keeps it. */
   readonly objection?: string;
-  /** Options that mean what the rejected value means in the scheduler that it comes from. */
+  /** Options with the same meaning that the rejected value has in the scheduler it comes from. */
   readonly equivalent?: Equivalent;
-  /** The value is accepted, but another scheduler reads it differently. */
+  /** Set if the value is accepted but another scheduler reads it differently. */
   readonly warning?: string;
 };

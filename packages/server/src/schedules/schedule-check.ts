@@ -1,6 +1,6 @@
 /**
- * Checks the options of schedules, from manifests and from requests alike. The fields accept every value that a stored schedule can have.
- * `requireUnambiguous` then rejects the values that only an existing schedule may keep.
+ * Validates schedule options from both manifests and requests. The field validators accept every value that a stored
+ * schedule can have. `requireUnambiguous` then rejects the values that only an existing schedule may keep.
  */
 
 import {
@@ -20,11 +20,11 @@ import { newObjection, objectionTo, type Objection } from "./schedule-review.ts"
 import { isUsableZone } from "./zone-review.ts";
 
 const NAME = /^[a-zA-Z0-9][\w.:@-]{0,199}$/;
-/** A time without a zone would mean something else on each machine. */
+/** A time must have a zone, because it would otherwise mean a different instant on each machine. */
 const WITH_ZONE = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)? ?(?:Z|[+-]\d\d:?\d\d))?$/i;
 const EXPRESSIONS_MAX = 20;
 const TEXT_LENGTH_MAX = 1_000;
-/** The schedule's row holds it, and is written with each run. */
+/** The input is limited because it is stored in the schedule's row, which is rewritten on every run. */
 const INPUT_BYTES_MAX = 256 * 1024;
 const SHORTEST_MS = 1_000;
 
@@ -44,7 +44,7 @@ export const shortField: Field<string> = (value, path) => {
   throw scheduleInvalid(`"${path}" has more than ${TEXT_LENGTH_MAX} characters`, path);
 };
 
-/** As an ISO date in UTC. */
+/** Validates a point in time and normalizes it to ISO 8601 in UTC. */
 export const moment: Field<string> = (value, path) => {
   const given = shortField(value, path);
   const at = WITH_ZONE.test(given) ? parseInstant(given) : undefined;
@@ -121,7 +121,7 @@ export function requireUnambiguous(
   if (objection !== undefined) throw rejection(objection);
 }
 
-/** Checks that the options fit each other, and a handler of this kind. */
+/** Checks that the options are consistent with each other and with this kind of handler. */
 export function checkTogether(fields: ScheduleFields, kind: HandlerKind): void {
   const { every, start, end, key = "" } = fields;
   if ((fields.cron === undefined) === (every === undefined))
@@ -138,7 +138,7 @@ export function checkTogether(fields: ScheduleFields, kind: HandlerKind): void {
     throw scheduleInvalid('its handler needs a "key"', "key");
 }
 
-/** What is wrong with the schedules in a handler's manifest, if anything. */
+/** Returns the problem with the schedules in a handler's manifest, or undefined if they are valid. */
 export function declaredProblem(
   service: string,
   handler: string,
@@ -149,7 +149,7 @@ export function declaredProblem(
   const names = new Set<string>();
   const declared: Field<void> = (value) => {
     const { name, ...fields } = readFields(value, { name: scheduleName, ...SCHEDULE_FIELDS });
-    // The fold takes the manifest as it is, where `readFields` would leave these out.
+    // `readFields` would drop null options, but the state machine uses the manifest unchanged.
     if (Object.values(value ?? {}).includes(null)) throw scheduleInvalid("an option is null");
     checkTogether(fields, kind);
     const whole = declaredScheduleName(service, handler, name);

@@ -1,4 +1,4 @@
-/** Columns shared by the views of invocations. `i` is the store's table `invocations`, `g` the group of the row. */
+/** Columns shared by the invocation views. In the SQL, `i` is the store's `invocations` table and `g` is the row's group. */
 
 import {
   failureGroupOf,
@@ -24,7 +24,7 @@ import type { ColumnOf } from "../view.ts";
 import { documentationCode, failureText } from "./failure-columns.ts";
 import { partitionKeyOfInvocation } from "./partition-key.ts";
 
-/** An invocation and the number by which its journal is found. */
+/** An invocation and the row number that is used to look up its journal. */
 export type InvocationRow = { readonly row: Readonly<Invocation>; readonly number: number };
 type Column = ColumnOf<InvocationRow>;
 
@@ -65,7 +65,7 @@ export const partitionKey: Column = read(
 
 export const id: Column = sql("id", "text", "id of the invocation", "i.id");
 
-/** The ingress limits keys, but a handler can call with any. */
+/** Truncates the key. The ingress limits the length of keys, but a handler can call with a key of any length. */
 const KEY = detailedSql("i.key");
 
 const target: readonly Column[] = [
@@ -188,7 +188,7 @@ const waits: readonly Column[] = [
   never("suspended_waiting_future_json", "text"),
 ];
 
-/** Columns that Restate stores for an invocation, without the status. */
+/** The columns that Restate stores for an invocation, except the status. */
 export const durableColumns: readonly Column[] = [
   never("vqueue_id", "text"),
   ...target,
@@ -200,7 +200,7 @@ export const durableColumns: readonly Column[] = [
   ...waits,
 ];
 
-/** Columns about attempts. */
+/** The columns that describe attempts. */
 export const attemptColumns: readonly Column[] = [
   read(
     "retry_count",
@@ -253,7 +253,7 @@ export const attemptColumns: readonly Column[] = [
 
 const NOTHING = { unreachable: new Set<string>(), awaited: new Map<string, never>() };
 
-/** Lacks what only the engine's process knows: which deployments are reachable, and what running handlers report. */
+/** This column lacks what only the engine's process knows: which deployments are reachable and what running handlers report. */
 export const waitingFor: Column = read(
   "waiting_for",
   "text",

@@ -1,6 +1,6 @@
 /**
- * Views of invocations: one complete view, and the two of which Restate composes it, for the stored columns and for those about
- * attempts. Statuses have Restate's names.
+ * The invocation views: one complete view, and the two views that Restate builds it from. One of those has the stored
+ * columns and the other has the attempt columns. Statuses use Restate's names.
  */
 
 import { defineView, type Branches, type ColumnOf } from "../view.ts";
@@ -36,10 +36,10 @@ const rawStatus: ColumnOf<InvocationRow> = {
   sql: "g.status",
 };
 
-/** Restate's names of statuses, by the store's name. */
+/** Maps each Restate status name to the store statuses that it covers. */
 type Renamed = Readonly<Record<string, readonly string[]>>;
 
-/** Names of the status "ready" before and after the first attempt. */
+/** The names that the status "ready" has before and after the first attempt. */
 type Ready = { readonly fresh: string; readonly begun: string };
 
 function statusBranches(renamed: Renamed, { fresh, begun }: Ready): Branches {
@@ -55,7 +55,7 @@ function statusBranches(renamed: Renamed, { fresh, begun }: Ready): Branches {
       ...lists.map(([name, list]) => ({
         from: FROM,
         where: `g.status IN (${list})`,
-        // Must have the same affinity as the column. Otherwise SQLite does not merge the branches.
+        // This must have the same affinity as the column. Otherwise SQLite does not merge the branches.
         columns: { status: `CAST('${name}' AS TEXT)` },
       })),
       { from: FROM, where: "g.status = 'ready'", columns: { status: `CAST(${ready} AS TEXT)` } },
@@ -67,7 +67,7 @@ function listOf(statuses: readonly string[]): string {
   return statuses.map((status) => `'${status}'`).join(", ");
 }
 
-/** Statuses that few invocations have, so that a filter by one is faster with an index. */
+/** Statuses that few invocations have. Filtering by one of them is faster with an index. */
 export const SEARCHED_STATUSES: ReadonlySet<string> = new Set([
   "pending",
   "ready",

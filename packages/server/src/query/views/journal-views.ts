@@ -1,4 +1,4 @@
-/** Views of journals, with one entry per row, and of other events of invocations. */
+/** Views of journal entries, with one entry per row, and of other invocation events. */
 
 import type { Invocation, InvocationEvent } from "@holdfast/engine";
 import { isCommandType, MessageType } from "@holdfast/protocol";
@@ -17,7 +17,7 @@ type EventRow = {
   readonly number: number;
 };
 
-/** Version of Restate's journals. Its tools derive the form of `entry_json` from it. */
+/** The version of Restate's journal format. Restate's tools use it to interpret `entry_json`. */
 const JOURNAL_VERSION = 2;
 
 export const journalView = defineView<EntryRow>({
@@ -183,7 +183,7 @@ function promiseOf({ message }: EntryRow): string | undefined {
   }
 }
 
-/** The numbers below `count` as JSON, of which `json_each` makes rows. */
+/** Returns the integers below `count` as a JSON array, which `json_each` expands into rows. */
 export function numbersBelow(count: number): string {
   return JSON.stringify(Array.from({ length: count }, (_, index) => index));
 }

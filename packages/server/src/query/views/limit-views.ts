@@ -108,7 +108,7 @@ export const bucketView = defineView<Bucket>({
       read: ({ row }) => row.waiting,
     },
   ],
-  // "0" is next to "/": behind the keys of all buckets, and before those of other rows of the table.
+  // "0" follows "/" in ASCII, so this bound sorts after all bucket keys and before the table's other rows.
   branches: {
     whole: { from: "main.meta AS m", where: `m.key > '${ROOT_BUCKET}/' AND m.key < '${ROOT_BUCKET}0'` },
   },

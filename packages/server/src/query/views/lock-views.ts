@@ -1,8 +1,8 @@
 /**
- * Views of locks and of the invocations that wait for them.
+ * Views of locks and of the invocations that are waiting for them.
  *
- * Both are read from the invocations: a lock is held by the exclusive invocation of its key that has begun, and is not over. So service
- * and key are columns of the store, by which an index joins a lock with its queue.
+ * Both are derived from the invocations. A key's lock is held by the exclusive invocation that has started and not
+ * completed. The service and key are therefore store columns, so an index can join a lock with its queue.
  */
 
 import type { Invocation } from "@holdfast/engine";
@@ -16,7 +16,7 @@ type Column = ColumnOf<InvocationRow>;
 
 const FROM = "main.invocation_groups AS g JOIN main.invocations AS i ON i.group_id = g.id";
 
-/** Statuses in which an exclusive invocation holds the lock of its key. */
+/** The statuses in which an exclusive invocation holds its key's lock. */
 const HOLDING = "'ready', 'running', 'backing-off', 'suspended', 'paused'";
 
 const held = {
@@ -34,7 +34,7 @@ const address: readonly Column[] = [
   { name: "service_key", type: "text", meaning: "its key", sql: "i.key" },
 ];
 
-/** Shared by the views, which find their rows by the number of the invocation. */
+/** The row lookup that these views share. It uses the invocation's row number. */
 const invocationRow = {
   row: ["i.number"],
   find: findInvocationRow,

@@ -1,4 +1,4 @@
-/** Views of objects and workflows: state and promises. */
+/** Views of the state and promises of objects and workflows. */
 
 import { splitObjectKey, type ObjectName, type ObjectRow, type PromiseRow } from "@holdfast/engine";
 
@@ -18,7 +18,7 @@ type NamedPromise = Named & { readonly promise: PromiseRow };
 
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
-/** Computed from the row's key alone, so that other rows are skipped without decoding. */
+/** Returns the address columns. They are computed from the row key alone, so filters skip other rows without decoding them. */
 function address<Row extends Addressed>(): ReadonlyArray<ColumnOf<Row>> {
   return [
     partitionKeyColumn(({ scope, key }) => scope ?? key),
@@ -37,7 +37,7 @@ function address<Row extends Addressed>(): ReadonlyArray<ColumnOf<Row>> {
   ];
 }
 
-/** Separate from the address, because only some of Restate's views have the scope. */
+/** Returns the scope column. It is separate from the address, because only some of Restate's views have it. */
 function scope<Row>(): ColumnOf<Row> {
   return {
     name: "scope",
@@ -144,7 +144,7 @@ export function addressOf(part: string, rowKey: string): string | undefined {
   return part === "scope" ? scope : part === "service" ? service : detailed(key);
 }
 
-/** Names of a row's elements as JSON, of which `json_each` makes rows. */
+/** Returns the names of a row's elements as a JSON array, which `json_each` expands into rows. */
 export function namesOf({ tables }: SnapshotRows, what: string, key: string): string {
   if (what === "services") return JSON.stringify([...tables.services.keys()].toSorted());
   if (what === "rules") return JSON.stringify([...tables.limitRules.keys()].toSorted());
@@ -161,6 +161,6 @@ function textOf(value: Uint8Array): string | undefined {
   try {
     return decoder.decode(value);
   } catch {
-    return undefined; // Not a text.
+    return undefined; // The value is not valid UTF-8.
   }
 }

@@ -2,7 +2,7 @@ import { parseInvocationId, partitionKeyOf } from "@holdfast/protocol";
 
 import type { ColumnOf } from "../view.ts";
 
-/** Eight bytes as a signed integer, like in SQLite. */
+/** Reads eight bytes as a signed integer, which is how SQLite stores integers. */
 function signed(bytes: Uint8Array): bigint {
   const view = new DataView(bytes.buffer, bytes.byteOffset, 8);
   return view.getBigInt64(0);
@@ -13,7 +13,7 @@ export function partitionKeyOfInvocation(id: string): bigint | undefined {
   return raw === undefined ? undefined : signed(raw);
 }
 
-/** `keyOf`: returns the address of a row. */
+/** Returns the `partition_key` column. `keyOf` returns the key that is hashed for a row. */
 export function partitionKeyColumn<Row>(keyOf: (row: Row) => string): ColumnOf<Row> {
   return {
     name: "partition_key",

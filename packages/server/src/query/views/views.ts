@@ -1,4 +1,4 @@
-/** All views, in the order of the documentation. */
+/** All views, in the order in which the documentation lists them. */
 
 import type { View } from "../view.ts";
 import { auditView } from "./audit-view.ts";

@@ -1,4 +1,4 @@
-/** Empty views of vqueues, which Restate's tools read. Holdfast has none. */
+/** Empty vqueue views for Restate's tools, which query them. Holdfast has no vqueues. */
 
 import type { ColumnType } from "../cell.ts";
 import { defineView, type View } from "../view.ts";
@@ -23,7 +23,7 @@ function emptyView(name: string, meaning: string, columns: Columns): View {
   });
 }
 
-/** Reasons in Restate for which an entry of a vqueue can wait. */
+/** The reasons why a vqueue entry can be blocked in Restate. */
 const GATES = [
   "concurrency_rules",
   "throttling_rules",
