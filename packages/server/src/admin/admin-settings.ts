@@ -23,22 +23,22 @@ import type { OperatorAction } from "./operator-actions.ts";
 import type { AdminToken } from "./operators.ts";
 import type { Problem } from "./problems.ts";
 
-/** What operators see and do with the servers that share a log. */
+/** Operator access to a cluster of servers that share a log. */
 export interface ClusterAccess {
   info(): ClusterInfo;
-  /** Lets another server lead. */
+  /** Hands leadership over to another server. */
   handOver(): void;
   problems(): readonly Problem[];
   measure(): readonly Sample[];
 }
 
-/** Settings of the admin API. */
+/** The settings of the admin API. */
 export type AdminSettings = {
-  /** Token of the role "admin". Undefined, without `tokens`: no request needs one. */
+  /** The token for the "admin" role. If it is undefined and there are no `tokens`, requests need no token. */
   readonly token: string | undefined;
-  /** More tokens, each with a name and a role. */
+  /** Additional tokens, each with a name and a role. */
   readonly tokens?: readonly AdminToken[];
-  /** Accepted names in the Host header, see `allowedHosts`. Empty: any. */
+  /** The accepted names in the Host header. If empty, any name is accepted. See `allowedHosts`. */
   readonly hosts: readonly string[];
   readonly bodyBytesMax: number;
   readonly budget: ReceiveBudget;
@@ -47,13 +47,13 @@ export type AdminSettings = {
   readonly jsonDepthMax: number;
   /** Runs SQL queries. Absent if they are disabled. */
   readonly queries?: QueryHost;
-  /** Absent if none is kept. */
+  /** Absent if the server keeps no history. */
   readonly history?: EngineHistory;
-  /** Absent if none are looked for. */
+  /** Absent if the server does not check for incidents. */
   readonly incidents?: {
     report(): Promise<IncidentReport>;
     counts(): IncidentCounts;
-    /** Undefined removes the acknowledgement. `documents` are stored in the same record, unless nothing changes. */
+    /** An undefined `request` removes the acknowledgement. `documents` are stored in the same record, unless nothing changes. */
     setAcknowledgement(
       id: string,
       request: (AcknowledgeRequest & { readonly by?: string }) | undefined,
@@ -62,32 +62,32 @@ export type AdminSettings = {
   };
   /** Absent if this engine sends no alerts. */
   readonly alerts?: Pick<Alerts, "select" | "test">;
-  /** Measure what `/metrics` shows besides the engine. */
+  /** Additional sources of samples for `/metrics`, besides the engine. */
   readonly meters?: ReadonlyArray<{ measure(): readonly Sample[] }>;
-  /** Absent if this server shares its log with no other. */
+  /** Absent if this server is not part of a cluster. */
   readonly cluster?: ClusterAccess;
-  /** Absent: nothing is moved or resumed when code changes. */
+  /** If absent, no invocations are moved or resumed when code changes. */
   readonly versions?: {
-    /** Call when other code may answer at the address of a deployment. */
+    /** Call when different code may be serving a deployment's address. */
     codeReplaced(deployment: string): void;
     unserved(): Promise<CheckReport>;
-    /** Deployments that do not answer, also those that no attempt has asked. */
+    /** Returns the unreachable deployments, including those that no attempt has tried to reach. */
     away(): ReadonlySet<string>;
   };
-  /** Makes a backup. Absent if there can be none. */
+  /** Creates a backup. Absent if backups are not available. */
   readonly backup?: () => Promise<PackedBackup>;
-  /** Aborts when the server closes, before its requests are given up. */
+  /** Aborts when the server closes, before in-flight requests are dropped. */
   readonly closing?: AbortSignal;
   readonly startedAt: number;
-  /** What is wrong with the server and around it, as of now. Default: what the engine knows. */
+  /** Returns the current problems of the server and its environment. Default: the problems that the engine reports. */
   readonly problems?: () => readonly Problem[];
-  /** Called after each change, after each action on many invocations, and when a request for one is refused. */
+  /** Called after each change, after each bulk action, and when a request for a change is rejected. */
   readonly onAction?: (action: OperatorAction) => void;
-  /** How much of the record of who did what is kept. */
+  /** The retention limits of the audit log. */
   readonly audit?: AuditLimits;
-  /** Runs something soon, and then every hour, for as long as the server does. Default: never. */
+  /** Runs a task soon, and then every hour while the server is running. By default, the task never runs. */
   readonly hourly?: (run: () => Promise<void>) => void;
-  /** Default: nothing is known about the disk. */
+  /** Reports disk usage. By default, no disk information is available. */
   readonly disk?: () => HealthInfo["disk"];
   readonly version: VersionInfo;
   readonly limits: readonly LimitInfo[];

@@ -23,7 +23,7 @@ async function detail(id: string): Promise<InvocationDetail> {
 }
 
 describe("deployments", () => {
-  it("are registered once, described, and say when they are drained", async () => {
+  it("are registered once, can be described, and report when they are drained", async () => {
     const url = "http://localhost:7001/base/";
     harness.engine.endpoints.set(
       "http://localhost:7001/base",
@@ -64,7 +64,7 @@ describe("deployments", () => {
     assertProblem(await harness.get(`/deployments/${id}`), 404, "deployment-not-found", "admin");
   });
 
-  it("say where new calls go: to a new address with the same handlers, and back only by force", async () => {
+  it("route new calls to a new address with the same handlers, and back to an old one only by force", async () => {
     const manifest = manifestOf([
       { name: "Twice", kind: "service", handlers: [{ name: "a", kind: "plain" }] },
     ]);
@@ -97,7 +97,7 @@ describe("deployments", () => {
     assert.deepEqual([removed.status, removed.json.invocationsLeft], [200, 1]);
   });
 
-  it("are shown as unreachable when they are", async () => {
+  it("report when they are unreachable", async () => {
     harness.engine.healthNow = { deploymentsUnreachable: [DEPLOYMENT] };
     assert.equal((await harness.get(`/deployments/${DEPLOYMENT}`)).json.reachability.status, "unreachable");
     const id = await harness.invoke(hang);
@@ -108,7 +108,7 @@ describe("deployments", () => {
 });
 
 describe("services", () => {
-  it("come in a fixed order with every option that is in force", async () => {
+  it("are listed in a fixed order with all effective options", async () => {
     const { json } = await harness.get("/services");
     const names = json.items.map(({ name }: { name: string }) => name);
     assert.deepEqual(names, names.toSorted());
@@ -127,7 +127,7 @@ describe("services", () => {
 });
 
 describe("one invocation", () => {
-  it("is found by the beginning of its id, unless several begin so, and without a search", async (t) => {
+  it("is found by a unique id prefix, without a search", async (t) => {
     const search = t.mock.method(harness.engine.store, "findInvocations");
     const id = await harness.invoke(hang);
     assert.equal((await detail(id.slice(0, 16))).id, id);
@@ -140,7 +140,7 @@ describe("one invocation", () => {
     assert.equal(search.mock.callCount(), 0);
   });
 
-  it("shows its journal with every command linked to what completed it", async () => {
+  it("shows its journal with every command linked to its completion", async () => {
     const id = await harness.invoke(hang, { input: { app: "shop" } });
     harness.engine.send(id, 1, [
       { type: MessageType.Run, completionId: 1, name: "build", callSite: "deploy.ts:14:9" },
@@ -199,7 +199,7 @@ describe("one invocation", () => {
     );
   });
 
-  it("says what it waits for: its start, a lock, the next try, an operator", async () => {
+  it("reports what it is waiting for: its start time, a lock, a retry or an operator", async () => {
     harness.engine.handlers.delete("Counter/add");
     const scheduled = await harness.invoke(hang, { startAt: harness.engine.time + 60_000 });
     assert.deepEqual(
@@ -240,7 +240,7 @@ describe("one invocation", () => {
     assert.equal((await detail(failing)).status, "running");
   });
 
-  it("is cancelled, rescheduled, restarted and purged", async () => {
+  it("can be cancelled, rescheduled, restarted and purged", async () => {
     const scheduled = await harness.invoke(hang, { startAt: harness.engine.time + 60_000 });
     await harness.send("POST", `/invocations/${scheduled}/reschedule`, { delay: "2h" });
     assert.equal(
@@ -281,7 +281,7 @@ describe("one invocation", () => {
 });
 
 describe("bulk actions", () => {
-  it("do it to everything that matches, and tell how far they are and what failed", async () => {
+  it("apply to every match, and report their progress and failures", async () => {
     const own = await AdminHarness.start();
     const ids: string[] = [];
     for (let index = 0; index < 120; index++) ids.push(await own.invoke(hang));
@@ -314,7 +314,7 @@ describe("bulk actions", () => {
 });
 
 describe("state", () => {
-  it("is read, replaced, changed and cleared, always against a version", async () => {
+  it("can be read, replaced, changed and cleared, with version checks", async () => {
     const path = "/services/Counter/state/s1";
     assert.deepEqual((await harness.get(path)).json, {
       service: "Counter",
@@ -357,7 +357,7 @@ describe("state", () => {
     assert.deepEqual((await harness.get(path)).json.entries, {});
   });
 
-  it("is listed key by key", async () => {
+  it("is listed by key", async () => {
     for (const key of ["x1", "x2", "x3"])
       await harness.send("PUT", `/services/Counter/state/${key}`, { entries: { a: 1 } });
     const first = await harness.get("/services/Counter/state?limit=2");
@@ -370,7 +370,7 @@ describe("state", () => {
 });
 
 describe("promises", () => {
-  it("are listed with those that nobody has touched, peeked at, and settled once", async () => {
+  it("are listed even if unused, can be peeked at, and can be settled once", async () => {
     await harness.invoke({ service: "Deploy", handler: "run", key: "p1" });
     const list = (await harness.get("/services/Deploy/promises/p1")).json.items;
     assert.deepEqual(
@@ -400,7 +400,7 @@ describe("promises", () => {
 });
 
 describe("the server itself", () => {
-  it("is healthy, or says why not", async () => {
+  it("reports that it is healthy, or the reason why it is not", async () => {
     const { status, json } = await harness.get("/health?counts=true");
     assert.deepEqual([status, json.status, json.problems], [200, "ok", []]);
     assert.ok(json.invocations.running > 0);

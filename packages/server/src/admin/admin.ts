@@ -1,4 +1,7 @@
-/** HTTP API for operators. Every route is a function from a request to an answer. This file connects them to the server. */
+/**
+ * The HTTP API for operators. Each route is a function from a request to a response. This file connects the routes to the
+ * server.
+ */
 
 import { HoldfastError } from "@holdfast/protocol";
 
@@ -62,7 +65,7 @@ import { rollBackService } from "./versions/roll-back.ts";
 import { RollBacks, type RollBackDeps } from "./versions/roll-backs.ts";
 import { getUnserved, listSinceNames } from "./versions/routes.ts";
 
-/** Responses to requests for paths that begin so may be streams, which only Node's server can send. */
+/** Responses for paths with these prefixes may be streamed, which only Node's HTTP server supports. */
 export const STREAMED_PATHS: readonly string[] = ["/backup", "/changes", "/journals", "/services/"];
 
 export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
@@ -145,10 +148,10 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("GET", "/services/:service/promises/:key/:name", getPromise)
   .on("POST", "/services/:service/promises/:key/:name/:verb", completePromise);
 
-/** Of the record of who did what, if nothing else is said. */
+/** The default retention limits of the audit log. */
 const KEPT: AuditLimits = { keptMs: 365 * 86_400_000, entriesMax: 10_000 };
 
-/** `onDefect` gets every error that the server itself caused. */
+/** `onDefect` receives every internal server error. */
 export function createAdmin(
   engine: EngineAccess,
   settings: AdminSettings,
@@ -215,11 +218,14 @@ export function createAdmin(
   };
 }
 
-/** API to which a route belongs: Holdfast's own, or Restate's. */
+/** The API that a route belongs to: Holdfast's own, or Restate's. */
 type Form = "ours" | "restate";
 type FoundRoute = Found<AdminRoute> & { readonly form: Form };
 
-/** Finds the route of a path. A path of both APIs gets the own route. With a version in the path, all routes are Restate's. */
+/**
+ * Finds the route for a path. If both APIs have the path, Holdfast's route wins. A versioned path always uses Restate's
+ * routes.
+ */
 function findRoute(method: string, segments: readonly string[]): FoundRoute {
   const ours = adminRoutes.peek(method, segments);
   if (ours !== undefined) return { ...ours, form: "ours" };

@@ -7,7 +7,7 @@ import { readFields, text } from "../http/json-request.ts";
 import { jsonOf, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { changeAction } from "./operator-actions.ts";
 
-/** Responds with 200 even if a receiver fails: the body has the result for each one. */
+/** Responds with 200 even if a receiver fails. The body contains the result for each receiver. */
 export async function testAlerts(exchange: AdminExchange): Promise<AdminAnswer> {
   readQuery(exchange);
   const { engine, audit, operator, settings } = exchange;

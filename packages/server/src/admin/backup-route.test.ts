@@ -9,7 +9,7 @@ async function* pieces(): AsyncGenerator<Uint8Array> {
   for (let count = 0; count < 3; count++) yield new Uint8Array(1);
 }
 
-test("a backup that nobody reads is given up, and a slow reader gets all of it", async (t) => {
+test("a backup that is not read is aborted, and a slow reader receives all of it", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const onStalled = t.mock.fn();
   const reader = whileRead(pieces(), onStalled);

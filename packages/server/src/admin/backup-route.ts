@@ -1,4 +1,4 @@
-/** `GET /backup`: a backup of the running server, made while it is sent. */
+/** `GET /backup`: streams a backup of the running server as it is created. */
 
 import { ServerResponse } from "node:http";
 import { Readable } from "node:stream";
@@ -9,7 +9,7 @@ import { HoldfastError } from "@holdfast/protocol";
 import { noteReading } from "./audit/noted-reading.ts";
 import { readQuery, type AdminExchange } from "./exchange.ts";
 
-/** Until a backup is read, no other can be made, and pages of the store that change take up space. */
+/** The read timeout. Until a backup has been read, no other backup can be made, and changed store pages take up extra space. */
 const READER_MS_MAX = 10 * 60_000;
 
 export async function getBackup(exchange: AdminExchange): Promise<undefined> {
@@ -27,7 +27,7 @@ export async function getBackup(exchange: AdminExchange): Promise<undefined> {
     "cache-control": "no-store",
   });
   try {
-    // If making it fails, the connection ends before the announced length, and the client knows.
+    // If the backup fails, the connection closes before the announced length, so the client can detect the failure.
     const contents = whileRead(backup.contents, () => {
       res.destroy(new Error("A backup was given up, because nobody had read from it for ten minutes"));
     });
@@ -37,7 +37,7 @@ export async function getBackup(exchange: AdminExchange): Promise<undefined> {
   }
 }
 
-/** Calls `onStalled` if the next piece is not asked for in time. */
+/** Calls `onStalled` if the next piece is not requested in time. */
 export async function* whileRead(
   pieces: AsyncIterable<Uint8Array>,
   onStalled: () => void,

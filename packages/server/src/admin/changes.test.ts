@@ -7,7 +7,7 @@ import { AdminHarness } from "./testing/admin-harness.ts";
 
 const hang = { service: "Greeter", handler: "hang" } as const;
 
-/** The lines as they come. Leaving the loop closes the connection. */
+/** Yields the lines as they arrive. Leaving the loop closes the connection. */
 async function* lines(harness: AdminHarness, query = ""): AsyncGenerator<ChangeLine, void, void> {
   const response = await fetch(`${harness.server.url}/changes${query}`);
   assert.equal(response.status, 200);
@@ -28,7 +28,7 @@ async function next(stream: AsyncGenerator<ChangeLine, void, void>): Promise<Cha
 }
 
 describe("GET /changes", () => {
-  it("says at once that it works, and then when something has changed", async () => {
+  it("sends a line immediately, and then after each change", async () => {
     const harness = await AdminHarness.start();
     const stream = lines(harness);
     assert.deepEqual(await next(stream), { changes: 0 });
@@ -40,7 +40,7 @@ describe("GET /changes", () => {
     await harness.close();
   });
 
-  it("tells changes of one invocation from those of others", async () => {
+  it("distinguishes changes to one invocation from changes to others", async () => {
     const harness = await AdminHarness.start();
     const id = await harness.invoke(hang);
     const stream = lines(harness, `?invocation=${id}`);

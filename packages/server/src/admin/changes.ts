@@ -1,8 +1,9 @@
 /**
- * `GET /changes`: says that something has changed, so that clients ask again only then. One line of JSON for each time, at most twice a
- * second. While nothing changes, a line now and then shows that the connection works.
+ * `GET /changes`: notifies clients of changes, so that they refetch only when needed. It sends one JSON line per change, at
+ * most twice a second. While nothing changes, it sends an occasional line as a keep-alive.
  *
- * Nothing is noted where records are applied. Each reader looks at the position and at one row, and without readers nobody looks.
+ * Applying records does no extra work for this route. Each reader polls the log position and one row, so there is no cost
+ * without readers.
  */
 
 import { ServerResponse } from "node:http";
@@ -15,7 +16,7 @@ import { readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { requireInvocation } from "./invocations/invocation-lookup.ts";
 
 const LOOK_MS = 500;
-/** What an invocation waits for can change without it: its place in a queue, or the step of its callee. */
+/** The refresh interval for changes outside the invocation's own row, such as its queue position or its callee's step. */
 const OTHERS_MS = 5_000;
 
 export function getChanges(exchange: AdminExchange): AdminAnswer | undefined {
@@ -23,12 +24,12 @@ export function getChanges(exchange: AdminExchange): AdminAnswer | undefined {
   const { invocation: given } = readQuery(exchange, "invocation");
   const id = given === undefined ? undefined : requireInvocation(engine, given).id;
   const watch = new Watch(engine, id);
-  // A response in one piece, for clients within this process.
+  // Clients in this process get a single, unstreamed response.
   if (!(res instanceof ServerResponse)) return { body: watch.line };
   res.writeHead(200, {
     "content-type": "application/x-ndjson",
     "cache-control": "no-store, no-transform",
-    // For nginx, which keeps short pieces back otherwise.
+    // Otherwise nginx buffers short chunks.
     "x-accel-buffering": "no",
   });
   let silentMs = 0;
@@ -40,7 +41,7 @@ export function getChanges(exchange: AdminExchange): AdminAnswer | undefined {
   const timer = setInterval(() => {
     silentMs += LOOK_MS;
     const hasChanged = watch.look();
-    // Who does not read gets the newest line later, and not all of them.
+    // A client that is not reading receives only the newest line later.
     if (!res.writableNeedDrain && (hasChanged || silentMs >= CHANGES_ALIVE_MS)) send();
   }, LOOK_MS);
   const end = (): void => void res.end();
@@ -75,7 +76,7 @@ class Watch {
     return this.#id === undefined ? { changes } : { changes, invocation: this.#ofInvocation };
   }
 
-  /** True if something has changed since the last look. */
+  /** Returns true if something has changed since the last poll. */
   look(): boolean {
     const health = this.#healthNow();
     const { appliedPosition } = this.#engine.health();
@@ -93,7 +94,7 @@ class Watch {
     return true;
   }
 
-  /** Reachability and disk change without a record. */
+  /** Reachability and disk status can change without a record. */
   #healthNow(): string {
     const { status, reason, deploymentsUnreachable } = this.#engine.health();
     return `${status} ${reason} ${deploymentsUnreachable.join(" ")}`;
@@ -105,7 +106,7 @@ class Watch {
   }
 }
 
-/** Differs when something has happened to the invocation. */
+/** Returns a fingerprint that changes whenever something happens to the invocation. */
 function shapeOf(row: Readonly<Invocation>): string {
   const { status, modifiedAt, attempt, journalLength, retryCount, events } = row;
   return [status, modifiedAt, attempt, journalLength, retryCount, events.at(-1)?.at].join(" ");

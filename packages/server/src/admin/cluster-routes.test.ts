@@ -30,7 +30,7 @@ describe("servers that share a log", () => {
     assert.deepEqual((await harness.get("/cluster")).json, info());
   });
 
-  it("hand over when they are told to, and keep who has told them", async () => {
+  it("hand over leadership on request, and record the request in the audit log", async () => {
     const answer = await harness.send(
       "POST",
       "/cluster/hand-over",
@@ -47,13 +47,13 @@ describe("servers that share a log", () => {
     assert.deepEqual([logged.length, logged[0]?.action], [1, "hand over"]);
   });
 
-  it("do not hand over if none could take over", async () => {
+  it("do not hand over if no other server could take over", async () => {
     servers = [serverNamed("a", "leading")];
     assertProblem(await harness.send("POST", "/cluster/hand-over", {}), 409, "no-other-server", "admin");
     assert.equal(handedOver, 1);
   });
 
-  it("do not hand over to one that could not lead well", async () => {
+  it("do not hand over to a server that is not fit to lead", async () => {
     servers = [serverNamed("a", "leading"), { ...serverNamed("b", "following"), unfit: "its disk is full" }];
     const answer = await harness.send("POST", "/cluster/hand-over", {});
     assertProblem(answer, 409, "no-other-server", "admin");
@@ -63,7 +63,7 @@ describe("servers that share a log", () => {
   });
 });
 
-it("a server that shares its log with no other says so", async (t) => {
+it("a standalone server reports that it is not clustered", async (t) => {
   const harness = await AdminHarness.start();
   t.after(() => harness.close());
   assertProblem(await harness.get("/cluster"), 409, "not-clustered", "admin");

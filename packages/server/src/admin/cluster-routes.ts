@@ -1,4 +1,4 @@
-/** Routes `/cluster` and `/cluster/hand-over`: the servers that share a log. */
+/** The routes `/cluster` and `/cluster/hand-over`, for servers that share a log. */
 
 import { HoldfastError, type ClusterServerInfo } from "@holdfast/protocol";
 
@@ -12,7 +12,7 @@ export function getCluster(exchange: AdminExchange): AdminAnswer {
   return { body: clusterOf(exchange).info() };
 }
 
-/** Answers before another server leads: the answer could not be sent afterwards. */
+/** Responds before handing over leadership, because the response could not be sent afterwards. */
 export async function handOver(exchange: AdminExchange): Promise<AdminAnswer> {
   readQuery(exchange);
   const { engine, audit, operator, settings } = exchange;

@@ -1,4 +1,4 @@
-/** Operators' actions on an invocation. Each is one record, on which the fold decides. */
+/** Operator actions on an invocation. Each action is one record, which the state machine accepts or rejects. */
 
 import {
   previewRecord,
@@ -29,17 +29,20 @@ import { alreadyOn, movedBefore, prepareMove } from "./move.ts";
 
 type Prepared = {
   readonly record: ActionRecord | MoveRecord;
-  /** For the operator, beside the outcome. */
+  /** An explanation for the operator, returned with the outcome. */
   readonly reason?: string;
-  /** Restarts of callees, which go first. */
+  /** Restarts of callees, which are proposed first. */
   readonly callees?: readonly ActionRecord[];
-  /** What a restart changes in the input. */
+  /** The changes that a restart makes to the input. */
   readonly changes?: readonly InputChange[];
 };
 
 type Prepare = (engine: EngineAccess, row: Readonly<Invocation>, request: ActionRequest) => Prepared;
 
-/** The record of each action. What needs a clock, a new id or a search is worked out here, and not in the fold. */
+/**
+ * Builds the record for each action. Anything that needs a clock, a new id or a search is computed here, not in the state
+ * machine.
+ */
 const PREPARE: Readonly<Record<InvocationAction, Prepare>> = {
   cancel: (_, { id }) => ({ record: { kind: "cancel", id } }),
   kill: (_, { id }) => ({ record: { kind: "kill", id } }),
@@ -57,8 +60,8 @@ const PREPARE: Readonly<Record<InvocationAction, Prepare>> = {
 };
 
 /**
- * The engine's time for `at`, a time of people's clocks, or else for `afterMs` from now. Times before the epoch become 0. Times beyond
- * the range of `Date` are refused, because they cannot be shown or stored.
+ * Returns the engine time for the wall-clock time `at`, or otherwise for `afterMs` from now. Times before the epoch become
+ * 0. Times beyond the range of `Date` are rejected, because they cannot be shown or stored.
  */
 function engineTime(engine: EngineAccess, at: number | undefined, afterMs = 0): number {
   if (at !== undefined) return Math.min(TIME_MAX, Math.max(0, at + engine.health().clockAheadMs));
@@ -67,7 +70,10 @@ function engineTime(engine: EngineAccess, at: number | undefined, afterMs = 0): 
   return now + afterMs;
 }
 
-/** Proposes the action and returns its result. Throws if the fold refuses it. `documents`: kept with the change. */
+/**
+ * Proposes the action and returns its result. Throws if the state machine rejects it. `documents` are stored with the
+ * change.
+ */
 export async function performAction(
   engine: EngineAccess,
   row: Readonly<Invocation>,
@@ -79,14 +85,14 @@ export async function performAction(
   if (done !== undefined) return done;
   const { record, reason, callees = [] } = PREPARE[request.action](engine, row, request);
   if (callees.length > 0) preview(engine, row, request, { record, callees });
-  // All are proposed now, in this order, so that the kept calls find the restarts of their callees.
+  // Propose all records now, in this order, so that the kept calls find the restarts of their callees.
   const before = callees.map((callee) => engine.propose(callee));
   const place = alreadyOn(engine, row, request) === undefined ? {} : { onlyResumed: true };
   const [outcome] = await Promise.all([engine.propose(record, documents), ...before]);
   return { ...answerOf(row, request, outcome, reason), ...place };
 }
 
-/** Returns the expected result without changing anything. Throws if the fold would refuse the action. */
+/** Returns the expected result without changing anything. Throws if the state machine would reject the action. */
 export function previewAction(
   engine: EngineAccess,
   row: Readonly<Invocation>,
@@ -111,7 +117,7 @@ function preview(
   request: ActionRequest,
   { record, reason, callees = [] }: Prepared,
 ): InvocationActionResponse {
-  // The restarts of callees do not exist yet, so each record is tried with the old callees.
+  // The restarts of the callees do not exist yet, so each record is previewed with the old callees.
   const tried = (each: Prepared["record"]): Outcome =>
     previewRecord(
       tables,

@@ -1,4 +1,4 @@
-/** Asks the code of deployments whether the invocations that are to be moved there would go on. */
+/** Runs replay checks to determine whether the invocations to be moved are compatible with their target deployment. */
 
 import type { InvocationActionResponse } from "@holdfast/protocol";
 
@@ -11,7 +11,7 @@ import { performAction } from "./invocation-actions.ts";
 import { targetOf, verdictFor } from "./move.ts";
 import { noteMoveVerdict } from "./rejected-moves.ts";
 
-/** Most ids in one check: a filter looks through them for each row. */
+/** The maximum number of ids in one check, because the filter scans the ids for each row. */
 const IDS_MAX = 1_000;
 
 /** Adds the verdicts that a move needs and does not have yet. */
@@ -47,7 +47,7 @@ export async function judgeMoves(
   }
 }
 
-/** The action on one invocation, given by its id or the beginning of that. */
+/** Performs the action on one invocation, identified by its id or a prefix of it. */
 export async function actOn(
   engine: EngineAccess,
   given: string,

@@ -1,4 +1,7 @@
-/** The action `move`: the code of the other deployment judges the journal first, and the record holds only for what it has judged. */
+/**
+ * The `move` action. The journal is first checked against the target deployment's code, and the record applies only if
+ * neither has changed since that check.
+ */
 
 import type { Invocation, MoveRecord } from "@holdfast/engine";
 import { HoldfastError, type InvocationActionResponse, type Verdict } from "@holdfast/protocol";
@@ -7,7 +10,7 @@ import type { EngineAccess } from "../../engine/engine-access.ts";
 import { deploymentFor, requireDeployment } from "../deployments/deployment-lookup.ts";
 import type { ActionRequest, Verdicts } from "./action-request.ts";
 
-/** The target of a move, if the invocation is already on it or would start there. */
+/** Returns the target of a move if the invocation is already on it or would start there. */
 export function alreadyOn(
   engine: EngineAccess,
   row: Readonly<Invocation>,
@@ -18,12 +21,12 @@ export function alreadyOn(
   return present === targetOf(engine, row, request) ? present : undefined;
 }
 
-/** True if the move also resumes the invocation. It does so even if the invocation is already on the target. */
+/** Returns true if the move also resumes the invocation. It does so even if the invocation is already on the target. */
 export function resumesPaused(row: Readonly<Invocation>, request: ActionRequest): boolean {
   return row.status === "paused" && request.resume === true;
 }
 
-/** The response if the move has nothing to do. */
+/** Returns the response if the move has nothing to do. */
 export function movedBefore(
   engine: EngineAccess,
   row: Readonly<Invocation>,
@@ -49,7 +52,7 @@ export function prepareMove(
     journalLength,
     resumes: request.resume === true,
   } as const;
-  // The fold says why these cannot be moved.
+  // The state machine rejects these moves and reports the reason.
   if (status === "completed" || revision === 0) return { record };
   const about = { invocationId: id, deploymentId: deployment };
   if (status === "running") {
@@ -78,7 +81,7 @@ export function targetOf(
   return deploymentFor(tables, row, deployment) ?? deploymentFor(tables, row, "latest") ?? "";
 }
 
-/** Undefined if the journal or the code has changed since. */
+/** Returns undefined if the journal or the code has changed since the verdict. */
 export function verdictFor(
   { tables }: EngineAccess,
   { id, journalLength, target }: Readonly<Invocation>,

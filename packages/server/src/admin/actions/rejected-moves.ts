@@ -1,24 +1,33 @@
-/** Remembers the invocations that a move to the current deployment has rejected, so that incidents do not suggest that move again. Not durable. */
+/**
+ * Tracks the invocations for which a move to the current deployment was rejected, so that incidents do not suggest that move
+ * again. This state is not durable.
+ */
 
 import type { Invocation, Tables } from "@holdfast/engine";
 import type { Verdict } from "@holdfast/protocol";
 
-/** For each service. Later ones are not remembered, because both moves and incidents begin with the oldest invocations. */
+/**
+ * The limit per service. Further rejections are not tracked, because both moves and incidents start with the oldest
+ * invocations.
+ */
 const REJECTED_MAX = 10_000;
 
-/** `commandCounts`: by invocation id, at the time of the verdict. */
+/** `commandCounts` has each invocation's command count at the time of the verdict, by invocation id. */
 type Rejected = { readonly code: string; readonly commandCounts: Map<string, number> };
 
-/** By service. */
+/** The rejections, by service. */
 const rejected = new WeakMap<Tables, Map<string, Rejected>>();
 
-/** Changes when the service gets another deployment, or other code at the same address. */
+/** Returns a key that changes when the service gets a different deployment, or different code at the same address. */
 function currentCodeOf(tables: Tables, service: string): string {
   const id = tables.service(service)?.deployment ?? "";
   return `${id} ${tables.deployments.get(id)?.revisions[service]}`;
 }
 
-/** The newest verdict counts: an unknown one can become compatible, for example when the invocation's own code responds again. */
+/**
+ * Records a verdict, replacing any earlier one. An unknown verdict can become compatible, for example when the invocation's
+ * own code responds again.
+ */
 export function noteMoveVerdict(tables: Tables, id: string, deployment: string, verdict: Verdict): void {
   if (verdict.kind !== "goes-on" && verdict.cause === "unreachable") return;
   const row = tables.invocations.get(id);
@@ -34,7 +43,7 @@ export function noteMoveVerdict(tables: Tables, id: string, deployment: string, 
   if (isRejected && counts !== undefined && counts.size < REJECTED_MAX) counts.set(id, row.commandCount);
 }
 
-/** False again once the invocation has recorded a command, or the current code has changed. */
+/** Returns false again once the invocation has recorded another command, or the current code has changed. */
 export function wasMoveRejected(tables: Tables, { id, target, commandCount }: Readonly<Invocation>): boolean {
   const known = rejected.get(tables)?.get(target.service);
   return (

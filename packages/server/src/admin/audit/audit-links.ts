@@ -1,6 +1,6 @@
 /**
- * Which entries of the record of who did what are about an invocation without naming it. An action on many has one entry, and leaves a
- * link to it with each change. A cancel or a kill also reaches the callees of the invocation that it names.
+ * Finds the audit log entries that affect an invocation without naming it. A bulk action has a single entry, and stores a
+ * link to that entry with each change. A cancel or a kill also reaches the callees of the invocation that it names.
  */
 
 import {
@@ -19,17 +19,20 @@ const LINKS = "audit-links/";
 const LINK_ROWS = documentKey(LINKS);
 const END = "~";
 const ID_PREFIX = /^inv_1[0-9A-Za-z]+$/;
-/** Links of one invocation that are read, and callers above it. */
+/** The maximum number of links read for one invocation, and of callers followed from it. */
 const FOLLOWED_MAX = 1_000;
 const ROWS_PER_TURN = 200;
-/** A link outlives its invocation until this long after the action, ms. There may be a million of them. */
+/** A link outlives its invocation until this many milliseconds after the action. There may be a million links. */
 const KEPT_MS = 7 * 86_400_000;
 
 export function auditLink(entry: AuditEntry, invocationId: string): DocumentChange {
   return { key: `${LINKS}${invocationId}/${entry.id}`, text: "" };
 }
 
-/** `text`: what is searched for. Unless it is the id of an invocation or its beginning, nothing is linked to it. */
+/**
+ * Returns a predicate for the entries linked to the search string `text`. No entry matches unless `text` is an invocation id
+ * or a prefix of one.
+ */
 export function linkedTo(tables: Tables, text: string): (entry: AuditEntry) => boolean {
   if (!ID_PREFIX.test(text)) return () => false;
   const own = new Set(entryIds(tables, text));
@@ -40,7 +43,7 @@ export function linkedTo(tables: Tables, text: string): (entry: AuditEntry) => b
     own.has(id) || (/^(?:cancel|kill)/.test(action) && (ofCallers.has(id) || callers.includes(invocationId)));
 }
 
-/** Removes the links to entries that are gone, and old ones of invocations that are. */
+/** Removes links to deleted entries, and old links of deleted invocations. */
 export async function sweepLinks(engine: EngineAccess): Promise<void> {
   const { documents, invocations } = engine.tables;
   const old = placeOfTime(Math.max(0, engine.now() - KEPT_MS));
@@ -67,7 +70,7 @@ function entryIds({ documents }: Tables, prefix: string): readonly string[] {
   return rows.map(([key]) => key.slice(key.lastIndexOf("/") + 1));
 }
 
-/** The callers from which a cancel or a kill may have come down to it. */
+/** Returns the callers from which a cancel or a kill may have propagated to the invocation. */
 function stoppedCallers({ invocations }: Tables, row: Readonly<Invocation>): readonly string[] {
   const callers: string[] = [];
   for (let callee: typeof row | undefined = row; callee !== undefined && callers.length < FOLLOWED_MAX;) {

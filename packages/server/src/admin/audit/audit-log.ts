@@ -1,6 +1,7 @@
 /**
- * Who did what: an entry for every change that was made through the admin API. It is kept in the record of the change itself, so that
- * after a crash both are there, or none. What was refused has changed nothing, and is in the server's log only.
+ * The audit log, which has an entry for every change made through the admin API. An entry is stored in the same record as
+ * its change, so after a crash either both exist or neither does. A rejected request changes nothing, and appears only in
+ * the server's log.
  */
 
 import { shortText, type AuditEntry, type Page } from "@holdfast/protocol";
@@ -11,16 +12,16 @@ import type { EngineAccess } from "../../engine/engine-access.ts";
 import type { Operator } from "../operators.ts";
 import { linkedTo, sweepLinks } from "./audit-links.ts";
 
-/** The part of an entry that says what was done, and to what. */
+/** The fields of an entry that describe the action and its target. */
 export type AuditEntryText = Pick<
   AuditEntry,
   "action" | "target" | "detail" | "value" | "invocationId" | "jobId"
 >;
 
 export type AuditLimits = {
-  /** Entries are removed after this time, ms. */
+  /** How long entries are kept, in milliseconds. */
   readonly keptMs: number;
-  /** Beyond this number the oldest are removed. */
+  /** The maximum number of entries. The oldest entries beyond it are removed. */
   readonly entriesMax: number;
 };
 
@@ -28,15 +29,15 @@ export type ReadAuditFilter = {
   readonly name?: string | undefined;
   readonly action?: string | undefined;
   readonly contains?: string | undefined;
-  /** Milliseconds. */
+  /** In epoch milliseconds. */
   readonly after?: number | undefined;
   readonly before?: number | undefined;
 };
 
-/** Patterns of limit rules, for example, can be many. */
+/** Limits the length of text fields. A list of limit rule patterns, for example, can be long. */
 const TEXT_LENGTH_MAX = 500;
 const ROWS_PER_TURN = 200;
-/** Sorts behind every id. */
+/** Sorts after every id. */
 const END = "~";
 
 export class AuditLog {
@@ -49,7 +50,10 @@ export class AuditLog {
     this.#limits = limits;
   }
 
-  /** The entry for a change that is about to be proposed. `auditDocument` makes what has to go with it. */
+  /**
+   * Creates the entry for a change that is about to be proposed. `auditDocument` creates the document to propose with the
+   * change.
+   */
   entryOf(
     operator: Operator,
     { target, detail, value, ...told }: AuditEntryText,
@@ -70,7 +74,7 @@ export class AuditLog {
     };
   }
 
-  /** Newest first. `cursor`: the last id of the page before. */
+  /** Lists entries, newest first. `cursor` is the last id of the previous page. */
   async list(
     filter: ReadAuditFilter,
     { limit, cursor }: { readonly limit: number; readonly cursor?: string | undefined },
@@ -100,7 +104,7 @@ export class AuditLog {
     }
   }
 
-  /** Removes what is too old, and the oldest of what is too much. Retention also applies to unreadable entries. */
+  /** Removes expired entries, and the oldest entries beyond the limit. Retention also applies to unreadable entries. */
   async sweep(): Promise<void> {
     const { keptMs, entriesMax } = this.#limits;
     const tooOld = placeOfTime(Math.max(0, this.#engine.now() - keptMs));

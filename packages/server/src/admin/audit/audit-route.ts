@@ -1,4 +1,4 @@
-/** `GET /audit`: who did what. */
+/** `GET /audit`: lists the audit log. */
 
 import { isAuditId } from "../../engine/audit-entry.ts";
 import { instant, invalid } from "../../http/json-request.ts";

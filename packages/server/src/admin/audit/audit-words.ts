@@ -1,4 +1,4 @@
-/** What a record of an operator does, in the words of the record of who did what. Call before the record is applied. */
+/** Describes an operator's record for the audit log. Call this before the record is applied. */
 
 import {
   ACTION_RECORDS,
@@ -28,7 +28,7 @@ import type { AuditEntryText } from "./audit-log.ts";
 type Of<Kind> = Extract<RecordBody, { readonly kind: Kind }>;
 type Part = string | false | undefined;
 
-/** Bytes of a value that are kept. The record outlives the data that it is about. */
+/** The number of bytes of a value that are kept. The limit is low, because the audit log outlives the data that it describes. */
 const VALUE_BYTES_MAX = 200;
 const MESSAGE_LENGTH_MAX = 200;
 
@@ -36,7 +36,7 @@ const EDITED_INPUT = "with an edited input";
 
 const utf8 = new TextDecoder();
 
-/** Undefined for what is no change by an operator. */
+/** Returns undefined for a record that is not an operator's change. */
 export function entryTextOf(tables: Tables, body: RecordBody): AuditEntryText | undefined {
   switch (body.kind) {
     case "restart":
@@ -89,7 +89,7 @@ export function entryTextOf(tables: Tables, body: RecordBody): AuditEntryText | 
   }
 }
 
-/** The options of an action on many. */
+/** Describes the options of a bulk action. */
 export function orderDetail({
   action: _action,
   at,
@@ -123,7 +123,7 @@ function ofAction(tables: Tables, body: ActionRecord): AuditEntryText {
     duration: (value) => formatDuration(value),
     deployment: (value) => movedTo(tables, id, value),
     completion: (value) => tables.invocations.get(id)?.open.get(value)?.detail,
-    // The detail is shown to viewers, and goes to the server's log.
+    // Omit the result, because the detail is shown to viewers and written to the server's log.
     result: () => undefined,
   };
   const result = fields.find(({ type }) => type === "result")?.value as Result | undefined;
@@ -152,7 +152,7 @@ function ofRestart(tables: Tables, body: Of<"restart">): AuditEntryText {
   };
 }
 
-/** The record has the whole state, also what stays as it is. */
+/** The record contains the whole state, including unchanged entries. */
 function ofState(tables: Tables, body: Of<"patch-state">): AuditEntryText {
   const before = tables.objects.get(objectKeyOf(body))?.state ?? new Map<string, Uint8Array>();
   const after = new Map(body.entries);
@@ -174,7 +174,7 @@ function ofState(tables: Tables, body: Of<"patch-state">): AuditEntryText {
   };
 }
 
-/** Without the values of headers, which are secrets. */
+/** Omits header values, which are secrets. */
 function ofDeployment(
   tables: Tables,
   body: Of<"register-deployment" | "update-deployment" | "remove-deployment">,

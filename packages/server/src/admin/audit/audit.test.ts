@@ -1,4 +1,4 @@
-/** The record of who did what. */
+/** Tests the audit log. */
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -30,7 +30,7 @@ before(async () => {
 });
 after(() => harness.close());
 
-/** Its attempts stay open. */
+/** A handler whose attempts never finish. */
 const order = { service: "Deploy", handler: "run" } as const;
 
 async function entries(query = ""): Promise<readonly AuditEntry[]> {
@@ -44,8 +44,8 @@ function act(method: string, path: string, json?: unknown, reason?: string) {
   return harness.send(method, path, json, { headers: { ...ADA, ...why } });
 }
 
-describe("the record", () => {
-  it("has who did what, to what, from where and why, in the same record as the change", async () => {
+describe("the audit log", () => {
+  it("stores the operator, action, target, origin and reason in the same record as the change", async () => {
     const id = await harness.invoke({ ...order, key: "k" });
     await act("POST", `/invocations/${id}/kill`, {}, "stuck since the outage – müde");
     const [entry] = await entries();
@@ -66,7 +66,7 @@ describe("the record", () => {
     assert.deepEqual(logged.at(-1), rest, "the server's log says the same");
   });
 
-  it("has no entry for what changed nothing: what was refused, done before, tried out or only read", async () => {
+  it("has no entry for a rejected request, a no-op, a dry run or a read", async () => {
     const id = await harness.invoke({ ...order, key: "quiet" });
     await act("POST", `/invocations/${id}/pause`, {});
     const before = await entries();
@@ -100,7 +100,7 @@ describe("the record", () => {
     ["Restate's API", "PATCH /v3/services/Counter", { public: false }, /^configure service Counter$/],
   ];
   for (const [what, request, body, expected] of rows) {
-    it(`has a change of ${what}`, async () => {
+    it(`records a change of ${what}`, async () => {
       const [method = "", path = ""] = request.split(" ");
       const answer = await act(method, path, body);
       assert.ok(answer.status < 300, answer.text);
@@ -109,7 +109,7 @@ describe("the record", () => {
     });
   }
 
-  it("can be searched, and read page by page", async () => {
+  it("can be searched and paginated", async () => {
     const all = await entries("?limit=1000");
     assert.deepEqual(await entries("?name=ada&limit=1000"), all);
     assert.deepEqual(await entries("?name=ben"), []);
@@ -134,12 +134,12 @@ describe("the record", () => {
     assertProblem(await harness.get("/audit?cursor=x", { headers: ADA }), 400, "request-invalid", "admin");
   });
 
-  it("takes no reason that is too long", async () => {
+  it("rejects a reason that is too long", async () => {
     const refused = await act("PUT", "/limits/rules", { pattern: "b", concurrency: 1 }, "x".repeat(1_001));
     assertProblem(refused, 400, "request-invalid", "admin");
   });
 
-  it("has an action on many, and what it came to", async () => {
+  it("records a bulk action and its outcome", async () => {
     await harness.invoke({ ...order, key: "many" });
     const filter = { service: "Deploy", key: "many" };
     const { json } = await act("POST", "/invocations/bulk", { action: "kill", filter }, "wrong version");
@@ -151,7 +151,7 @@ describe("the record", () => {
     );
   });
 
-  it("has a deployment that was removed although it was in use", async () => {
+  it("records the forced removal of a deployment that was in use", async () => {
     await act("DELETE", `/deployments/${DEPLOYMENT}?force=true`);
     const [entry] = await entries();
     assert.match(
@@ -160,7 +160,7 @@ describe("the record", () => {
     );
   });
 
-  it("keeps as many entries as it may, and for as long", async () => {
+  it("enforces its limits on the number and age of entries", async () => {
     for (let number = 0; number < 300; number++)
       await act("PUT", "/limits/rules", { pattern: `p${number}`, concurrency: 1 });
     const [sweep = assert.fail()] = sweeps;
@@ -181,8 +181,8 @@ describe("the record", () => {
   });
 });
 
-describe("the record of a server that keeps it for a month", () => {
-  it("hides values from viewers, and finds an action on many for a week after the invocation is gone", async () => {
+describe("an audit log with one month of retention", () => {
+  it("hides values from viewers, and finds a bulk action for a week after the invocation is deleted", async () => {
     const viewer = { headers: { authorization: "Bearer of vera" } };
     const hourly: Array<() => Promise<void>> = [];
     const own = await AdminHarness.start({

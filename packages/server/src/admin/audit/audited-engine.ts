@@ -1,4 +1,4 @@
-/** The engine, for the requests of one operator: whatever they change is kept with who did it. */
+/** Wraps the engine for one operator's requests, so that every change is stored with an audit entry. */
 
 import type { DocumentChange, Outcome, RecordBody } from "@holdfast/engine";
 import type { AuditEntry } from "@holdfast/protocol";

@@ -3,8 +3,8 @@ import type { AdminExchange } from "../exchange.ts";
 import { changeAction } from "../operator-actions.ts";
 
 /**
- * Keeps in the audit that an operator has taken many payloads out of the server, which changes nothing. A full disk, where nothing can
- * be noted, must not keep anybody from making a backup.
+ * Records in the audit log that an operator has exported payloads in bulk, although this changes nothing. A failure to
+ * record is ignored, because a full disk must not prevent a backup.
  */
 export function noteReading(
   { engine, audit, operator, settings }: AdminExchange,

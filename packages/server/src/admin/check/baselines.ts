@@ -1,4 +1,4 @@
-/** Runs trials on the current code of invocations, to learn what they would do if nothing changed. */
+/** Runs replay checks on the current code of invocations, to determine what they would do if nothing changed. */
 
 import { releaseHistory, type Tables } from "@holdfast/engine";
 import { baselineOf, verdictOfManifest, type Baseline, type Verdict } from "@holdfast/protocol";
@@ -15,7 +15,7 @@ export class Baselines {
     this.#engine = engine;
   }
 
-  /** Undefined if there is no current code, or if it cannot look ahead. Never rejects. */
+  /** Resolves with undefined if there is no current code, or if that code cannot look ahead. Never rejects. */
   async of(trial: TrialCase, { start, journal }: TrialInput): Promise<Baseline | undefined> {
     const { current, subject } = trial;
     const code = this.#engine.tables.deployments.get(current ?? "");
@@ -27,14 +27,14 @@ export class Baselines {
     return this.from(trial, await trials.judge({ ...start, deployment: code.id }, journal));
   }
 
-  /** The baseline in a verdict of the current code. */
+  /** Extracts the baseline from a verdict of the current code. */
   from(trial: TrialCase, verdict: Verdict): Baseline | undefined {
     const { outlook } = verdict;
     if (outlook === undefined || !wasReplaced(this.#engine.tables, trial)) return baselineOf(verdict);
     return { ...outlook, isReplacement: true };
   }
 
-  /** Resolves when every deployment can take another trial. */
+  /** Resolves when every deployment can accept another replay check. */
   async room(): Promise<void> {
     for (const trials of this.#trials.values()) await trials.room();
   }

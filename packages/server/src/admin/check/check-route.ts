@@ -1,4 +1,4 @@
-/** `POST /check`: judges open invocations against a deployment, or against the code at an address. */
+/** `POST /check`: checks in-flight invocations against a deployment, or against the code at an address. */
 
 import { deploymentAt, type DeploymentRow } from "@holdfast/engine";
 
@@ -32,7 +32,7 @@ export async function checkCode(exchange: AdminExchange): Promise<AdminAnswer> {
     filter: withWholeIds(engine, given.filter ?? {}),
     isStopped: () => res.destroyed,
     withSchedules: true,
-    // An address is checked before it is registered again, when the new code is already there.
+    // An address is checked before it is registered again, at which point it already serves the new code.
     mayBeReplaced: given.url !== undefined,
   };
   return { body: await checkInvocations(engine, code, options) };

@@ -1,4 +1,4 @@
-/** Judges open invocations against code that may take them over. */
+/** Checks whether in-flight invocations are compatible with code that may take them over. */
 
 import type { Invocation } from "@holdfast/engine";
 import {
@@ -21,40 +21,54 @@ import { bytesOf, invocationCase, scheduleCases, type TrialCase, type TrialInput
 
 export { checkedInvocation } from "./trial-cases.ts";
 
-/** Most trials in flight, and most bytes of their journals. Many, because the SDK waits a moment before some verdicts. */
+/**
+ * The maximum number of replay checks in flight. It is high because the SDK waits briefly before some verdicts.
+ * `TRIAL_BYTES_MAX` limits the size of their journals.
+ */
 const TRIALS_MAX = 500;
-/** The same where each is a request to an app. */
+/** The maximum number of replay checks in flight when each one is an HTTP request to an app. */
 export const REQUESTS_MAX = 20;
 const TRIAL_BYTES_MAX: number = 16 * 1024 * 1024;
 
 export type CheckOptions = {
-  /** Default: all open invocations. */
+  /** Default: all in-flight invocations. */
   readonly filter?: ReadFilter;
-  /** Gets every verdict. It holds for the first `journalLength` entries, and the invocation may have continued since. */
+  /**
+   * Receives every verdict. A verdict applies to the first `journalLength` entries, and the invocation may have continued
+   * since.
+   */
   readonly onVerdict?: (judged: { id: string; journalLength: number; verdict: Verdict }) => void;
-  /** True for an invocation that is neither judged nor counted. */
+  /** Returns true for an invocation that should be neither checked nor counted. */
   readonly isLeftOut?: (row: Readonly<Invocation>) => boolean;
-  /** True ends the check early, with a report of what was judged. */
+  /** Returning true ends the check early. The report then covers the invocations checked so far. */
   readonly isStopped?: () => boolean;
   /** Replays the journals without a look-ahead and without baselines. See `matchesJournal`. */
   readonly isReplayOnly?: boolean;
-  /** Also judges the schedules. Their verdicts are only in the report. */
+  /** Also checks the schedules. Their verdicts appear only in the report. */
   readonly withSchedules?: boolean;
-  /** Other code may have served the deployment `code.id` until now, so `code` cannot be the baseline of its invocations. */
+  /**
+   * True if different code may have served the deployment `code.id` until now, so `code` cannot be the baseline for its
+   * invocations.
+   */
   readonly mayBeReplaced?: boolean;
 };
 
-/** True if a replay-only trial got through the journal. The code may then throw an error that earlier code would have thrown too. */
+/**
+ * Returns true if a replay-only check replayed the whole journal. The code may then throw an error that earlier code would
+ * also have thrown.
+ */
 export function matchesJournal(verdict: Verdict): boolean {
   if (verdict.kind !== "cannot-tell") return verdict.kind === "goes-on";
   return verdict.outlook !== undefined;
 }
 
 /**
- * Asks `code` whether the open invocations of its services are compatible with it, and those that are bound to its id. The check
- * changes nothing, and works in the engine's spare time. The verdict is unknown if the code cannot judge or does not respond.
+ * Checks `code` against the in-flight invocations of its services, and against those that are bound to its id. The check
+ * changes nothing, and runs when the engine is idle. The verdict is unknown if the code does not support replay checks or
+ * does not respond.
  *
- * @param code A deployment, or an endpoint with the manifest that `engine.discover` found and any id from `engine.deploymentId`.
+ * @param code A deployment, or an endpoint with the manifest that `engine.discover` found and any id from
+ * `engine.deploymentId`.
  */
 export async function checkInvocations(
   engine: EngineAccess,
@@ -86,7 +100,7 @@ export async function checkInvocations(
   }
 }
 
-/** The trials of one check. */
+/** Runs the individual replay checks of one check request. */
 class Check {
   readonly tally = new CheckTally();
   readonly #engine: EngineAccess;
@@ -106,7 +120,7 @@ class Check {
     this.#baselines = new Baselines(engine);
   }
 
-  /** Starts a trial, and resolves when there is room for the next one. */
+  /** Starts a replay check, and resolves when there is capacity for the next one. */
   async add(trial: TrialCase, onVerdict?: (verdict: Verdict) => void): Promise<void> {
     const inFlight = this.#inFlight;
     const current = this.#engine.tables.deployments.get(trial.current ?? "");
@@ -169,7 +183,7 @@ class Check {
   }
 }
 
-/** Each as it is at that moment, in the engine's spare time. */
+/** Yields the current row of each matching in-flight invocation, pausing for other engine work in between. */
 export async function* openInvocations(
   engine: EngineAccess,
   filter: ReadFilter,

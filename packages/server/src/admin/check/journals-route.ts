@@ -1,4 +1,7 @@
-/** `POST /journals`: the open invocations with their journals, for a check outside of the server. A POST, because the audit notes it. */
+/**
+ * `POST /journals`: exports in-flight invocations with their journals, for a check outside the server. It is a POST because
+ * it writes an audit entry.
+ */
 
 import { ServerResponse } from "node:http";
 import { Readable } from "node:stream";
@@ -16,9 +19,9 @@ import { Baselines } from "./baselines.ts";
 import { openInvocations, REQUESTS_MAX } from "./check.ts";
 import { invocationCase, scheduleCases, type TrialCase } from "./trial-cases.ts";
 
-/** Lines are sent in pieces of about this many characters. */
+/** Lines are sent in chunks of about this many characters. */
 const PIECE_LENGTH: number = 64 * 1024;
-/** The limits of a journal were checked when it was written. */
+/** No size limit is needed, because the journal's limits were checked when it was written. */
 const ANY_SIZE: number = 2 ** 31 - 1;
 
 export async function sendJournals(exchange: AdminExchange): Promise<undefined> {
@@ -73,7 +76,7 @@ async function* casesOf(
   if (lookAhead) yield* scheduleCases(engine, filter);
 }
 
-/** Reads the rows before it returns, and never rejects. */
+/** Reads the rows synchronously, and never rejects. */
 function lineOf(trial: TrialCase, baselines: Baselines | undefined): Promise<JournalLine> {
   const input = trial.input();
   const writer = new FrameWriter({ maxBodyBytes: ANY_SIZE });

@@ -83,9 +83,9 @@ const race =
 type Case = {
   readonly old: (ctx, input) => unknown;
   readonly next: (ctx, input) => unknown;
-  /** The verdict, and its cause. */
+  /** The expected verdict and its cause. */
   readonly expected: string;
-  /** The same when the current code is unreachable. Default: as `expected`. */
+  /** The expected verdict when the current code is unreachable. Default: `expected`. */
   readonly alone?: string;
   readonly signal?: string;
   readonly isDelayed?: true;
@@ -429,7 +429,7 @@ describe("a check of new code", () => {
     );
   });
 
-  it("calls unchanged code compatible, and counts the invocations that fail with both", async () => {
+  it("reports unchanged code as compatible, and counts the invocations that fail with both versions", async () => {
     const report = await post("/check", { url: (await served(casesService("old"))).url });
     assert.deepEqual(
       [report.compatible, report.groups, report.alreadyFailing.count],
@@ -442,7 +442,7 @@ describe("a check of new code", () => {
     assert.equal(verdicts["a timeout that throws in both versions"], "unknown no-baseline");
   });
 
-  it("says unknown where the verdict depends on current code that is unreachable", async () => {
+  it("reports unknown if the verdict depends on current code that is unreachable", async () => {
     await oldEndpoint.close();
     const inMemory = ids[entries.findIndex(([, each]) => each.waitsInMemory)] ?? "";
     await until(() => rowOf(inMemory).status !== "running");
@@ -488,9 +488,9 @@ describe("a check of new code", () => {
     assert.deepEqual([schedules.total, schedules.compatible, schedules.incompatible], [5, 1, 4]);
   });
 
-  it("does not excuse an error by code that has replaced the earlier code at its address", async () => {
+  it("does not accept an error as preexisting if the baseline code replaced earlier code at its address", async () => {
     const next: Json = casesService("next");
-    // The server cannot see what is behind an address, so a forced registration counts as a replacement.
+    // The server cannot see which code serves an address, so a forced registration counts as a replacement.
     const { url } = await served(next, service("nightly", { run: async (_ctx, input: Json) => input.a.b }));
     await post("/deployments", { url });
     const names = [
@@ -554,7 +554,7 @@ it("serves stored state and settled promises to the look-ahead", async () => {
   assert.equal((await check(second)).incompatible, 2);
 });
 
-it("a verdict of an SDK that cannot look ahead is unknown", () => {
+it("the verdict from an SDK that cannot look ahead is unknown", () => {
   const verdict: Json = conclude(GOES_ON, undefined, false);
   assert.deepEqual([verdict.kind, verdict.cause], ["cannot-tell", "sdk"]);
 });

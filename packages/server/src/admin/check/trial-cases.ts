@@ -1,4 +1,4 @@
-/** Builds the input of trials: for open invocations, and for the next runs of schedules. */
+/** Builds the input of replay checks, for in-flight invocations and for the next runs of schedules. */
 
 import {
   keyOfRun,
@@ -31,9 +31,9 @@ import {
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import type { ReadFilter } from "../invocations/invocation-search.ts";
 
-/** Most bytes of state, and of promises, in one trial. */
+/** The maximum size of the state, and of the promises, in one replay check. */
 const STORED_BYTES_MAX: number = 1024 * 1024;
-/** Stands for the id that the next run of a schedule will get. */
+/** A placeholder for the id of a schedule's next run. */
 const NEXT_RUN_ID = formatInvocationId(new Uint8Array(RAW_INVOCATION_ID_BYTES));
 const utf8 = new TextEncoder();
 
@@ -42,10 +42,10 @@ export type TrialInput = { readonly start: StartMessage; readonly journal: reado
 export type TrialCase = {
   readonly subject: TrialSubject;
   readonly invocation: CheckedInvocation;
-  /** The deployment that runs it if nothing changes. */
+  /** The deployment that runs the invocation if nothing changes. */
   readonly current: string | undefined;
   readonly createdAt: number;
-  /** Reads the journal. The rows may change, so call it before waiting for anything. */
+  /** Reads the journal. The rows may change, so call this before any `await`. */
   readonly input: () => TrialInput;
 };
 
@@ -80,7 +80,7 @@ export function checkedInvocation({ id, target, extras }: Readonly<Invocation>):
   };
 }
 
-/** The fields of a Start that let the trial look ahead. */
+/** Returns the Start fields that enable the look-ahead. */
 function storedData(
   tables: Tables,
   target: Target,
@@ -108,7 +108,7 @@ function storedData(
   };
 }
 
-/** Approximate size of a trial's messages. */
+/** Returns the approximate size of a replay check's messages. */
 export function bytesOf({ start, journal }: TrialInput): number {
   let bytes = journal.reduce((sum, { body }) => sum + body.length, 0);
   for (const [, value] of start.state) bytes += value.length;
@@ -118,8 +118,8 @@ export function bytesOf({ start, journal }: TrialInput): number {
 }
 
 /**
- * The schedules that a check with this filter covers, in the engine's spare time. A filter that selects by more than service and
- * handler selects no schedule.
+ * Yields the schedules that a check with this filter covers, pausing for other engine work in between. A filter with
+ * conditions other than service and handler matches no schedule.
  */
 export async function* scheduleCases(
   engine: EngineAccess,
@@ -132,7 +132,7 @@ export async function* scheduleCases(
     await engine.pause();
     const row = names?.has(name) === false ? undefined : schedules.get(name);
     if (row === undefined || row.ended !== undefined) continue;
-    // New code replaces the schedules that it declares. Only an operator's input outlasts that.
+    // New code replaces the schedules that it declares. Only an input set by an operator survives that.
     if (row.declared !== undefined && row.set.input === undefined) continue;
     const found = scheduleCase(engine, row);
     const { subject } = found;
