@@ -1,4 +1,7 @@
-/** The page that everybody gets who reaches the admin port: it holds nothing, and lets nobody else's program run in it. */
+/**
+ * Anyone who can reach the admin port gets the console page. It must contain no data, and must not allow third-party scripts
+ * to run.
+ */
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -31,7 +34,7 @@ test("a browser gets the page without a token, and nothing else", async () => {
     assert.equal((await open(path)).status, 401, path);
 });
 
-test("programs get what they get of every path that does not exist", async () => {
+test("non-browser clients get the same response as for any unknown path", async () => {
   for (const accept of ["*/*", "application/json"]) {
     const headers = { accept, authorization: "Bearer s3cret" };
     assert.equal((await harness.get("/", { headers })).json.error, "not-found");
@@ -39,7 +42,7 @@ test("programs get what they get of every path that does not exist", async () =>
   }
 });
 
-test("only the page's own program runs in it, it talks to its own server, and no other page can show it", async () => {
+test("the page runs only its own script, connects only to its own server, and cannot be framed", async () => {
   const { headers } = await open("/");
   const policy = new Map(
     (headers.get("content-security-policy") ?? "").split("; ").map((rule) => {
@@ -57,20 +60,20 @@ test("only the page's own program runs in it, it talks to its own server, and no
   assert.equal(headers.get("referrer-policy"), "no-referrer");
 });
 
-test("a link on another site opens the page, but another site reads no data", async () => {
+test("a link on another site opens the page, but another site cannot read data", async () => {
   const fromElsewhere = { "sec-fetch-site": "cross-site", authorization: "Bearer s3cret" };
   assert.equal((await open("/", fromElsewhere)).status, 200);
   assert.equal((await open("/invocations", fromElsewhere)).json.error, "origin-not-allowed");
 });
 
-test("a page that was not built is said to be so", async () => {
+test("the response reports that the console has not been built", async () => {
   const nowhere = pathToFileURL(`${import.meta.dirname}/no-such-file.json`);
   const { status, body } = pageAnswer(await readPage(nowhere), true);
   assert.equal(status, 404);
   assert.match(Buffer.from(body).toString(), /^The console is not built\. .*`npm ci` builds it/);
 });
 
-test("a client that takes nothing compressed gets the page as it is", () => {
+test("a client that does not accept gzip gets the uncompressed page", () => {
   const page = { policy: "default-src 'none'", gzip: gzipSync("<p>hello").toString("base64") };
   const { headers, body } = pageAnswer(page, false);
   assert.equal(Buffer.from(body).toString(), "<p>hello");

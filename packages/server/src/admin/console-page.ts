@@ -1,6 +1,6 @@
 /**
- * The console: the page that a browser gets at `/`. It holds no data: what it shows, it asks for with the operator's token, like
- * every other client.
+ * Serves the console, the page that a browser gets at `/`. The page contains no data. It fetches everything with the
+ * operator's token, like any other client.
  */
 
 import { readFile } from "node:fs/promises";
@@ -13,23 +13,26 @@ import { splitTarget } from "../http/request-path.ts";
 type ConsolePage = {
   /** The content security policy. */
   readonly policy: string;
-  /** The page, compressed, in base64. */
+  /** The compressed page, in base64. */
   readonly gzip: string;
 };
 
-/** A bundled server has the text of the file here (tools/package/console.mjs). */
+/** In a bundled server, this is replaced with the contents of the file (tools/package/console.mjs). */
 const PAGE: URL | string = new URL("../../../../dist/console/page.json", import.meta.url);
 
 const NOT_BUILT =
   "The console is not built. In a checkout of Holdfast, `npm ci` builds it. The admin API works without it: docs/http.md.\n";
 
-/** Whether a browser opens the console. Programs ask for JSON, or for anything. */
+/** Returns true if a browser is opening the console. Other clients accept JSON or any type. */
 export function asksForConsole({ method, url = "/", headers }: HttpRequest): boolean {
   if (method !== "GET" && method !== "HEAD") return false;
   return /^\/(\?|$)/.test(splitTarget(url).url) && /\btext\/html\b/i.test(headers.accept ?? "");
 }
 
-/** Throws what `checkAccess` does. A link from another site may open the page, since that changes nothing and shows it nothing. */
+/**
+ * Throws the errors of `checkAccess`. A link from another site may open the page, because that changes nothing and reveals
+ * nothing to that site.
+ */
 export async function sendConsole(rules: AccessRules, req: HttpRequest, res: HttpResponse): Promise<void> {
   checkAccess({ ...rules, refuseCrossSite: false }, req);
   const takesGzip = /\bgzip\b/i.test(String(req.headers["accept-encoding"] ?? ""));
@@ -49,7 +52,7 @@ export async function sendConsole(rules: AccessRules, req: HttpRequest, res: Htt
   res.end(body);
 }
 
-/** Undefined if nobody has built it. */
+/** Returns undefined if the console has not been built. */
 export async function readPage(from: URL | string): Promise<ConsolePage | undefined> {
   if (typeof from === "string") return JSON.parse(from) as ConsolePage;
   try {

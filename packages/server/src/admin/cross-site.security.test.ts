@@ -1,4 +1,4 @@
-/** What a web page of somebody else can make a browser send to the admin API of its user's machine changes nothing. */
+/** Requests that a third-party web page can make a browser send to the local admin API must not change anything. */
 
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
@@ -14,7 +14,7 @@ before(async () => {
   harness = await AdminHarness.start();
 });
 after(() => harness.close());
-/** To be called in each suite: hooks outside of one would serve the tests of every file. */
+/** Call this in each suite. Hooks outside a suite would apply to the tests of every file. */
 function freshForEachTest(): void {
   beforeEach(async () => {
     victim = await harness.invoke({ service: "Greeter", handler: "hang" });
@@ -22,7 +22,7 @@ function freshForEachTest(): void {
   });
 }
 
-/** Names and values of headers, beside Host. */
+/** A request, with its header lines other than Host. */
 type Form = readonly [what: string, method: string, headers: readonly string[], body: string, status: number];
 
 const kill = (): string => `/invocations/${victim}/kill`;
@@ -37,7 +37,7 @@ const TARGETS: ReadonlyArray<readonly [what: string, path: () => string, body: s
   ["a query", () => "/query", '{"query":"SELECT 1"}'],
 ];
 
-/** With and without what browsers say about a request's origin: old ones, and privacy tools, leave it out. */
+/** Requests with and without origin headers. Old browsers and privacy tools omit them. */
 const ORIGINS: ReadonlyArray<readonly [what: string, lines: readonly string[]]> = [
   [
     "of another site",
@@ -60,7 +60,7 @@ const TYPES = [
   "",
 ];
 
-describe("a POST that a page can send unasked", () => {
+describe("a POST that a page can send without a preflight request", () => {
   freshForEachTest();
   for (const [origin, originLines] of ORIGINS) {
     for (const type of TYPES) {
@@ -86,7 +86,7 @@ describe("a POST that a page can send unasked", () => {
   }
 });
 
-describe("what a browser asks first for", () => {
+describe("a request that needs a preflight", () => {
   freshForEachTest();
   const forms: readonly Form[] = [
     ["json", "POST", ["Content-Type: application/json"], "", 403],
@@ -96,7 +96,7 @@ describe("what a browser asks first for", () => {
     ["the question itself", "OPTIONS", ["Access-Control-Request-Method: PATCH"], "", 403],
   ];
   for (const [what, method, headers, body, status] of forms) {
-    it(`${what} is refused for other origins, and no answer opens the way`, async () => {
+    it(`${what} is rejected for other origins, and no response has CORS headers`, async () => {
       const lines = [
         `${method} ${kill()} HTTP/1.1`,
         "Host: localhost",
@@ -113,7 +113,7 @@ describe("what a browser asks first for", () => {
     });
   }
 
-  it("is not allowed to pages of the server's own origin by CORS either: they do not need it", async () => {
+  it("gets no CORS headers for the server's own origin either, which does not need them", async () => {
     const answer = await harness.get("/version", { headers: { origin: harness.server.url } });
     assert.equal(answer.status, 200);
     assert.equal(answer.headers.get("access-control-allow-origin"), null);
@@ -130,7 +130,7 @@ describe("GET", () => {
       "{name}": "approval",
     };
     const paths = adminRoutes.documented
-      // The answer about changes does not end.
+      // Skip `/changes`, whose response never ends.
       .filter((route) => route.startsWith("GET ") && route !== "GET /changes")
       .map((route) => route.slice(4).replace(/\{\w+\}/g, (name) => given[name] ?? "x"));
     assert.ok(paths.length > 10);
@@ -138,14 +138,14 @@ describe("GET", () => {
     assert.deepEqual(harness.engine.proposed, []);
   });
 
-  it("is refused for a page that navigates to it, shows it as an image or loads it as a script", async () => {
+  it("is rejected for a page that navigates to it, shows it as an image or loads it as a script", async () => {
     for (const mode of ["navigate", "no-cors", "cors"]) {
       const headers = { "sec-fetch-site": "cross-site", "sec-fetch-mode": mode };
       assert.equal((await harness.get("/invocations", { headers })).status, 403);
     }
   });
 
-  it("does not stand for another method, whatever a header or the query says", async () => {
+  it("cannot be overridden to another method by a header or a query parameter", async () => {
     const headers = { "x-http-method-override": "DELETE", "x-method-override": "POST" };
     const answer = await harness.get(`${kill()}?_method=POST`, { headers });
     assert.equal(answer.status, 405);
@@ -155,7 +155,7 @@ describe("GET", () => {
 
 describe("an operator without a browser", () => {
   freshForEachTest();
-  it("acts with JSON, with an empty body that says so, or with a token", async () => {
+  it("can act with a JSON body, with an empty body and a JSON content type, or with a token", async () => {
     const json = { "content-type": "application/json" };
     assert.equal((await harness.send("POST", kill(), undefined, { headers: json })).status, 200);
     victim = await harness.invoke({ service: "Greeter", handler: "hang" });
@@ -169,7 +169,7 @@ describe("an operator without a browser", () => {
     await other.close();
   });
 
-  it("is told what to send", async () => {
+  it("gets a hint about the required content type", async () => {
     const answer = await harness.send("POST", kill());
     assert.equal(answer.status, 415);
     assert.match(answer.json.hint, /content-type: application\/json/);

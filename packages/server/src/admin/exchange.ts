@@ -1,4 +1,4 @@
-/** A request to the admin API, with what its route needs to answer it. */
+/** A request to the admin API, with the dependencies that its route needs to respond. */
 
 import { closestName, HoldfastError, roundedInteger, roundedIntegerMessage } from "@holdfast/protocol";
 
@@ -23,10 +23,10 @@ export type AdminScope = {
 };
 
 export type AdminExchange = AdminScope & {
-  /** Whatever the request changes through it is kept with the operator: see `auditedEngine`. */
+  /** Every change made through this engine is audited with the operator. See `auditedEngine`. */
   readonly engine: EngineAccess;
   readonly operator: Operator;
-  /** Call with an error that the route answers itself. */
+  /** Call with an error for which the route sends the response itself. */
   readonly onRefused: (error: unknown) => void;
   readonly req: HttpRequest;
   readonly res: HttpResponse;
@@ -46,12 +46,15 @@ export type AdminRoute = (
   exchange: AdminExchange,
 ) => AdminAnswer | undefined | Promise<AdminAnswer | undefined>;
 
-/** The parsed body; undefined when there is none. */
+/** Returns the parsed body, or undefined if there is none. */
 export function jsonOf(exchange: AdminExchange): unknown {
   return parseBody(exchange.body, exchange.req.headers["content-type"]);
 }
 
-/** Like `jsonOf`, for a body with values of the user. They are used in parsed form, so an integer that parsing rounds is rejected. */
+/**
+ * Like `jsonOf`, but for a body that contains user values. They are used in parsed form, so an integer that parsing would
+ * round is rejected.
+ */
 export function exactJsonOf(exchange: AdminExchange): unknown {
   const value = jsonOf(exchange);
   const rounded = roundedInteger(exchange.body);
@@ -65,7 +68,7 @@ export function param(exchange: AdminExchange, name: string): string {
   return value;
 }
 
-/** Reads the query parameters. Refuses unknown and repeated names. */
+/** Reads the query parameters. Rejects unknown and repeated names. */
 export function readQuery<Name extends string>(
   exchange: { readonly query: string },
   ...known: readonly Name[]

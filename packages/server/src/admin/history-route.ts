@@ -1,4 +1,4 @@
-/** Route `/history`. */
+/** The `/history` route. */
 
 import { HoldfastError, parseDuration, SERIES_KINDS, type HistoryInfo } from "@holdfast/protocol";
 

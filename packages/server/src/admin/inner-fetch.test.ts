@@ -6,7 +6,7 @@ import { createAdmin } from "./admin.ts";
 import { innerFetch } from "./inner-fetch.ts";
 import { adminSettings } from "./testing/admin-harness.ts";
 
-test("a request of the server's own process is checked and answered like any other", async () => {
+test("an in-process request is checked and handled like any other request", async () => {
   const handler = createAdmin(await startEngine(), {
     ...adminSettings,
     hosts: ["admin.example"],

@@ -1,6 +1,6 @@
 /**
- * `fetch` for the program that the server runs in. Its requests go straight to the admin API, so they need no address that leads
- * here, and no trust in the server's certificate.
+ * A `fetch` for the program that hosts the server. Its requests go directly to the admin API, so they need no reachable
+ * address and no trust in the server's certificate.
  */
 
 import type { HttpHandler } from "../http/exchange.ts";
@@ -8,7 +8,7 @@ import { PlainResponse } from "../http/plain-response.ts";
 
 const HEAD_END = "\r\n\r\n";
 
-/** `host`: one that the API accepts. */
+/** `host` must be a host name that the API accepts. */
 export function innerFetch(handler: HttpHandler, host: string): typeof fetch {
   return async (input, init) => {
     const request = new Request(input, init);

@@ -4,7 +4,10 @@ import { counted, type ServiceManifest } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 
-/** One warning for each handler that has such calls and that `next` lacks. The counts are those of the last checkpoint. */
+/**
+ * Returns one warning for each handler that has such calls and is missing from `next`. The counts are as of the last
+ * checkpoint.
+ */
 export function callsWithoutHandler(
   { tables, store }: Pick<EngineAccess, "tables" | "store">,
   next: ServiceManifest,

@@ -1,4 +1,4 @@
-/** Changes of a deployment that others change meanwhile. */
+/** Tests changes to a deployment that is modified concurrently. */
 
 import assert from "node:assert/strict";
 import { it } from "node:test";
@@ -19,7 +19,7 @@ const row: Readonly<DeploymentRow> = {
   live: 0,
 };
 
-it("a change that loses every race says so by a code of its own, and proposes nothing", async () => {
+it("a change that loses every race fails with deployment-contended, and proposes nothing", async () => {
   let version = 0;
   const changed = new DeploymentChanges().change(
     () => ({ ...row, metadata: { version: String(version) } }),

@@ -1,12 +1,12 @@
 /**
- * Partial changes of deployments. The endpoint is asked in between, which takes time. If the deployment has changed meanwhile,
- * the change starts over from the new state.
+ * Applies partial changes to deployments. Preparing a change queries the endpoint, which takes time. If the deployment
+ * changes in the meantime, the change is retried from the new state.
  */
 
 import type { DeploymentRow } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
-/** Most attempts, if other changes keep coming first. */
+/** The maximum number of attempts if concurrent changes keep winning. */
 const TRIES_MAX = 4;
 
 type Row = Readonly<DeploymentRow>;
@@ -15,8 +15,8 @@ export class DeploymentChanges {
   #last: Promise<unknown> = Promise.resolve();
 
   /**
-   * `prepare` computes a change of the row that `read` returns. Its result proposes the change. It is called only if the row is
-   * still the same, and while no other change of a deployment is under way.
+   * `prepare` computes a change to the row that `read` returns, and returns a function that proposes the change. That
+   * function is called only if the row is unchanged, and while no other deployment change is in flight.
    */
   async change<Of extends Row | undefined, T>(
     read: () => Of,
@@ -43,7 +43,7 @@ export class DeploymentChanges {
   }
 }
 
-/** Compares the parts that a change may keep. */
+/** Compares the fields that a partial change may carry over. */
 function isSame(before: Row | undefined, now: Row | undefined): boolean {
   return before === now || textOf(before) === textOf(now);
 }

@@ -11,7 +11,7 @@ export function allDeployments(tables: Tables): ReadonlyArray<Readonly<Deploymen
   return rows.toSorted((a, b) => b.createdAt - a.createdAt || (a.id < b.id ? -1 : 1));
 }
 
-/** Those that serve it, the newest first. */
+/** Returns the deployments that serve the service, newest first. */
 export function deploymentsOf(tables: Tables, service: string): ReadonlyArray<Readonly<DeploymentRow>> {
   return allDeployments(tables).filter(({ revisions }) => Object.hasOwn(revisions, service));
 }
@@ -24,7 +24,10 @@ export function requireDeployment(tables: Tables, id: string): Readonly<Deployme
   throw new HoldfastError(code, { deploymentId: id.slice(0, 100) });
 }
 
-/** The id that begins so, or else what was given. `removed`: ids of deployments that invocations still name. */
+/**
+ * Expands an id prefix to the full id, or returns `given` if nothing matches. `removed` lists the ids of removed deployments
+ * that invocations still refer to.
+ */
 export function wholeDeploymentId(tables: Tables, given: string, removed: readonly string[] = []): string {
   if (!ID_PREFIX.test(given)) return given;
   const known = new Set([...allDeployments(tables).map(({ id }) => id), ...removed]);
@@ -35,7 +38,7 @@ export function wholeDeploymentId(tables: Tables, given: string, removed: readon
   return candidates[0] ?? given;
 }
 
-/** `wanted`: "keep", "latest" or an id. Returns undefined if it keeps its deployment, and has none yet. */
+/** `wanted` is "keep", "latest" or an id. Returns undefined for "keep" if the invocation has no deployment yet. */
 export function deploymentFor(tables: Tables, row: Readonly<Invocation>, wanted: string): string | undefined {
   if (wanted === "keep") return row.deployment;
   if (wanted !== "latest") return wholeDeploymentId(tables, wanted);
@@ -45,7 +48,7 @@ export function deploymentFor(tables: Tables, row: Readonly<Invocation>, wanted:
   return latest;
 }
 
-/** Names of the handlers with `versioning: "newest"`. */
+/** Returns the names of the handlers with `versioning: "newest"`. */
 export function takingOver({ handlers, versioning: ofService }: ServiceManifest): readonly string[] {
   return handlers.filter(({ versioning = ofService }) => versioning === "newest").map(({ name }) => name);
 }

@@ -1,4 +1,4 @@
-/** Asks the code of a registered deployment what it serves now, and whether it is there. */
+/** Queries a registered deployment for its current manifest, and checks whether it is reachable. */
 
 import type { DeploymentRow } from "@holdfast/engine";
 import { IN_PROCESS_SCHEME } from "@holdfast/engine";
@@ -14,7 +14,7 @@ export function discoverAgain(
   return engine.discover(url, headers, { isLambda: manifest.restate?.lambda !== undefined });
 }
 
-/** True if its handlers do not answer. */
+/** Returns true if the deployment does not respond. */
 export async function isSilent(engine: Engine, row: Readonly<DeploymentRow>): Promise<boolean> {
   if (row.url.startsWith(IN_PROCESS_SCHEME)) return !engine.hasOwnCode;
   return await discoverAgain(engine, row).then(

@@ -74,7 +74,10 @@ export async function registerDeployment(exchange: AdminExchange): Promise<Admin
   return await register(exchange, address, { ...given, ...(label !== undefined && { release: { label } }) });
 }
 
-/** `POST /deployments/{id}/activate`. Unlike a forced registration, it says that the code at the address is the registered release. */
+/**
+ * `POST /deployments/{id}/activate`. Unlike a forced registration, it asserts that the code at the address is the registered
+ * release.
+ */
 export async function activateDeployment(exchange: AdminExchange): Promise<AdminAnswer> {
   readQuery(exchange);
   const given = readFields(jsonOf(exchange), { breaking: boolean, dryRun: boolean });
@@ -101,7 +104,7 @@ async function register(exchange: AdminExchange, url: string, given: Registratio
   const { outcome, changes, before } = await exchange.deployments.change(
     () => deploymentAt(engine.tables, url),
     async (known) => {
-      // Missing options stay unchanged, so registering the same address again is no change.
+      // Omitted options keep their values, so registering the same address again changes nothing.
       const headers =
         given.additionalHeaders === undefined ? (known?.headers ?? {}) : Object.fromEntries(ownHeaders);
       const metadata =
@@ -163,7 +166,7 @@ function releaseOf(tables: Tables, { id, manifest }: Readonly<DeploymentRow>): S
   return releaseOn(releaseHistory(tables, manifest.services[0]?.name ?? ""), id);
 }
 
-/** `away`: the deployments that do not answer. */
+/** `away` is the set of unreachable deployments. */
 export function deploymentInfo(
   engine: EngineAccess,
   row: Readonly<DeploymentRow>,
@@ -197,8 +200,9 @@ export function deploymentInfo(
 }
 
 /**
- * The answer to a registration that was there before. It does not lead calls back to an older deployment, because a replica of that
- * version may register itself whenever it starts. Whoever meant to go back is told how.
+ * Builds the response to a repeated registration. Such a registration does not route calls back to an older deployment,
+ * because a replica of that version may register itself whenever it starts. The response includes a warning that explains
+ * how to switch back.
  */
 function noChanges(
   engine: EngineAccess,
@@ -245,8 +249,9 @@ function changesOf(
 }
 
 /**
- * Describes how the registration changes a service, compared with its newest revision. Another deployment is other code, also if it has
- * the same handlers. `deployment`: the one at the address so far.
+ * Describes how the registration changes a service, compared with its newest revision. A different deployment counts as
+ * different code, even if it has the same handlers. `deployment` is the deployment that is currently registered at the
+ * address.
  */
 function changeOf(
   engine: EngineAccess,
@@ -295,8 +300,8 @@ function warningsOf(
 }
 
 /**
- * Checks a base URL: http or https, without credentials or other parts that would be sent by accident. Removes a slash at the end
- * of the path.
+ * Validates a base URL. It must use http or https, and have no credentials or other parts that would be sent by accident.
+ * Removes trailing slashes from the path.
  */
 export function readUrl(given: string, field = "url", isQueryAllowed = false): string {
   const url = URL.parse(given);
@@ -310,7 +315,7 @@ export function readUrl(given: string, field = "url", isQueryAllowed = false): s
   if (url.hash !== "" || (url.search !== "" && !isQueryAllowed))
     throw invalidUrl(field, given, "it must end with its path");
   let end = url.pathname.length;
-  // Not a regular expression, which would take quadratic time for many slashes.
+  // A regular expression would take quadratic time for many slashes.
   while (url.pathname[end - 1] === "/") end -= 1;
   return url.origin + url.pathname.slice(0, end) + url.search;
 }
@@ -322,7 +327,7 @@ function invalidUrl(field: string, url: string, reason: string): HoldfastError {
   });
 }
 
-/** `field`: name of the field in the request, for the error. */
+/** `field` is the name of the request field, for use in the error. */
 export function requireHeaders(headers: ReadonlyMap<string, string>, field: string): void {
   for (const [name, value] of headers) {
     if (isAboutConnection(name)) {

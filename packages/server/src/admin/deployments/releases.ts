@@ -1,4 +1,4 @@
-/** `GET /services/{service}/releases`, and the errors of requests about releases. */
+/** `GET /services/{service}/releases`, and the errors for release requests. */
 
 import type { Outcome } from "@holdfast/engine";
 import { HoldfastError, releaseId, type ReleaseHistory } from "@holdfast/protocol";
@@ -29,7 +29,10 @@ export function requireReleases(engine: ReleaseSource, name: string): ServiceRel
   return history;
 }
 
-/** For a rejected rollback or activation. The usual hint, a forced registration, would mark the release as overwritten. */
+/**
+ * Returns the error for a rejected rollback or activation. The usual hint suggests a forced registration, which would mark
+ * the release as overwritten.
+ */
 export function switchRefusal(
   outcome: Outcome & { readonly ok: false },
   details: Readonly<Record<string, unknown>>,

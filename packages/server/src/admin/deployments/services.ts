@@ -1,4 +1,7 @@
-/** Routes of `/services`: lists services and handlers with all effective options. The responses also have Restate's fields. */
+/**
+ * The `/services` routes, which list services and handlers with all effective options. The responses also include Restate's
+ * fields.
+ */
 
 import type { HandlerSettings, ServiceRow } from "@holdfast/engine";
 import {
@@ -85,7 +88,7 @@ function handlerInfo(engine: EngineAccess, row: ServiceRow, handler: HandlerMani
   };
 }
 
-/** Those that apply to the handler. */
+/** Returns the duration settings that apply to the handler. */
 function durationsOf({ kind }: HandlerManifest, settings: HandlerSettings): HandlerDurations {
   const applying = DURATIONS.filter(({ isOfWorkflows }) => isOfWorkflows !== true || kind === "run");
   return Object.fromEntries(applying.map(({ field }) => [field, settings[field]])) as HandlerDurations;

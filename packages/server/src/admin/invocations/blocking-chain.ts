@@ -1,6 +1,6 @@
 /**
- * Who blocks whom: from what an invocation waits for to the real cause, over the holders of keys and the results of calls. If it waits
- * for several, this is the way to the cause that most needs someone.
+ * Finds the root cause that blocks an invocation, by following key holders and awaited calls. If the invocation waits for
+ * several others, the chain leads to the cause that most needs attention.
  */
 
 import type { Invocation } from "@holdfast/engine";
@@ -10,12 +10,12 @@ import type { EngineAccess } from "../../engine/engine-access.ts";
 import { waitingFor } from "../../engine/waiting-for.ts";
 import { summaryOf, waitContextOf } from "./invocation-view.ts";
 
-/** Most invocations that are looked at for one answer. Some wait for ten thousand. */
+/** The maximum number of invocations examined for one response. Some invocations wait for ten thousand others. */
 const SEEN_MAX = 200;
-/** Names at each end of a long chain, in the sentence. */
+/** The number of names shown at each end of a long chain in the summary sentence. */
 const NAMES_AT_END = 3;
 
-/** How much a cause needs someone. */
+/** How urgently each kind of cause needs attention. */
 const URGENCY: Readonly<Record<WaitInfo["kind"], number>> = {
   operator: 4,
   deployment: 4,
@@ -34,7 +34,7 @@ const DEADLOCK = 5;
 type Next = Pick<Blocker, "via"> & { readonly id: string };
 type Chain = Omit<BlockedBy, "text"> & { readonly urgency: number };
 
-/** Undefined if it waits for no other invocation. */
+/** Returns undefined if the invocation is not waiting for another invocation. */
 export async function blockedBy(
   engine: EngineAccess,
   row: Readonly<Invocation>,
@@ -43,7 +43,7 @@ export async function blockedBy(
   return chainFrom(engine, nextOf(engine, waitingFor(context, row)));
 }
 
-/** The chain that begins with the holder of a key. */
+/** Returns the chain that starts with the holder of a key. */
 export function blockedByHolder(engine: EngineAccess, holder: string): Promise<BlockedBy | undefined> {
   return chainFrom(engine, [{ id: holder, via: "key" }]);
 }
@@ -65,7 +65,7 @@ class ChainSearch {
     this.#engine = engine;
   }
 
-  /** Depth first, because only that finds every circle. */
+  /** Searches depth first, which is needed to find every cycle. */
   async follow(next: readonly Next[], path: readonly Blocker[]): Promise<void> {
     for (const { id, via } of next) {
       if (this.found?.urgency === DEADLOCK) return;
@@ -91,13 +91,13 @@ class ChainSearch {
     else await this.follow(next, chain);
   }
 
-  /** Of equal ones the first counts: waits are in the order of their likelihood. */
+  /** On a tie the first chain wins, because waits are ordered by likelihood. */
   #consider(chain: Chain): void {
     if (this.found === undefined || chain.urgency > this.found.urgency) this.found = chain;
   }
 }
 
-/** The invocations to follow. None if something else is the likeliest reason. */
+/** Returns the invocations to follow, or none if the most likely reason is not another invocation. */
 function nextOf({ tables }: EngineAccess, waits: readonly WaitInfo[]): readonly Next[] {
   if (waits[0]?.invocationId === undefined) return [];
   return waits.flatMap(({ kind, invocationId: id }) => {
@@ -107,7 +107,10 @@ function nextOf({ tables }: EngineAccess, waits: readonly WaitInfo[]): readonly 
   });
 }
 
-/** "`shop/a` is held by shop/a/open, which waits for bank/charge, whose step `charge` failed 5 times, next try in 3s: timeout" */
+/**
+ * Formats a chain, e.g. "`shop/a` is held by shop/a/open, which waits for bank/charge, whose step `charge` failed 5 times,
+ * next try in 3s: timeout".
+ */
 function sentenceOf({ chain, circleFrom }: Omit<BlockedBy, "text">): string {
   const links = chain.map(({ via, invocation }, index) => {
     const { service, key = "", target } = invocation;
@@ -125,14 +128,14 @@ function sentenceOf({ chain, circleFrom }: Omit<BlockedBy, "text">): string {
   return links.join(", ") + end;
 }
 
-/** What the last one waits for: the key that the first one of the ring holds, or its result. */
+/** Names what the last invocation waits for: either the key that the first invocation of the cycle holds, or its result. */
 function nameOfFirst(chain: readonly Blocker[], place: number): string | undefined {
   const first = chain[place]?.invocation;
   const isForKey = chain.at(-1)?.invocation.status === "queued";
   return first !== undefined && isForKey ? `\`${first.service}/${first.key}\`` : first?.target;
 }
 
-/** The reason of the last one, as a part of the sentence. */
+/** Formats the reason of the last invocation as a clause of the sentence. */
 function causeOf(reason: InvocationReason | undefined): string {
   if (reason === undefined) return ", which runs";
   const { text } = reason;

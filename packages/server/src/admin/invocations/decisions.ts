@@ -1,4 +1,7 @@
-/** What invocations wait for that someone outside has to settle, the oldest first. */
+/**
+ * Lists decisions, oldest first. A decision is a promise or awakeable that an invocation is waiting for and that an external
+ * party must settle.
+ */
 
 import type { Invocation, Tables } from "@holdfast/engine";
 import {
@@ -21,7 +24,7 @@ const PAGE_DEFAULT = 50;
 const PAGE_MAX = 1_000;
 const WAITS_MAX = 5;
 
-/** A page has the decisions of up to `limit` invocations. */
+/** A page contains the decisions of up to `limit` invocations. */
 export async function listDecisions(exchange: AdminExchange): Promise<AdminAnswer> {
   const { engine } = exchange;
   const { limit, cursor, service } = readQuery(exchange, "limit", "cursor", "service");
@@ -33,14 +36,14 @@ export async function listDecisions(exchange: AdminExchange): Promise<AdminAnswe
   };
   const body: Page<OpenDecision> = await findPage(engine, request, (context, row) => {
     const decisions = decisionsOf(context, row);
-    // Each decision repeats the invocation, which would repeat all of them.
+    // Limit the waits, because each decision includes the invocation, which would otherwise list all decisions again.
     const invocation = summaryOf(context, row, { lengthMax: LISTED_LENGTH_MAX, waitsMax: WAITS_MAX });
     return decisions.map((decision) => ({ ...decision, invocation }));
   });
   return { body };
 }
 
-/** For the details of one invocation. */
+/** Returns the decision fields for the detail view of one invocation. */
 export function openDecisions(
   context: WaitContext,
   row: Readonly<Invocation>,
@@ -56,7 +59,7 @@ function decisionsOf(context: WaitContext, row: Readonly<Invocation>): readonly 
   const timers = waits.filter(({ kind }) => kind === "timer");
   return waits.flatMap(({ kind, since, name = "", awakeableId: awakeable }): DecisionInfo[] => {
     if (kind !== "promise" && kind !== "awakeable") return [];
-    // A time limit is a sleep that began together with the wait. There is no time for the beginning of awakeables.
+    // A timeout is a sleep that started at the same time as the wait. Awakeables have no recorded start time.
     const until = timers.find((timer) => kind === "awakeable" || timer.since === since)?.until;
     const schema = kind === "promise" ? promisesOf(context.tables, row)?.get(name) : undefined;
     return [
@@ -70,7 +73,7 @@ function decisionsOf(context: WaitContext, row: Readonly<Invocation>): readonly 
   });
 }
 
-/** Schemas of the promises, as the deployment declares them on which the invocation runs. */
+/** Returns the promise schemas that the invocation's deployment declares. */
 function promisesOf(
   tables: Tables,
   { deployment, target: { service } }: Readonly<Invocation>,

@@ -35,7 +35,7 @@ async function failures(harness: AdminHarness, query = ""): Promise<FailureRepor
 }
 
 describe("failures", () => {
-  it("are not attempts that were interrupted, unless they failed before or it happens again", async () => {
+  it("exclude interrupted attempts, unless the invocation failed before or is interrupted repeatedly", async () => {
     const harness = await AdminHarness.start();
     const cases = {
       restarted: ["engine-restarted"],
@@ -62,7 +62,7 @@ describe("failures", () => {
     await harness.close();
   });
 
-  it("are grouped by what went wrong, and say with which deployment they began", async () => {
+  it("are grouped by error, and report the deployment that introduced them", async () => {
     const harness = await AdminHarness.start();
     const { engine } = harness;
     const call = async (handler: string, times: number): Promise<void> => {
@@ -80,7 +80,7 @@ describe("failures", () => {
     engine.time += HOUR_MS;
     await call("greet", 3);
     await call("fail", 1);
-    // Outcomes of the fake engine come some turns later.
+    // The fake engine's outcomes arrive a few ticks later.
     await until(async () => (await failures(harness)).items.reduce((sum, { count }) => sum + count, 0) === 5);
 
     const { items, lastDeployment } = await failures(harness);
@@ -108,7 +108,7 @@ describe("failures", () => {
     await harness.close();
   });
 
-  it("claim no beginning where nothing is known of the time before", async () => {
+  it("are not attributed to a deployment if there is no earlier data", async () => {
     const harness = await AdminHarness.start();
     await deploy(harness, NEXT);
     harness.engine.handlers.set("Greeter/greet", failing("no"));
@@ -118,7 +118,7 @@ describe("failures", () => {
     await harness.close();
   });
 
-  it("say that the newest are missing while the store cannot be written, and refuse a time that is none", async () => {
+  it("are marked as stale while the store cannot be written, and an invalid time is rejected", async () => {
     const harness = await AdminHarness.start();
     harness.engine.healthNow = { status: "degraded" };
     harness.engine.checkpoint = () => new Promise(() => {});

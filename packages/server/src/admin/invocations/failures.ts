@@ -18,7 +18,10 @@ import { bringUpToDate } from "./invocation-counts.ts";
 import { readQueryTags } from "./invocation-search.ts";
 
 const PARTS = 24;
-/** Invocations that are looked at. The store remembers what it has read, so this takes a tenth of a second from the second look on. */
+/**
+ * The maximum number of invocations examined. The store caches what it has read, so requests after the first take about a
+ * tenth of a second.
+ */
 const LOOKED_MAX = 50_000;
 
 export async function getFailures(exchange: AdminExchange): Promise<AdminAnswer> {
@@ -42,7 +45,7 @@ export async function getFailures(exchange: AdminExchange): Promise<AdminAnswer>
   const body: FailureReport = {
     after: iso(after),
     until: iso(until),
-    // The failures of one customer do not show with which deployment a failure began.
+    // Failures filtered by tag, such as one customer's, do not show which deployment introduced a failure.
     items: found.groups.map((group) =>
       groupInfo(group, query.tags === undefined ? beginning.of(group) : undefined),
     ),
@@ -53,7 +56,7 @@ export async function getFailures(exchange: AdminExchange): Promise<AdminAnswer>
   return { body };
 }
 
-/** The newest release of any service. Undefined if there has been only one registration. */
+/** Returns the newest release of any service, or undefined if there has been only one registration. */
 function latestRelease(tables: Tables): StoredRelease | undefined {
   const releases = [...tables.services.keys()]
     .flatMap((name) => releaseHistory(tables, name)?.releases ?? [])
@@ -79,13 +82,19 @@ function groupInfo(group: FailureGroup, began: StoredRelease | undefined): Failu
   };
 }
 
-/** Finds the release with which a failure began. Says nothing unless the handler is known to have run without it before. */
+/**
+ * Finds the release that introduced a failure. Reports none unless the handler is known to have run without that failure
+ * before.
+ */
 class Beginning {
   readonly #tables: Tables;
   readonly #completeFrom: number;
-  /** Deployments on which a handler has ended invocations that are still kept. */
+  /** For each handler, the deployments on which it has completed invocations that are still retained. */
   readonly #ran = new Map<string, Set<string>>();
-  /** The groups with one message of a handler, at any command: with its journal, a failure loses the command. */
+  /**
+   * The groups with the same handler and message, regardless of command. A failure loses its command when its journal is
+   * removed.
+   */
   readonly #alike: ReadonlyMap<string, readonly FailureGroup[]>;
 
   constructor({ store, tables }: EngineAccess, { groups, completeFrom }: FoundFailures) {
@@ -107,7 +116,7 @@ class Beginning {
           ({ deployment, registeredAt }) => deployment === seen.id && registeredAt <= seen.first,
         ),
       );
-    // -1 if it also occurred on a release that the history does not have.
+    // This is -1 if the failure also occurred on a release that is not in the history.
     const index = Math.min(...seenOn);
     const began = history.releases[index];
     if (began === undefined || first < began.registeredAt || this.#completeFrom > began.registeredAt)

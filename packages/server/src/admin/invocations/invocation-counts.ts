@@ -24,15 +24,15 @@ import { presentColumns } from "./present-reasons.ts";
 
 type CountedBy = (typeof COUNTED_BY)[number];
 type Counted = Pick<InvocationColumns, CountedBy>;
-/** `oldest`: when the oldest of them was created. */
+/** `oldest` is the creation time of the oldest invocation in the group. */
 type Add = (columns: Counted, count: number, oldest: number) => void;
 
 type Group = { count: number; oldest: number; readonly services: Map<string, number> };
 
-/** Services that are named for each reason. */
+/** The maximum number of services listed for each reason. */
 const SERVICES_MAX = 10;
 
-/** Time between two looks whether the store can still be written, ms. */
+/** The interval between checks that the store is still writable, in milliseconds. */
 const LOOK_MS = 500;
 
 export async function getInvocationCounts(exchange: AdminExchange): Promise<AdminAnswer> {
@@ -80,7 +80,10 @@ function tagCountsOf(name: string, { total, distinct, values, without }: TagCoun
   return { by: `${BY_TAG}${name}`, total, distinct, items };
 }
 
-/** Counts the matching invocations by the values of a tag. The store does it in its own thread, unless the filter needs more than it knows. */
+/**
+ * Counts the matching invocations by the values of a tag. The store counts in its own thread, unless the filter needs data
+ * that the store does not have.
+ */
 export async function countByTag(engine: EngineAccess, filter: Wanted, name: string): Promise<TagCounts> {
   const { tags = {}, ...rest } = filter;
   const conditions = filter.reason === undefined ? countedConditions(rest) : undefined;
@@ -102,7 +105,7 @@ function mostFirst(services: ReadonlyMap<string, number>): readonly string[] {
   return found.slice(0, SERVICES_MAX).map(([name]) => name);
 }
 
-/** Calls `add` for groups of matching invocations. A group may come more than once. */
+/** Calls `add` for groups of matching invocations. A group may be reported more than once. */
 export async function countInvocations(engine: EngineAccess, filter: Wanted, add: Add): Promise<void> {
   const conditions = countedConditions(filter);
   if (conditions !== undefined && (await bringUpToDate(engine))) {
@@ -115,7 +118,7 @@ export async function countInvocations(engine: EngineAccess, filter: Wanted, add
   }
 }
 
-/** The store does not know what handlers report to wait for: moves their invocations to the group where they belong. */
+/** Moves running invocations to the correct group, because the store does not know the waits that handlers report. */
 function countReported(engine: EngineAccess, filter: Wanted, add: Add): void {
   const { awaited, reachable } = filter;
   for (const id of awaited?.keys() ?? []) {
@@ -130,19 +133,19 @@ function countReported(engine: EngineAccess, filter: Wanted, add: Add): void {
 }
 
 /**
- * Resolves with true when the store has everything, so that its counts are exact. With false if it cannot be written: on a full disk
- * that takes until somebody has made room, and who does that wants to see numbers.
+ * Resolves with true once the store is up to date, so that its counts are exact. Resolves with false if the store cannot be
+ * written. On a full disk that lasts until an operator frees space, and that operator needs to see the counts.
  */
 export async function bringUpToDate(engine: EngineAccess): Promise<boolean> {
   const isDone = engine.checkpoint().then(() => true);
-  // The server may close after this has given up.
+  // The server may close after this function has stopped waiting.
   isDone.catch(() => {});
   while (engine.health().status === "ok")
     if (await Promise.race([isDone, wait(LOOK_MS, false, { ref: false })])) return true;
   return false;
 }
 
-/** The conditions of the filter if the store can count by all of them without reading rows, otherwise undefined. */
+/** Returns the filter's conditions if the store can count by all of them without reading rows, and otherwise undefined. */
 function countedConditions(filter: Wanted): CountedConditions | undefined {
   const { ids, idPrefix, awaited: _awaited, ...conditions } = filter;
   return ids === undefined && idPrefix === undefined && !needsRow(filter) ? conditions : undefined;

@@ -1,4 +1,4 @@
-/** Lists and counts of invocations, while they change. */
+/** Tests lists and counts of invocations while the invocations change. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -15,7 +15,7 @@ import { FILTER_NAMES, findPage } from "./invocation-search.ts";
 const hang = { service: "Greeter", handler: "hang" } as const;
 
 describe("lists of invocations", () => {
-  it("page through the delayed ones by their start", async () => {
+  it("page through delayed invocations by start time", async () => {
     const own = await AdminHarness.start();
     const ids: string[] = [];
     for (const hours of [3, 1, 5, 2, 4]) {
@@ -40,7 +40,7 @@ describe("lists of invocations", () => {
     await own.close();
   });
 
-  it("name who holds the slots for which one waits", async () => {
+  it("name the holders of the slots that an invocation is waiting for", async () => {
     const own = await AdminHarness.start();
     await own.send("PUT", "/limits/rules", { pattern: "*", concurrency: 1 });
     await own.invoke(hang, { scope: "other" });
@@ -54,7 +54,7 @@ describe("lists of invocations", () => {
     await own.close();
   });
 
-  it("page through memory and store together, newest first, without gaps or repetitions", async () => {
+  it("page through memory and the store together, newest first, without gaps or duplicates", async () => {
     const own = await AdminHarness.start();
     const all: string[] = [];
     for (let round = 0; round < 12; round++) {
@@ -62,7 +62,7 @@ describe("lists of invocations", () => {
       for (let index = 0; index < 5; index++) all.push(await own.invoke(hang));
       if (round % 4 === 1) await own.engine.checkpoint();
     }
-    // Some of what is stored has changed or gone since.
+    // Change or delete some of the stored rows.
     for (const id of all.slice(0, 3)) await own.engine.propose({ kind: "kill", id });
     await own.engine.propose({ kind: "purge", id: all[0] ?? "", journalOnly: false });
 
@@ -93,7 +93,7 @@ describe("lists of invocations", () => {
     await own.close();
   });
 
-  it("are sorted by duration, with pages that stay right while invocations complete", async () => {
+  it("are sorted by duration, and pages stay correct while invocations complete", async () => {
     const own = await AdminHarness.start();
     const ids: string[] = [];
     for (let index = 0; index < 30; index++) ids.push(await own.invoke(hang));
@@ -115,7 +115,7 @@ describe("lists of invocations", () => {
         seen.push(...json.items.map(({ id }: { id: string }) => id));
         if (json.nextCursor === undefined) break;
         cursor = `&cursor=${json.nextCursor}`;
-        // Its duration is the longest: it is behind the page when the shortest come first, and before it otherwise.
+        // This invocation has the longest duration, so it sorts after the page in ascending order, and before it otherwise.
         if (seen.length === 4) expected.push(await complete(ids[expected.length]));
       }
       assert.deepEqual(seen, order === "asc" ? expected : expected.toReversed().slice(1), order);
@@ -130,7 +130,7 @@ describe("lists of invocations", () => {
     await own.close();
   });
 
-  it("are sorted by a text, the newest of each first, and pages go on where the last one ended", async () => {
+  it("are sorted by a string field and then newest first, and each page continues where the previous one ended", async () => {
     const own = await AdminHarness.start();
     own.engine.handlers.delete("Counter/add");
     const add = { service: "Counter", handler: "add", key: "a" } as const;
@@ -173,7 +173,7 @@ describe("lists of invocations", () => {
     await own.close();
   });
 
-  it("have the reason that no process serves them as long as that is so", async () => {
+  it("report the no-process reason for as long as no process serves the invocation", async () => {
     const own = await AdminHarness.start();
     const id = await own.invoke(hang);
     await own.engine.checkpoint();
@@ -245,14 +245,14 @@ describe("lists of invocations", () => {
     await own.close();
   });
 
-  it("are counted while the disk is full, also if it becomes full during the count", async (t) => {
+  it("are counted while the disk is full, even if it fills up during the count", async (t) => {
     const own = await AdminHarness.start();
     t.after(() => own.close());
     await own.invoke(hang);
     await own.engine.checkpoint();
     await own.invoke(hang);
     const { promise: isAsked, resolve: ask } = Promise.withResolvers<void>();
-    // Until somebody has made room.
+    // The checkpoint blocks, as it does until disk space is freed.
     t.mock.method(own.engine, "checkpoint", () => {
       ask();
       return new Promise(() => {});
@@ -264,7 +264,7 @@ describe("lists of invocations", () => {
     assert.deepEqual((await own.get("/health?counts")).json.invocations, { running: 2 });
   });
 
-  it("show each one once, also if reading them removes others from memory", async () => {
+  it("show each invocation once, even if reading it evicts others from memory", async () => {
     const own = await AdminHarness.start();
     const { engine } = own;
     const first = await own.invoke(hang, { startAt: engine.time + 1_000_000 });
@@ -283,7 +283,7 @@ describe("lists of invocations", () => {
       columns: columnsOf(copy),
     }));
     await engine.store.commit(writes, engine.store.appliedPosition());
-    // One that is near the end of the page, and so many others that the page exceeds what is kept in memory.
+    // Load one row near the end of the page, and enough others that reading the page exceeds the cache.
     for (const { id } of [...copies.slice(900, 901), ...copies.slice(1_500, 5_700)])
       engine.tables.invocations.get(id);
     const ids = (await findPage(engine, { filter: {}, limit: 1_000 }, (_, { id }) => [id])).items;
@@ -291,7 +291,7 @@ describe("lists of invocations", () => {
     await own.close();
   });
 
-  it("are filtered by everything there is a filter for", async () => {
+  it("can be filtered by every available filter", async () => {
     const own = await AdminHarness.start();
     own.engine.handlers.delete("Counter/add");
     const start = own.engine.time;

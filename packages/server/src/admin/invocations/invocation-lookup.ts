@@ -1,4 +1,4 @@
-/** Finds an invocation by its id or a prefix of it, and completes the ids in filters. */
+/** Finds an invocation by its id or a prefix of it, and expands the id prefixes in filters. */
 
 import type { Invocation } from "@holdfast/engine";
 import { HoldfastError, parseInvocationId } from "@holdfast/protocol";
@@ -23,8 +23,8 @@ export function requireInvocation(engine: EngineAccess, given: string): Readonly
     if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId });
     return row;
   }
-  // In the order of ids, which an index has. To find the newest, every row with this beginning would have to be read, and ids of
-  // plain calls that were made within minutes begin alike.
+  // Scan in id order, which is indexed. Finding the newest would require reading every row with this prefix, and the ids of
+  // plain calls made within minutes of each other share a prefix.
   const rows = engine.tables.invocations
     .scan(given, `${given}\uffff`, CANDIDATES_SHOWN + 1)
     .map(([, found]) => found);
@@ -39,7 +39,7 @@ export function requireInvocation(engine: EngineAccess, given: string): Readonly
   });
 }
 
-/** Completes shortened ids. One that nothing begins with stays, and matches nothing. */
+/** Expands id prefixes to full ids. A prefix without a match is left unchanged, and matches nothing. */
 export function withWholeIds(engine: EngineAccess, filter: ReadFilter): ReadFilter {
   const { ids, caller, deployment } = filter;
   const used = (): readonly string[] => engine.store.countInvocations().map((group) => group.deployment);
