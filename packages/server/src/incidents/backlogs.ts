@@ -1,4 +1,4 @@
-/** Finds queues that move, but so slowly that calls wait a long time, and tenants that are starved by another tenant's backlog. */
+/** Finds queues that move so slowly that calls wait a long time, and tenants that are starved by another tenant's backlog. */
 
 import { limitWaitOf, objectKeyOf, pausesOf, type Target } from "@holdfast/engine";
 import { counted, formatDuration, MINUTE, sentenceTime, type IncidentSeverity } from "@holdfast/protocol";
@@ -12,21 +12,21 @@ import type { Waiting } from "./waiting-calls.ts";
 
 const NOTABLE_MS = 5 * MINUTE;
 const LONG_MS = 15 * MINUTE;
-/** The dominant tenant is determined from this many of the oldest waiting calls, and of the running calls. */
+/** The number of oldest waiting calls, and of running calls, that are sampled to find the dominant tenant. */
 const FRONT = 20;
-/** Starved calls whose start is estimated. */
+/** The maximum number of starved calls whose start time is estimated. */
 const ESTIMATES_MAX = 10;
 const STATUSES = ["ready", "queued"];
 
 type Call = Seen & { readonly target: Target };
 type Starvation = {
-  /** "scope acme", "customer ada" or "key ada". */
+  /** The dominant tenant, such as "scope acme", "customer ada" or "key ada". */
   readonly tenant: string;
   readonly victims: readonly [Waiting, ...Waiting[]];
   readonly severity: IncidentSeverity;
 };
 
-/** `others`: the findings about running and failing calls. */
+/** Finds backlogs. `others` holds the findings about running and failing calls. */
 export async function findBacklogs(
   survey: Survey,
   waiting: readonly Waiting[],
@@ -46,7 +46,8 @@ export async function findBacklogs(
     const backlog = findingOf(survey, oldest, calls, starvation);
     const hung = others.find((one) => one.kind === "slow-step" && one.service === service);
     const running = survey.count((group) => group.service === service && group.status === "running");
-    // If hung steps hold all slots, the backlog is part of their impact. The ledger merges findings with one identity.
+    // If hung steps hold all slots, the backlog is part of their impact. The ledger merges findings that have the same
+    // identity.
     if (hung === undefined || running > hung.calls || oldest.status !== "ready") findings.push(backlog);
     else {
       const impact = `${counted(backlog.calls, "call is", "calls are")} waiting for a slot`;
@@ -57,7 +58,7 @@ export async function findBacklogs(
   return findings;
 }
 
-/** Pauses, and queues behind a holder that does not finish, are separate incidents. */
+/** Returns true if the call's wait belongs to another incident, such as a pause or a lock holder that does not finish. */
 function hasOtherCause({ engine: { tables }, explained, now }: Survey, call: Waiting): boolean {
   if (call.pause !== undefined || explained.has(call.id)) return true;
   if (call.status === "ready") return false;
@@ -71,7 +72,10 @@ function tenantOf({ target: { scope, limitKey, key }, tags }: Call): string {
   return tenantTag(tags) ?? (key === "" ? "" : `key ${key}`);
 }
 
-/** A tenant starves others if it has most of the calls at the front, and tenants with far fewer calls wait for the same rule or key. */
+/**
+ * Finds a tenant that starves others: it has most of the calls at the front of the queue, and tenants with far fewer calls
+ * are waiting for the same rule or key.
+ */
 async function findStarvation(
   survey: Survey,
   service: string,
@@ -175,7 +179,10 @@ function adviceOf({ status, target }: Waiting, starvation: Starvation | undefine
     : `Other tenants keep waiting until the backlog is gone. Add a concurrency rule for ${starvation.tenant} to leave them capacity`;
 }
 
-/** Attempts beyond `session.attemptsMax` have the status "running", although no handler has received them. */
+/**
+ * Reports attempts that are held back by `session.attemptsMax`. They have the status "running", although no handler has
+ * received them.
+ */
 function findAttemptLimit({ engine, now }: Survey): Finding[] {
   const { waitingAttempts = 0, runningAttempts } = engine.health();
   if (waitingAttempts === 0) return [];

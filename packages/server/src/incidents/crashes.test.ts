@@ -8,7 +8,7 @@ import { until } from "@holdfast/testkit";
 
 import { WatchHarness } from "./testing/watch-harness.ts";
 
-test("a call that keeps ending its connection is a ticket, which suggests a pause instead of a retry", async (t) => {
+test("a call that keeps dropping its connection is a ticket, which suggests a pause instead of a retry", async (t) => {
   const sockets = new Set<Socket>();
   const disconnect = () => sockets.forEach((socket) => socket.destroy());
   const retry = { attempts: 100, initial: "20s", max: "20s" };

@@ -29,7 +29,7 @@ test("a tenant whose backlog delays the others is named, and pages when they hav
   assert.deepEqual(await harness.kindsAfter(15), ["backlog page"]);
 });
 
-test("with scopes, the same backlog starves nobody: it is a note, and a ticket after 15 minutes", async (t) => {
+test("with scopes, the same backlog starves no tenant: it is a note, and a ticket after 15 minutes", async (t) => {
   const harness = await WatchHarness.start(t, [mail]);
   await harness.setRule("handler:mail/*", ONE_A_MINUTE);
   await repeat(25, () => harness.past.client.send(mail.send, "big", { scope: "big" }));
@@ -129,7 +129,7 @@ test("an outage stays a page when a few calls of one customer are also being ret
   assert.deepEqual(await harness.kindsAfter(1), []);
 });
 
-test("a step that becomes 100 times slower is one incident, also after a restart; one slow execution is none", async (t) => {
+test("a step that becomes 100 times slower is one incident, even across a restart, but one slow execution is not", async (t) => {
   const search = service("search", { index: (ctx, ms: number) => ctx.run("write", () => harness.takes(ms)) });
   const pages = service("pages", { save: (ctx, ms: number) => ctx.call(search.index, ms) });
   const harness = await WatchHarness.start(t, [search, pages]);

@@ -1,9 +1,10 @@
 /**
- * Finds invocations that ended with a step not undone, such as a refund that the bank rejected. Nothing retries those steps, so the
- * incident accumulates until a person acknowledges it.
+ * Finds invocations that completed with a step that could not be undone, such as a refund that the bank rejected. Those undo
+ * steps are never retried, so the incident accumulates until an operator acknowledges it.
  *
- * The engine collects these invocations in memory as they complete. After a start, the store is searched once for those that an earlier
- * process did not report. The cursor is stored in the same record as the incident, so no invocation is reported twice.
+ * The engine collects these invocations in memory as they complete. After startup, the store is searched once for any that
+ * an earlier process did not report. The cursor is stored in the same record as the incident, so no invocation is reported
+ * twice.
  */
 
 import type { DocumentChange } from "@holdfast/engine";
@@ -19,11 +20,14 @@ import { tagsOf, type Survey } from "./survey.ts";
 
 const CURSOR_KEY = "incident-cursors/failed-undos";
 const IDENTITY_PREFIX = "failed-undo ";
-/** From this many invocations on, the incident is urgent. */
+/** The number of invocations at which the incident becomes urgent. */
 const MANY = 10;
 const TAG_VALUES_MAX = 20;
 
-/** The completion time of the newest invocation that was reported, and the ids of all that completed at that time. */
+/**
+ * The completion time of the newest reported invocation, and the IDs of all reported invocations that completed at that
+ * time.
+ */
 type Cursor = { readonly at: number; readonly ids: readonly string[] };
 
 const CURSOR_DOCUMENT = new StoredDocument<Cursor>({
@@ -32,7 +36,10 @@ const CURSOR_DOCUMENT = new StoredDocument<Cursor>({
 });
 
 export class FailedUndoWatch {
-  /** If the cursor cannot be read, it is left unchanged, and every start reports the retained invocations again. */
+  /**
+   * The error, if the cursor cannot be read. The cursor is then left unchanged, and every start reports the retained
+   * invocations again.
+   */
   readonly unreadable: HoldfastError[] = [];
   readonly #engine: Engine;
   #cursor: Cursor = { at: 0, ids: [] };
@@ -56,7 +63,10 @@ export class FailedUndoWatch {
     this.#hasSearched = true;
   }
 
-  /** The caller must pass the findings to the ledger and store the changes before it awaits anything. */
+  /**
+   * Returns the current findings and the cursor update. The caller must pass the findings to the ledger and store the
+   * changes before it awaits anything.
+   */
   take({ known }: Survey): { readonly findings: Finding[]; readonly changes: DocumentChange[] } {
     const open = [...known].filter(([identity]) => identity.startsWith(IDENTITY_PREFIX));
     const findings = new Map(open.map(([identity, { finding }]) => [identity, finding]));
@@ -117,7 +127,7 @@ function findingOf(identity: string, undos: HandlerUndos, before: Finding | unde
   };
 }
 
-/** Only the most frequent values are kept, so `distinct` is a lower bound once there are more. */
+/** Merges tag counts. Only the most frequent values are kept, so `distinct` is a lower bound once there are more. */
 function addTags(before: readonly HitTag[], added: readonly HitTag[]): HitTag[] {
   return Array.from(
     Map.groupBy([...before, ...added], ({ name }) => name),

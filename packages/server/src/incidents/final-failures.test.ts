@@ -18,7 +18,7 @@ async function runInterval(harness: WatchHarness, successes: number, failures: n
   await harness.after(5);
 }
 
-/** Each interval of five minutes has this many successes and failures. */
+/** Each pair is the number of successes and failures in one five-minute interval. */
 for (const [name, intervals, impact] of [
   [
     "a short history",
@@ -59,7 +59,7 @@ test("a new surge does not include an earlier one that was resolved", async (t) 
   assert.ok(Date.parse(since) > began - 5 * MINUTE, since);
 });
 
-test("a surge at the end of an undo outage says that its rate may be overstated", async (t) => {
+test("a surge at the end of an undo outage notes that its rate may be overstated", async (t) => {
   let isDown = false;
   const undo = () => assert.ok(!isDown, "the provider is down");
   const retry = { attempts: 100, initial: "5m", max: "5m" } as const;

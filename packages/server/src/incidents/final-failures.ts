@@ -1,4 +1,7 @@
-/** Finds handlers whose calls end with a failure far more often than normal. Rejections at their normal rate are not an incident. */
+/**
+ * Finds handlers whose calls fail permanently far more often than normal. Business rejections at their normal rate are not
+ * an incident.
+ */
 
 import { failureGroupOf, failureSeen, type Tables } from "@holdfast/engine";
 import {
@@ -42,22 +45,28 @@ import {
 import { tagsOf, whose, type Row, type Survey } from "./survey.ts";
 import { RECENT_MS, seriesOf, type Usual } from "./usual.ts";
 
-/** Below this share, a pause would stop too many calls that succeed. */
+/** Below this failure rate, a pause would stop too many calls that succeed. */
 const PAUSE_SHARE_MIN = 0.9;
-/** Handlers whose failures one check reads, and how many of each. */
+/** The maximum number of handlers whose failures one check reads, and the number of failures read for each. */
 const HANDLERS_MAX = 20;
 const ROWS = 200;
-/** The server does not know which steps have an undo. */
+/** The advice is conditional, because the server does not know which steps have an undo. */
 const KILLED_ADVICE =
   '. Calls were killed when their retries ran out (whenExhausted: "kill"), so no undo step ran. If their completed steps have an undo, reverse them manually';
-/** The history counts a failure when its undo steps have ended, so the failures of a whole undo outage end together. */
+/**
+ * The history counts a failure once its undo steps have finished, so all failures during an undo outage are counted at the
+ * same time.
+ */
 const DELAYED_ADVICE =
   ". An undo step was failing, so some of these calls may have failed earlier, and the rate may be overstated";
 
-/** `where`: the command at which most calls failed, such as "call bank/charge". */
+/** `where` is the command at which most calls failed, such as "call bank/charge". */
 type Cause = { readonly finding: Finding; readonly where: string };
 
-/** A finding has the same identity as that of the handler's open calls that fail. The ledger merges the two. */
+/**
+ * Finds surges of permanent failures. Each finding has the same identity as the finding for the handler's failing in-flight
+ * calls, and the ledger merges the two.
+ */
 export async function findFinalFailures(survey: Survey, usual: Usual): Promise<Finding[]> {
   const { engine, now } = survey;
   const isKnown = [...survey.known.values()].some(({ finding }) => finding.kind === "failing");
@@ -90,7 +99,7 @@ export async function findFinalFailures(survey: Survey, usual: Usual): Promise<F
   });
 }
 
-/** A handler that only passes on a callee's failure belongs to the callee's finding, which takes over its severity. */
+/** Folds each handler that only propagates a callee's failure into the callee's finding, which takes on the worse severity. */
 function withoutPassedOn(causes: ReadonlyMap<string, Cause>): Finding[] {
   const severities = new Map<Cause, IncidentSeverity>();
   for (const cause of causes.values()) {
@@ -104,7 +113,10 @@ function withoutPassedOn(causes: ReadonlyMap<string, Cause>): Finding[] {
   return Array.from(severities, ([{ finding }, severity]) => ({ ...finding, severity }));
 }
 
-/** Failures age out of the recent history. The incident continues until a call succeeds, or until it is acknowledged. */
+/**
+ * Keeps incidents open after their failures have aged out of the recent history. Such an incident continues until a call
+ * succeeds or it is acknowledged.
+ */
 function unresolved(survey: Survey, recent: readonly HistorySeries[], found: readonly Finding[]): Finding[] {
   return [...survey.known.values()].flatMap(({ finding, acknowledgedAt }) => {
     const { identity, service = "", handler = "", state } = finding;
@@ -123,7 +135,10 @@ function endedOf(series: readonly HistorySeries[], of: Handler): Ended[] {
   return seriesOf(series, "duration", of).map(([at, ended]) => ({ at, ended, failed: failed.get(at) ?? 0 }));
 }
 
-/** The history's intervals cannot separate a release from calls shortly before it. The outcome counts of the release can. */
+/**
+ * Detects a surge from the current release's outcome counts. Unlike the history's intervals, they separate a release from
+ * the calls shortly before it.
+ */
 function surgeOnRelease({ engine, now }: Survey, { service, handler }: Handler): Surge | undefined {
   const { current, releases = [] } = releasesOf(engine, service) ?? {};
   const healthOn = (release: JudgedRelease | undefined) =>
@@ -137,7 +152,7 @@ function surgeOnRelease({ engine, now }: Survey, { service, handler }: Handler):
   return { at: health.outcomes.streakSince, ended: failed, failed, share: 1, usualShare };
 }
 
-/** The newest failures of the surge. Undefined if the calls were cancelled or killed, except for a few. */
+/** Returns the newest failures of the surge, or undefined if nearly all of the calls were cancelled or killed. */
 async function readFailures(survey: Survey, of: Handler, surge: Surge) {
   const { tables } = survey.engine;
   const read = [];
@@ -154,7 +169,8 @@ async function readFailures(survey: Survey, of: Handler, surge: Surge) {
       tags: extras?.tags,
       createdAt,
       isExpired: hasExpired(row),
-      // A calling invocation would wait instead of failing. It may have a fallback, or hold a key or a slot that other calls need.
+      // During a pause, a calling invocation would wait instead of failing. It may have a fallback, or hold a key or a slot
+      // that other calls need.
       forbidsPause: isLostInPause(row) || row.source.kind === "invocation",
       isKilled: wasKilledByPolicy(tables, row),
       isDelayedByUndo:
@@ -189,9 +205,10 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
   const began = read.length > 0 && read.length < ROWS ? first : surge.at;
   const deployments = usual.map(({ deployment }) => deployment);
   const isAfterUndo = mayBeDelayed(survey, of, read);
-  // The time at which delayed failures end does not implicate a release, and the rate during their delay was too low.
+  // The completion time of delayed failures does not implicate a release, and the rate measured during the delay was too
+  // low.
   const { words, rollBack, blamed } = await beginningOf(survey, of, isAfterUndo ? [] : deployments, began);
-  // An interval of the history can mix the calls of two releases, so the counts of the releases are more exact.
+  // A history interval can mix the calls of two releases, so the per-release counts are more accurate.
   const failed = Math.max(surge.failed, blamed?.failed ?? 0);
   const usualShare = isAfterUndo ? undefined : (blamed?.usualShare ?? surge.usualShare);
   const createdAfter = iso(Math.min(surge.at, ...read.map(({ createdAt }) => createdAt - 1)));
@@ -239,7 +256,10 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
   return { finding, where: newest?.where ?? "" };
 }
 
-/** True if failing undo steps have delayed a third of these failures. The store lists a call only a few seconds after it ends. */
+/**
+ * Returns true if failing undo steps delayed at least a third of these failures. `read` can be empty, because the store
+ * lists a call only a few seconds after it completes.
+ */
 function mayBeDelayed(
   { known }: Survey,
   of: Handler,
@@ -249,14 +269,17 @@ function mayBeDelayed(
   return read.filter((one) => one.isDelayedByUndo).length >= read.length / 3;
 }
 
-/** `title` and `advice` continue the finding's title and outlook. */
+/** `title` and `advice` are appended to the finding's title and outlook. */
 type AfterRollback = {
   readonly title: string;
   readonly advice: string;
   readonly remedies: readonly IncidentAction[];
 };
 
-/** Undefined unless the calls failed on releases that have been rolled back. A pause would then stop only the release that works. */
+/**
+ * Returns the advice for calls that failed only on releases that have since been rolled back, or undefined otherwise. In
+ * that case a pause would only stop the working release.
+ */
 function afterRollback(
   { engine }: Survey,
   of: Handler,

@@ -1,4 +1,4 @@
-/** The result of one check for incidents, and the helpers that all detectors share. */
+/** The result type of an incident check, and the helpers that all detectors share. */
 
 import {
   INCIDENT_SEVERITIES,
@@ -8,7 +8,7 @@ import {
   type IncidentSeverity,
 } from "@holdfast/protocol";
 
-/** Characters of a user's text in a sentence. Incidents are stored and sent. */
+/** The maximum length of user-supplied text in a sentence. It is limited because incidents are stored and sent to receivers. */
 const TEXT_LENGTH_MAX = 400;
 
 /** Consecutive occurrences of a schedule that were missed. `first` and `last` are their due times. */
@@ -17,27 +17,27 @@ export type MissedRange = {
   readonly first: number;
   readonly last: number;
   readonly count: number;
-  /** There were more than `count`. */
+  /** True if more than `count` occurrences were missed. */
   readonly isMore: boolean;
 };
 
-/** What a detector needs in later checks, including after a restart. It is stored with the incident, and not shown. */
+/** The state that a detector needs in later checks, including after a restart. It is stored with the incident, but not shown. */
 export type DetectorState = {
-  /** The normal duration before a slowdown, ms. */
+  /** The normal duration before a slowdown, in ms. */
   readonly baselineMs?: number;
-  /** The longest wait in a backlog, ms. It measures how bad the backlog is, in place of `calls`. */
+  /** The longest wait in a backlog, in ms. It replaces `calls` as the measure of how bad the backlog is. */
   readonly waitedMs?: number;
   readonly missed?: readonly MissedRange[];
-  /** The finding is about completed invocations only. */
+  /** True if the finding is only about completed invocations. */
   readonly isFinal?: true;
 };
 
 /** A reason to alert again if it appears in an incident that was already announced. */
 export type AlertCause = {
   readonly id: string;
-  /** A line of the alert. */
+  /** The line to include in the alert. */
   readonly text: string;
-  /** When it occurred, if that is known. It is not news if the incident was found later. */
+  /** The time at which the cause occurred, if known. A cause that predates the incident's detection is not new. */
   readonly at?: number;
 };
 
@@ -45,14 +45,17 @@ export type Finding = Omit<
   Incident,
   "id" | "since" | "healedAt" | "continuedIn" | "wasCancelled" | "acknowledged"
 > & {
-  /** The same in every check that finds the same incident. */
+  /** A key that is the same in every check that finds the same incident. */
   readonly identity: string;
   readonly since: number;
-  /** The incident is only a note until it has been seen for this long, ms. */
+  /** The incident is only a note until it has been seen for this long, in ms. */
   readonly graceMs?: number;
-  /** No alert is sent. Only incidents that release 0.1.0 stored have this. */
+  /** If set, no alert is sent. Only incidents stored by release 0.1.0 have this flag. */
   readonly isUnsent?: true;
-  /** The affected invocations that were read, or schedules. They identify a problem that continues under another identity. */
+  /**
+   * The IDs of the affected invocations that were read, or of the affected schedules. They are used to recognize a problem
+   * that continues under another identity.
+   */
   readonly callIds?: readonly string[];
   readonly causes?: readonly AlertCause[];
   readonly state?: DetectorState;
@@ -67,7 +70,7 @@ export type Known = {
 
 export type Handler = { readonly service: string; readonly handler: string };
 
-/** Lower is worse. */
+/** Returns the rank of a severity. Lower is worse. */
 export function rank(severity: IncidentSeverity): number {
   return INCIDENT_SEVERITIES.indexOf(severity);
 }
@@ -87,13 +90,13 @@ export function worstFirst(
 export function mergeFindings(findings: readonly Finding[]): Finding[] {
   const groups = Map.groupBy(findings, ({ identity }) => identity).values();
   const isFinal = ({ state }: Finding): number => Number(state?.isFinal === true);
-  // Open calls show what is wrong now, however many calls have failed before.
+  // Put in-flight calls first. They show what is wrong now, however many calls have failed before.
   const order = (a: Finding, b: Finding): number =>
     rank(a.severity) - rank(b.severity) || isFinal(a) - isFinal(b) || worstFirst(a, b);
   return Array.from(groups, (parts) => parts.toSorted(order).reduce(merge));
 }
 
-/** The worse finding provides the title. The parts may have unrelated causes, so both are shown. */
+/** Merges two findings. The worse one provides the title. They may have unrelated causes, so both causes are shown. */
 function merge(worse: Finding, other: Finding): Finding {
   const { graceMs = 0, state: _state, ...kept } = worse;
   const impact = [worse.impact, other.impact].filter(Boolean).join("; ");
@@ -132,7 +135,7 @@ export function short(text: string): string {
   return shortText(text.trim().replaceAll(/\s+/g, " "), TEXT_LENGTH_MAX);
 }
 
-/** The part after "#" in the address of a console page. */
+/** Builds the URL fragment of a console page, that is, the part after "#". */
 export function pageOf(path: readonly string[], query: Readonly<Record<string, string>> = {}): string {
   const text = new URLSearchParams(query).toString();
   return `/${path.map((part) => encodeURIComponent(part.toWellFormed())).join("/")}${text === "" ? "" : `?${text}`}`;
@@ -142,7 +145,7 @@ export function command(...words: readonly string[]): string {
   return ["holdfast", ...words].map(shellWord).join(" ");
 }
 
-/** The largest group of items with the same name. */
+/** Returns the largest group of items with the same name. */
 export function mostCommon<Item>(items: readonly Item[], name: (item: Item) => string): readonly Item[] {
   return [...Map.groupBy(items, name).values()].toSorted((a, b) => b.length - a.length)[0] ?? [];
 }

@@ -38,7 +38,10 @@ import { UnservedCalls, type Unserved } from "./unserved-calls.ts";
 import { Usual } from "./usual.ts";
 import { readWaitingCalls } from "./waiting-calls.ts";
 
-/** The interval between checks is this multiple of the last duration, within these bounds, ms. A request starts a check after a tenth. */
+/**
+ * The interval between checks is this multiple of the last check's duration, within these bounds (in ms). A request can
+ * trigger a new check after a tenth of that time.
+ */
 const REST_FACTOR = 100;
 const REST_MS_MIN = 15_000;
 const REST_MS_MAX = 60_000;
@@ -72,7 +75,7 @@ export class IncidentWatch {
   #queue: Promise<unknown> = Promise.resolve();
   #looking: Promise<void> | undefined;
   #lookedAt = 0;
-  /** Until then, by `elapsed`, a request gets the result of the last check. */
+  /** Until this time, on the `elapsed` clock, a request gets the result of the last check. */
   #freshUntil = -Infinity;
   #stop: () => void;
   #isClosed = false;
@@ -89,14 +92,14 @@ export class IncidentWatch {
     this.#stop = sources.clock.after(REST_MS_MIN, () => this.#lookInPassing());
   }
 
-  /** Rejects if the check fails, because an old report could wrongly say that all is well. */
+  /** Returns the current report. Rejects if the check fails, because a stale report could wrongly suggest that all is well. */
   async report(): Promise<IncidentReport> {
     if (this.#engine.clock.elapsed() >= this.#freshUntil) await this.#look();
     const open = this.#ledger.open();
     return { at: iso(this.#lookedAt), headline: headlineOf(open), open, healed: this.#ledger.healed() };
   }
 
-  /** As of the last check. */
+  /** Returns the incident counts as of the last check. */
   counts(): IncidentCounts {
     const open = this.#ledger.open().filter(({ severity }) => severity !== "note");
     const urgent = open.filter((one) => needsAttention(one) && one.severity === "page").length;
@@ -104,7 +107,7 @@ export class IncidentWatch {
     return { urgent, canWait, acknowledged: open.length - urgent - canWait };
   }
 
-  /** Resolves when the change is durable. Without `request`, the acknowledgement is removed. */
+  /** Sets an incident's acknowledgement, or removes it if `request` is undefined. Resolves once the change is durable. */
   setAcknowledgement(
     id: string,
     request: (AcknowledgeRequest & { readonly by?: string }) | undefined,
@@ -115,7 +118,7 @@ export class IncidentWatch {
       if (this.#isClosed) throw new HoldfastError("shutting-down");
       const pending = ledger.prepareAcknowledgement(id, request, engine.now());
       if (pending === undefined) return ledger.get(id);
-      // Changes that the engine rejected earlier must not overwrite the acknowledgement later.
+      // Flush changes that the engine rejected earlier, so that they cannot overwrite the acknowledgement later.
       this.#store({ news: [], changes: [] });
       await engine.propose({ kind: "keep-documents" }, [pending.change, ...documents(ledger.get(id))]);
       pending.apply();
@@ -164,7 +167,7 @@ export class IncidentWatch {
     try {
       if (this.#isClosed) throw new HoldfastError("shutting-down");
       this.#followAcknowledgements();
-      // After a start, the store lacks the changes that were replayed from the log.
+      // After startup, the store lacks the changes that were replayed from the log.
       if (this.#lookedAt === 0) await bringUpToDate(this.#engine);
       const survey = new Survey(this.#engine, this.#ledger.known());
       const findings = await this.#find(survey);
@@ -177,7 +180,7 @@ export class IncidentWatch {
     }
   }
 
-  /** Causes come before their consequences: an invocation belongs to the first finding that explains it. */
+  /** Runs the detectors, with causes before their consequences. An invocation belongs to the first finding that explains it. */
   async #find(survey: Survey): Promise<readonly Finding[]> {
     const usual = this.#usual;
     const unserved = this.#sources.unserved();

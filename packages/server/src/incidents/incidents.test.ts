@@ -10,7 +10,7 @@ import { START, WatchHarness } from "./testing/watch-harness.ts";
 const tags = (customer: string) => ({ customer });
 const kinds = ({ open }) => open.map(({ kind, severity }) => `${kind} ${severity}`);
 
-/** `failure` gives what a call of a customer throws. */
+/** `failure` returns the error that a customer's call throws, if any. */
 function shop(failure: (customer: string) => Error | undefined) {
   const retry = { attempts: 10, initial: "2m", max: "2m" } as const;
   const charge = handler({ tags, retry }, (ctx, customer: string) =>
@@ -31,7 +31,7 @@ async function order(harness: WatchHarness, customers: string): Promise<void> {
 
 const times = (count: number, name: string) => Array.from({ length: count }, (_, n) => name + n).join(" ");
 
-test("a release that fails for everybody pages once, across a restart and an absent receiver, and again when it has healed", async (t) => {
+test("a release that fails every call pages once, across a restart and a receiver outage, and alerts on resolution", async (t) => {
   let isDown = true;
   const broken = shop((customer) => (isDown ? new Error(`<!channel> 401 for ${customer}`) : undefined));
   const harness = await WatchHarness.start(
@@ -87,7 +87,7 @@ test("a release that fails for everybody pages once, across a restart and an abs
   assert.ok(past.healedAt > past.since);
 });
 
-test("an old release is not blamed when its successes are no longer kept", async (t) => {
+test("an old release is not blamed when its successes are no longer retained", async (t) => {
   const working = shop(() => undefined);
   const harness = await WatchHarness.start(t, working);
   await harness.after(1);
@@ -105,13 +105,13 @@ test("an old release is not blamed when its successes are no longer kept", async
   assert.equal(actions[0].kind, "pause");
 });
 
-test("an old incident that is mended as soon as it is seen stays among the healed, and is not sent", async (t) => {
+test("an old incident that is fixed as soon as it is detected is listed as resolved, without an alert", async (t) => {
   let error = new Error("down");
   const services = shop(() => error);
   const harness = await WatchHarness.start(t, services);
   harness.watch.close();
   await order(harness, "ada bo cy");
-  // Their second tries come 120 to 160 seconds after the first.
+  // Their second attempts run 120 to 160 seconds after the first.
   await harness.past.advanceTo(START + 105_000);
   await harness.release("first", services);
   const [{ id }] = (await harness.after(0)).open;
@@ -141,7 +141,7 @@ test("poisoned orders among good ones are a note while they are retried, and a t
   assert.deepEqual(await harness.sent(1), ["began poisoned ticket"]);
 });
 
-test("refusals at their usual rate and cancels are no incident; final failures for all are one, without their callers", async (t) => {
+test("normal rejections and cancels are not incidents, but permanent failure of all calls is one, excluding callers", async (t) => {
   const refuse = (customer: string) =>
     customer.startsWith("no") ? new TerminalError("declined") : undefined;
   const naps = service("naps", { take: (ctx) => ctx.sleep("1h") });
@@ -165,7 +165,7 @@ test("refusals at their usual rate and cancels are no incident; final failures f
   assert.deepEqual(kinds(await harness.after(1)), []);
 });
 
-test("a queue behind a decision and a step that hangs are found, and a queue behind that step is a part of it", async (t) => {
+test("a queue blocked by an awakeable and a hung step are detected, and a queue blocked by that step is part of it", async (t) => {
   const accounts = object("accounts", {
     raise: (ctx) => ctx.awakeable().promise,
     note: handler({ tags }, async (_ctx, _customer: string) => {}),
@@ -192,7 +192,7 @@ test("a queue behind a decision and a step that hangs are found, and a queue beh
   assert.equal(harness.taken.find(({ kind }) => kind === "queue").key, "ada");
 });
 
-test("a problem that comes and goes is sent once, a short absence of handlers and a pause never, and a disk that fills is found", async (t) => {
+test("a flapping problem alerts once, a brief handler outage and a pause never do, and a filling disk is detected", async (t) => {
   const naps = service("naps", { take: (ctx) => ctx.sleep("30d") });
   const harness = await WatchHarness.start(t, [naps]);
   harness.freeBytes = () => 3 * 86_400_000 - (harness.past.clock.now() - START);
@@ -217,7 +217,7 @@ test("a problem that comes and goes is sent once, a short absence of handlers an
   assert.equal(open[0].title, "The disk will be full in about 2d");
 });
 
-test("an incident whose calls become part of an outage is closed with a reference to it, and is not called resolved", async (t) => {
+test("an incident whose calls become part of an outage is closed with a reference to it, not marked resolved", async (t) => {
   const sync = handler({ retry: { attempts: 1 } }, () => Promise.reject(new Error("down")));
   const crm = service("crm", { sync });
   const harness = await WatchHarness.start(t, [crm]);
@@ -241,7 +241,7 @@ test("an incident whose calls become part of an outage is closed with a referenc
   );
 });
 
-test("during a pause, incidents do not suggest a pause, and say which calls its end does not resume", async (t) => {
+test("during a pause, incidents do not suggest a pause, and list the calls that must be resumed separately", async (t) => {
   const crm = service("crm", {
     sync: handler({ retry: { attempts: 1 } }, () => Promise.reject(new Error("down"))),
     push: () => Promise.reject(new TerminalError("down")),

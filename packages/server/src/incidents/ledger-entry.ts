@@ -1,4 +1,4 @@
-/** The stored form of an incident: one document for each. */
+/** The storage format of incidents. Each incident is one document. */
 
 import type { DocumentChange } from "@holdfast/engine";
 import { INCIDENT_KINDS, INCIDENT_SEVERITIES, type IncidentSeverity } from "@holdfast/protocol";
@@ -12,7 +12,7 @@ export type Acknowledgement = {
   readonly at: number;
   readonly by?: string;
   readonly note?: string;
-  /** The incident as it was when it was acknowledged. */
+  /** The severity and the call count at the time of the acknowledgement. */
   readonly severity: IncidentSeverity;
   readonly calls: number;
 };
@@ -24,7 +24,7 @@ export type Entry = {
   readonly seenAt: number;
   since: number;
   severity: IncidentSeverity;
-  /** When the incident reached this severity. */
+  /** The time at which the incident reached this severity. */
   risenAt: number;
   /** The finding with the most calls, or with the longest wait. */
   worst: StoredFinding;
@@ -36,16 +36,16 @@ export type Entry = {
   counted?: IncidentSeverity | undefined;
   storedAt?: number;
   healedAt?: number | undefined;
-  /** The incident is closed: the same finding starts a new one. */
+  /** True if the incident is closed. The same finding then starts a new incident. */
   isOver?: true | undefined;
   acknowledgement?: Acknowledgement | undefined;
-  /** The last event about the acknowledgement was "acknowledged". */
+  /** True if the last acknowledgement event was "acknowledged". */
   isAcknowledgementSent?: boolean;
-  /** The ids of the causes that the incident had in its alerts. */
+  /** The IDs of the causes that earlier alerts have included. */
   announcedCauses?: readonly string[];
-  /** A cause that is not announced yet, and since when every check has found it. */
+  /** A cause that has not been announced yet, and the time since which every check has found it. */
   pendingCause?: { readonly id: string; readonly since: number } | undefined;
-  /** The alerts for new causes so far, and the earliest time of the next one. */
+  /** The number of alerts sent for new causes, and the earliest time of the next one. */
   causeAlerts?: { readonly count: number; readonly nextAt: number };
   /** Number of events so far. */
   events?: number;

@@ -19,7 +19,7 @@ function finding(fields: Partial<Finding>): Finding {
   return { ...base, tags: [], actions: [], ...fields };
 }
 
-/** One check, as the watch runs it. Returns the events. */
+/** Runs one check in the same way as the watch, and returns the events. */
 function check(ledger: Ledger, minutes: number, ...findings: Finding[]): string[] {
   const now = minutes * MINUTE;
   const updates = [ledger.update(findings, now), ledger.followAcknowledgements(now)];
@@ -59,7 +59,7 @@ test("adding a finding never lowers the severity of an incident or delays it, in
   }
 });
 
-test("many tickets do not keep out a page", () => {
+test("many tickets do not crowd out a page", () => {
   const ledger = emptyLedger();
   const tickets = Array.from({ length: 500 }, (_, n) => finding({ identity: `ticket ${n}` }));
   check(ledger, 0, ...tickets);
@@ -149,7 +149,7 @@ test("a new cause is sent once, after it has lasted a minute", () => {
   );
 });
 
-test("errors that keep changing cause ever fewer alerts", () => {
+test("errors that keep changing cause alerts at increasing intervals", () => {
   const ledger = emptyLedger();
   const minutes = Array.from({ length: 24 * 60 }, (_, minute) => minute);
   const causes = (minute: number) => [{ id: `error ${Math.floor(minute / 2)}`, text: "" }];

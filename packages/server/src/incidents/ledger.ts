@@ -1,15 +1,16 @@
 /**
- * Turns the findings of successive checks into incidents with a beginning and an end, and decides which events to announce.
+ * Turns the findings of successive checks into incidents with a start and an end, and decides which events to announce.
  *
- * A finding is shown immediately. After a minute it is announced and stored, so that it survives a restart or a change of leader. It is
- * shown as resolved as soon as a check no longer finds it, but is closed only after five more minutes: if it returns before then, it is
- * the same incident and nothing is announced. The severity of an open incident only rises. A new cause is announced as "worsened".
+ * A finding is shown immediately. After a minute it is announced and stored, so that it survives a restart or a change of
+ * leader. It is shown as resolved as soon as a check no longer finds it, but is closed only after five more minutes. If it
+ * returns before then, it is the same incident and nothing is announced. The severity of an open incident only rises. A new
+ * cause is announced as "worsened".
  *
- * An incident whose calls now belong to another incident also ends, but is not called resolved: it refers to the other incident.
- * Neither is one whose failing calls were cancelled or killed.
+ * An incident whose calls now belong to another incident also ends. It is not reported as resolved, and refers to the other
+ * incident instead. An incident whose failing calls were cancelled or killed is not reported as resolved either.
  *
- * A finding with `requiresAcknowledgement` is stored and announced immediately, and an acknowledgement closes it. Until then its
- * detector repeats it in every check.
+ * A finding with `requiresAcknowledgement` is stored and announced immediately, and an acknowledgement closes it. Until
+ * then, its detector repeats it in every check.
  */
 
 import { endedByRequest, hashText, type DocumentChange, type Tables } from "@holdfast/engine";
@@ -31,30 +32,33 @@ import { markAnnounced, takeNewCauses } from "./new-causes.ts";
 const COUNTS_AFTER_MS = MINUTE;
 const NOTE_COUNTS_AFTER_MS = 5 * MINUTE;
 const QUIET_MS = 5 * MINUTE;
-/** An incident that grows is stored again after this time. */
+/** A growing incident is stored again after this time. */
 const STORED_FOR_MS = 5 * MINUTE;
-/** A new finding is ignored when this many incidents are not closed. Minor ones therefore never keep out a worse one. */
+/**
+ * A new finding is ignored once this many incidents are not closed. The limit depends on the severity, so minor incidents
+ * never crowd out a worse one.
+ */
 const LASTING_MAX = { note: 100, ticket: 200, page: 400 };
-/** Calls that are remembered to find the incident that takes them over. */
+/** The number of call IDs that are kept to find the incident that takes the calls over. */
 const CALL_IDS_MAX = 20;
 /** Cancelling the calls of these incidents does not fix their cause. */
 const CAUSE_OUTSIDE_CALLS: ReadonlySet<IncidentKind> = new Set(["failing", "poisoned", "unserved"]);
 const OVER_MAX = 100;
 const OVER_KEPT_MS = 30 * DAY;
-/** An acknowledged incident has become worse when its calls have grown by this factor, and at least by this number. */
+/** An acknowledged incident counts as worse once its call count has grown by this factor, and by at least this number. */
 const WORSE_FACTOR = 5;
 const WORSE_CALLS_MIN = 10;
 
 export type News = {
   readonly event: "began" | "worsened" | "acknowledged" | "unacknowledged" | "healed";
-  /** Numbers the events of one incident from 1. The same kind of event can occur more than once. */
+  /** The number of the event within its incident, starting at 1. The same kind of event can occur more than once. */
   readonly sequence: number;
   readonly incident: Incident;
   /** Describes the causes that made the incident worse. */
   readonly newCauses?: readonly string[];
 };
 type Event = Pick<News, "event" | "newCauses">;
-/** The caller stores the changes in the same record as the alerts for the news. */
+/** The caller stores `changes` in the same record as the alerts for `news`. */
 export type Update = { readonly news: News[]; readonly changes: DocumentChange[] };
 /** Call `apply` when `change` is durable, with no update in between. */
 export type PendingChange = { readonly change: DocumentChange; readonly apply: () => void };
@@ -86,7 +90,7 @@ export class Ledger {
     this.#over.sort(lastHealedFirst);
   }
 
-  /** The incidents that are not closed, by identity. */
+  /** Returns the incidents that are not closed, by identity. */
   known(): ReadonlyMap<string, Known> {
     return new Map(
       Array.from(this.#lasting, ([identity, { since, worst, callIds = [], acknowledgement }]) => {
@@ -103,7 +107,7 @@ export class Ledger {
     );
   }
 
-  /** When an incident with this identity was last closed; 0 if none is kept. */
+  /** Returns the time at which an incident with this identity was last closed, or 0 if none is retained. */
   closedAt(identity: string): number {
     return this.#over.find(({ worst }) => worst.identity === identity)?.healedAt ?? 0;
   }
@@ -117,7 +121,8 @@ export class Ledger {
     for (const [identity, entry] of this.#lasting) {
       const before = { ...entry };
       const isFound = this.#found.has(identity);
-      // The trouble was already old when it was first seen, as after a start. Record it as resolved without an alert.
+      // The problem was already old when it was first seen, for example after startup. Record it as resolved without sending
+      // an alert.
       if (!isFound && entry.severity !== "note" && entry.seenAt - entry.since >= COUNTS_AFTER_MS)
         entry.counted ??= "note";
       if (!isFound && (entry.counted === undefined || this.#hasBecomeFailing(entry))) {
@@ -161,7 +166,10 @@ export class Ledger {
     return update;
   }
 
-  /** Undefined if there is nothing to change. Without `request`, the acknowledgement is removed. */
+  /**
+   * Prepares the change that sets an acknowledgement, or removes it if `request` is undefined. Returns undefined if there is
+   * nothing to change.
+   */
   prepareAcknowledgement(
     id: string,
     request: (AcknowledgeRequest & { readonly by?: string }) | undefined,
@@ -191,7 +199,7 @@ export class Ledger {
     return { change: entryChange(next), apply };
   }
 
-  /** Throws `incident-not-found`. */
+  /** Returns the incident with this ID. Throws `incident-not-found`. */
   get(id: string): Incident {
     return this.#incidentOf(this.#entry(id));
   }
@@ -206,7 +214,7 @@ export class Ledger {
     return [...quiet, ...this.#over].toSorted(lastHealedFirst).map((entry) => this.#incidentOf(entry));
   }
 
-  /** The incidents that have been announced and are not closed, with the announced severity. */
+  /** Returns the incidents that have been announced and are not closed, with their announced severity. */
   counting(): Incident[] {
     return [...this.#lasting.values()]
       .flatMap((entry) =>
@@ -215,7 +223,7 @@ export class Ledger {
       .toSorted(worstFirst);
   }
 
-  /** The incidents whose beginning was reported in `news`, and whose end was not. */
+  /** Returns the incidents whose start has been reported in `news`, but whose end has not. */
   alerting(): Incident[] {
     const entries = [...this.#lasting.values()];
     const unsent = new Set(entries.filter(({ worst }) => worst.isUnsent).map(({ id }) => id));
@@ -249,7 +257,7 @@ export class Ledger {
   }
 
   #continue(entry: Entry, now: number): Event | undefined {
-    // A severity is announced only when it has lasted without a break.
+    // A severity is announced only once it has lasted without interruption.
     if (entry.healedAt !== undefined) entry.risenAt = now;
     entry.healedAt = undefined;
     entry.continuedIn = undefined;
@@ -283,7 +291,10 @@ export class Ledger {
     return { event: "healed" };
   }
 
-  /** `callIds` also has the blocked callers, whose outcome does not matter. */
+  /**
+   * Returns true if the incident's calls were cancelled or killed. `callIds` also includes blocked callers, whose outcome is
+   * ignored.
+   */
   #wereCallsCancelled({ worst: { kind, service, handler }, callIds = [] }: Entry): boolean {
     if (!CAUSE_OUTSIDE_CALLS.has(kind)) return false;
     let isCancelled = false;
@@ -327,7 +338,10 @@ export class Ledger {
     );
   }
 
-  /** Notes are dropped first. Incidents that an acknowledgement closed are dropped last, because `closedAt` needs them. */
+  /**
+   * Drops old closed incidents, starting with notes. Incidents closed by an acknowledgement are dropped last, because
+   * `closedAt` needs them.
+   */
   #forgetOld(now: number): DocumentChange[] {
     const young = this.#over.filter(({ healedAt = now }) => now - healedAt < OVER_KEPT_MS);
     const order = ({ counted, worst }: Entry): number =>

@@ -1,4 +1,4 @@
-/** Turns the events of incidents into alerts. */
+/** Converts incident events to alerts. */
 
 import { acknowledgementText, closureText, incidentTimes, type Incident } from "@holdfast/protocol";
 
@@ -20,7 +20,7 @@ export function alertOf({ event, sequence, incident, newCauses = [] }: News, con
   return { id: alertId, event, incident: id, ...fields, url, lines: linesOf(event, incident, newCauses) };
 }
 
-/** The alerts that tell a new receiver the current state of an open incident. */
+/** Returns the alerts that bring a new receiver up to date on an open incident. */
 export function currentAlertsOf(incident: Incident, consoleUrl: string): [Alert, ...Alert[]] {
   const current = (event: News["event"]): Alert => alertOf({ event, sequence: 1, incident }, consoleUrl);
   return incident.acknowledged === undefined

@@ -1,4 +1,7 @@
-/** Finds occurrences that a schedule missed. They stay an incident until they are backfilled, or until a person acknowledges the loss. */
+/**
+ * Finds occurrences that a schedule missed. They remain an incident until they are backfilled or an operator acknowledges
+ * the loss.
+ */
 
 import { SCHEDULE_RUNS_MAX, settingsOfSchedule, type ScheduleEntryRow, type Tables } from "@holdfast/engine";
 import { counted, sentenceTime } from "@holdfast/protocol";
@@ -14,7 +17,10 @@ export function missedIdentity(handler: Handler): string {
   return `schedule missed ${nameOf(handler)}`;
 }
 
-/** The ranges that were recorded after `after`. A short gap in a frequent schedule, as after a restart, is ordinary. */
+/**
+ * Returns the missed ranges that were recorded after `after`. A short gap in a frequent schedule, such as after a restart,
+ * is normal and is ignored.
+ */
 export function missedRanges({ row, history }: Schedule, after: number): MissedRange[] {
   const { catchUp } = settingsOfSchedule(row);
   const matters = ({ why, due, at }: Readonly<ScheduleEntryRow>, place: number): boolean => {
@@ -39,7 +45,10 @@ export function missedRanges({ row, history }: Schedule, after: number): MissedR
     }));
 }
 
-/** Undefined if all ranges have been backfilled, or their schedules deleted. A later range replaces an earlier one with the same start. */
+/**
+ * Builds the finding for missed ranges. Returns undefined if all ranges have been backfilled or their schedules deleted. A
+ * later range replaces an earlier one with the same start.
+ */
 export function missedFinding(
   tables: Tables,
   of: Handler,
@@ -60,7 +69,7 @@ export function missedFinding(
       ? `Schedule ${schedule}`
       : `${atLeast}${schedules.length} schedules of ${nameOf(of)}`;
   const isLowerBound = missed.length === RANGES_MAX || missed.some(({ isMore }) => isMore);
-  // A backfill rejects a range with more occurrences.
+  // A backfill rejects a range with more than `SCHEDULE_RUNS_MAX` occurrences.
   const fitsBackfill = !range.isMore && range.count <= SCHEDULE_RUNS_MAX;
   const backfill = ["--from", iso(first), "--to", iso(last), "--dry-run"];
   const since = Math.min(now, ...missed.map((one) => one.first));

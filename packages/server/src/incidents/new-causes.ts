@@ -11,12 +11,12 @@ import type { Entry } from "./ledger-entry.ts";
 const LASTING_MS = MINUTE;
 const INTERVAL_MS_MIN = 5 * MINUTE;
 const INTERVAL_MS_MAX = DAY;
-/** The oldest causes are forgotten beyond this number. */
+/** The number of announced causes to keep. The oldest are dropped first. */
 const ANNOUNCED_MAX = 100;
-/** Causes of one finding that are considered. */
+/** The maximum number of causes considered for one finding. */
 const CAUSES_MAX = 20;
 
-/** Call when any alert with the incident's details is sent. */
+/** Records the causes as announced. Call this whenever an alert with the incident's details is sent. */
 export function markAnnounced(entry: Entry, causes: readonly AlertCause[]): void {
   const ids = causes.slice(0, CAUSES_MAX).map(({ id }) => id);
   const older = (entry.announcedCauses ?? []).filter((id) => !ids.includes(id));

@@ -22,7 +22,7 @@ test("an object that fails for every key pages, although its newest calls are qu
   assert.deepEqual(await harness.kindsAfter(2), ["failing page"]);
 });
 
-test("the incidents of a pause and of the calls that expire during it agree", async (t) => {
+test("the incidents for a pause and for the calls that expire during it are consistent", async (t) => {
   const otp = service("otp", { send: async () => {} });
   const harness = await WatchHarness.start(t, [otp]);
   await harness.setRule("handler:otp/*", { concurrency: 0 });
@@ -78,7 +78,7 @@ for (const [ending, error] of [
   });
 }
 
-test("an incident whose failing calls are killed is closed, and is not called resolved", async (t) => {
+test("an incident whose failing calls are killed is closed, but not reported as resolved", async (t) => {
   const points = service("points", { add: handler({ retry }, () => Promise.reject(new Error("502"))) });
   const harness = await WatchHarness.start(t, [points]);
   const sent = await repeat(3, () => harness.past.client.send(points.add));
@@ -115,7 +115,7 @@ test("a pause is not suggested while other calls of the handler succeed", async 
   assert.deepEqual(await kinds(), ["retry"]);
 });
 
-test("a retry is not suggested for a step that has its own limit of attempts", async (t) => {
+test("a retry is not suggested for a step that has its own attempt limit", async (t) => {
   const options = { retry: { attempts: 2, initial: "1h", max: "1h" } } as const;
   const points = service("points", {
     add: (ctx) => ctx.run("add", () => Promise.reject(new Error("502")), options),
@@ -129,7 +129,7 @@ test("a retry is not suggested for a step that has its own limit of attempts", a
   );
 });
 
-test("a step's own limit of attempts also applies after an earlier failure of the handler", async (t) => {
+test("a step's own attempt limit also applies after an earlier failure of the handler", async (t) => {
   const options = { retry: { attempts: 2, initial: "1h", max: "1h" } } as const;
   const add = handler({ retry: { ...retry, initial: "1s" } }, async (ctx) => {
     await ctx.run("add", () => Promise.reject(new Error("502")), isConfigured ? options : {});
@@ -148,7 +148,7 @@ test("a step's own limit of attempts also applies after an earlier failure of th
   assert.ok(actions.every(({ kind }) => kind !== "retry"));
 });
 
-test("a retry does not select an error that a call with a requested delay also has", async (t) => {
+test("a retry is not suggested for an error that is shared by a call with a requested delay", async (t) => {
   const add = handler({ retry }, (_ctx, retryAfter?: string) =>
     Promise.reject(new RetryableError("busy", retryAfter ? { retryAfter } : {})),
   );
@@ -162,7 +162,7 @@ test("a retry does not select an error that a call with a requested delay also h
   assert.equal(await isRetrySuggested(), false);
 });
 
-test("a call that is paused by another error is sent, although its handler's incident was acknowledged", async (t) => {
+test("a call that is paused by a different error sends an alert, even if its handler's incident was acknowledged", async (t) => {
   const add = handler({ retry: { attempts: 1 } }, (_ctx, message: string) =>
     Promise.reject(new Error(message)),
   );
@@ -222,7 +222,7 @@ test("a failing singleton that drops calls needs attention, and counts them", as
   );
 });
 
-test("calls that were killed when their retries ran out are said to have skipped their undo steps", async (t) => {
+test("calls that were killed when their retries ran out are reported as having skipped their undo steps", async (t) => {
   const options = { retry: { attempts: 2, initial: "1s", whenExhausted: "kill" } } as const;
   const seats = service("seats", {
     hold: handler(options, () => Promise.reject(new Error("503"))),
@@ -237,7 +237,7 @@ test("calls that were killed when their retries ran out are said to have skipped
   assert.deepEqual(warned, { hold: true, sell: false });
 });
 
-test("a paused handler gets no retry and no forecast of its retries", async (t) => {
+test("a paused handler gets neither a retry suggestion nor a retry forecast", async (t) => {
   const points = service("points", { add: handler({ retry }, () => Promise.reject(new Error("502"))) });
   const harness = await WatchHarness.start(t, [points]);
   await harness.past.client.send(points.add);
