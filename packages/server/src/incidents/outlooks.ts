@@ -1,4 +1,4 @@
-/** Describes what happens to failing calls if nobody acts. */
+/** Describes what will happen to failing calls if no operator intervenes. */
 
 import { counted, DAY, sentenceTime } from "@holdfast/protocol";
 

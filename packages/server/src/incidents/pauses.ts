@@ -1,4 +1,7 @@
-/** Finds paused services, handlers, keys and scopes. A pause is planned, until it has held calls for so long that it may be forgotten. */
+/**
+ * Finds paused services, handlers, keys and scopes. A pause is considered intentional until it has held calls for so long
+ * that it may have been forgotten.
+ */
 
 import type { LimitRule } from "@holdfast/engine";
 import { counted, DAY, HOUR, sentenceTime, shownPattern } from "@holdfast/protocol";
@@ -9,7 +12,7 @@ import { tagsOf, type Survey } from "./survey.ts";
 import type { Waiting } from "./waiting-calls.ts";
 
 const PAUSES_MAX = 20;
-/** A pause needs attention when it has held a call for the first time, or has rejected calls for the second. */
+/** A pause needs attention once it has held a call for `HELD_MS`, or has been rejecting calls for `REJECTED_MS`. */
 const HELD_MS = HOUR;
 const REJECTED_MS = DAY;
 
@@ -32,7 +35,7 @@ async function findingOf(survey: Survey, rule: LimitRule, held: readonly Waiting
   const name = shownPattern(pattern);
   const isScope = name === pattern;
   const [service = "", handler, ofKey] = name.split("/");
-  // The store does not count by scope or key, so those have only the sample.
+  // The store does not count by scope or key, so only the sample is available for those pauses.
   const isCounted = !isScope && ofKey === undefined;
   const stored = survey.count(
     (group) =>

@@ -16,7 +16,7 @@ const STRICT = signup(z.object({ email: z.string(), phone: z.string() }));
 const OLD_BODY = { email: "a" };
 const NEW_BODY = { email: "a", phone: "1" };
 
-/** Sends real requests, and lets two minutes pass. */
+/** Sends real requests, and advances the clock by two minutes. */
 async function post(harness: WatchHarness, count: number, json: object, path = "signup/create") {
   const server = await HttpServer.listen(
     listenOptions(createIngress(harness.past.engine, settings, assert.ifError)),
@@ -47,7 +47,7 @@ test("a stricter schema pages, survives a restart, and is resolved when requests
   assert.deepEqual(await post(harness, 10, NEW_BODY), []);
 });
 
-test("requests to a removed handler are an incident until they stop, and those to an unknown name are none", async (t) => {
+test("requests to a removed handler are an incident until they stop, but requests to an unknown name are not", async (t) => {
   const harness = await WatchHarness.start(t, [service("hooks", { paid: ignore, refunded: ignore })]);
   await post(harness, 1, {}, "hooks/paid");
   for (const path of ["hooks/admin", "wp-admin/login"])
@@ -73,7 +73,7 @@ test("the incident of a removed service is resolved when the service is register
   assert.deepEqual(await harness.kindsAfter(10), []);
 });
 
-test("rejections at their normal rate are no incident, and a surge without a change of the schema is a ticket", async (t) => {
+test("rejections at their normal rate are not an incident, and a surge without a schema change is a ticket", async (t) => {
   const harness = await WatchHarness.start(t, [STRICT]);
   await harness.release("second", [STRICT]);
   for (let round = 0; round < 4; round++) {

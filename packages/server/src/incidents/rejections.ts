@@ -1,6 +1,6 @@
 /**
- * Finds handlers whose requests the ingress rejects far more often than normal, for example after a release has made an input schema
- * stricter. A rejected request leaves no invocation, so the counts are in memory, and a restart resets them.
+ * Finds handlers whose requests the ingress rejects far more often than normal, for example after a release has made an
+ * input schema stricter. A rejected request creates no invocation, so the counts are kept in memory and reset on restart.
  */
 
 import { counted, HOUR, MINUTE, sentenceTime } from "@holdfast/protocol";
@@ -21,7 +21,7 @@ import {
 } from "./surges.ts";
 import type { Survey } from "./survey.ts";
 
-/** An incident is resolved at the latest this long after the last rejection. */
+/** An incident is resolved no later than this long after the last rejection. */
 const WINDOW_MS = HOUR;
 const INTERVAL_MS = MINUTE;
 const HANDLERS_MAX = 300;
@@ -35,7 +35,7 @@ type Traffic = Handler & {
   /** The handler's count of accepted calls at the last check. */
   accepted: number;
   message: string;
-  /** Rejected bodies. They are replaced by newer ones until they implicate a release. */
+  /** Sample bodies of rejected requests. Newer samples replace them until they implicate a release. */
   samples: readonly RejectedBody[];
   isReleaseBlamed: boolean;
 };
@@ -43,7 +43,7 @@ type Traffic = Handler & {
 export class RejectionWatch {
   readonly #traffic = new Map<string, Traffic>();
   readonly #startedAt: number;
-  /** The identities that this process has found. Its own counts decide when they are resolved. */
+  /** The identities of the incidents that this process has found. This process's own counts decide when they are resolved. */
   readonly #found = new Set<string>();
 
   constructor(now: number) {
@@ -81,7 +81,7 @@ export class RejectionWatch {
     const hasUnmetered = accepted.delete(nameOf({ service: OTHER, handler: OTHER }));
     for (const [name, { service, handler }] of new Map<string, Handler>([...accepted, ...rejected])) {
       if (!this.#traffic.has(name) && this.#traffic.size >= HANDLERS_MAX) continue;
-      // The accepted calls of this handler are counted together with others, so its share is unknown.
+      // This handler's accepted calls are counted together with other handlers, so its rejection rate is unknown.
       if (hasUnmetered && !accepted.has(name) && handler !== ALL_HANDLERS) continue;
       const empty = {
         service,
@@ -112,7 +112,7 @@ export class RejectionWatch {
     }
   }
 
-  /** The incidents of an earlier process stay open until requests succeed, or for the length of the window. */
+  /** Keeps the incidents of an earlier process open until requests succeed or the window has passed. */
   #unconfirmed({ known, now, engine }: Survey): Finding[] {
     if (now - this.#startedAt >= WINDOW_MS) return [];
     return [...known].flatMap(([identity, { finding, since }]) => {
@@ -128,7 +128,7 @@ export class RejectionWatch {
   }
 }
 
-/** `known`: the beginning of the handler's incident. */
+/** Expires the intervals that have left the window. `known` is the start time of the handler's incident, if any. */
 function expire(traffic: Traffic, now: number, known = Infinity): void {
   const old = traffic.recent.filter(({ at }) => now - at >= WINDOW_MS);
   traffic.recent = traffic.recent.slice(old.length);
@@ -151,7 +151,7 @@ function findingOf({ engine }: Survey, identity: string, traffic: Traffic, surge
   return {
     identity,
     kind: "rejected",
-    // Anybody can send invalid requests, so only a change of the code is urgent.
+    // Any client can send invalid requests, so the incident is only urgent if a code change caused it.
     severity: change === undefined ? "ticket" : "page",
     ...(isService ? { service } : { service, handler }),
     since: surge.at,

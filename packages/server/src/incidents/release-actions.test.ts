@@ -46,7 +46,7 @@ for (const count of [1, 6]) {
   });
 }
 
-test("a rollback is not said to have left behind the calls of a release before its target", async (t) => {
+test("a rollback is not reported as leaving behind the calls of a release older than its target", async (t) => {
   const { harness, send, release, rollBack, serveAt, incident } = await start(t);
   await release("broken", stalls, "scan");
   await send(6);
@@ -62,7 +62,7 @@ test("a rollback is not said to have left behind the calls of a release before i
 
 test("after a rollback, permanent failures point to --restart-failed instead of a pause", async (t) => {
   const { harness, send, release, rollBack, incident } = await start(t);
-  // The failures need their own interval of the history.
+  // The failures need their own history interval.
   await harness.after(5);
   await release("broken", rejects);
   await send(10);
@@ -94,7 +94,7 @@ test("failures that begin after a rollback name it, and suggest a dry run of its
   assert.equal(actions[0].command, `holdfast services rollback plain --to ${from.name} --dry-run`);
 });
 
-test("a rollback that removes a handler warns of its delayed calls and its schedule", async (t) => {
+test("a rollback that removes a handler warns about its delayed calls and its schedule", async (t) => {
   const { harness, rollBack } = await start(t);
   const go = async () => {};
   const plain = service("plain", { go, remind: go, sweep: handler({ schedule: { cron: "@daily" } }, go) });
@@ -108,7 +108,7 @@ test("a rollback that removes a handler warns of its delayed calls and its sched
   ]);
 });
 
-test("a new error after a rollback is shown before the permanent failures of the release that was left", async (t) => {
+test("a new error after a rollback is shown before the permanent failures of the rolled-back release", async (t) => {
   const { harness, send, release, rollBack, serveAt, incident } = await start(t);
   let isMigrated = false;
   const go = handler({ retry }, () => (isMigrated ? Promise.reject(stalls) : Promise.resolve()));
@@ -203,7 +203,7 @@ test("the actions of permanent failures are withdrawn when the failures leave th
   assert.deepEqual((await incident()).kinds, ["open"]);
 });
 
-test("a rollback warns of a schedule that stops, although its handler keeps another one", async (t) => {
+test("a rollback warns about a schedule that stops, even if its handler keeps another one", async (t) => {
   const { harness, rollBack, serveAt } = await start(t);
   const withSchedules = (...names: string[]) => {
     const schedule = names.map((name) => ({ name, cron: "@daily" }));
@@ -236,7 +236,7 @@ test("a rollback warns that the broken release of an object may have written sta
   );
 });
 
-test("a rollback warns of a handler that failed after the previous rollback", async (t) => {
+test("a rollback warns about a handler that failed after the previous rollback", async (t) => {
   const { harness, send, rollBack, serveAt, warnings } = await start(t);
   const plainWith = (go, earn) => [service("plain", { go: handler({ retry }, go), earn }), code().keyed];
   const [succeed, fail] = [async () => {}, () => Promise.reject(stalls)];
@@ -270,7 +270,7 @@ test("a rollback warns of a handler that failed after the previous rollback", as
   );
 });
 
-test("a rollback warns of the risks for a service that is rolled back too", async (t) => {
+test("a rollback warns about the risks for a service that is rolled back with it", async (t) => {
   const { harness, send, serveAt, warnings } = await start(t);
   const taking = (...kinds) => object("keyed", { go: handler({ input: z.enum(kinds) }, async () => {}) });
   await harness.release("narrow", [code().plain, taking("car")]);
@@ -291,7 +291,7 @@ const succeed = async () => {};
 const priced = (field: string) =>
   handler({ output: z.object({ [field]: z.number() }) }, async () => ({ [field]: 1 }));
 const trip = () => workflow("trip", { run: succeed, status: succeed });
-/** Each release has the service "plain" with these further handlers, and these further services. */
+/** Each release has the service "plain" with these additional handlers, and these additional services. */
 for (const [name, { old, next, call, expected }] of Object.entries({
   "a changed output": {
     old: [{ get: priced("cents") }],
@@ -324,7 +324,7 @@ for (const [name, { old, next, call, expected }] of Object.entries({
     expected: /^1 delayed call was sent since release-3 was replaced/m,
   },
 })) {
-  test(`a rollback warns of ${name}`, async (t) => {
+  test(`a rollback warns about ${name}`, async (t) => {
     const { harness, send, serveAt, warnings } = await start(t);
     const release = ([more, ...others], go) => [
       service("plain", { go: handler({ retry }, go), ...more }),
@@ -341,7 +341,7 @@ for (const [name, { old, next, call, expected }] of Object.entries({
   });
 }
 
-test("a rollback warns of handlers and services that were removed since the target was replaced", async (t) => {
+test("a rollback warns about handlers and services that were removed since the target was replaced", async (t) => {
   const { harness, send, release, warnings } = await start(t);
   const stock = service("stock", { old: succeed, fresh: succeed });
   await harness.release("stock", [stock]);
@@ -369,7 +369,7 @@ test("a rollback warns of handlers and services that were removed since the targ
   assert.match(await warnings(), /^Other services have changed: stock is no longer registered\./m);
 });
 
-test("one call that begins to fail after a rollback names it, and is a ticket after 15 minutes", async (t) => {
+test("one call that starts failing after a rollback names the rollback, and is a ticket after 15 minutes", async (t) => {
   const { harness, send, rollBack, serveAt, incident } = await start(t);
   const go = handler({ retry }, (_ctx, isNew?: boolean) => (isNew ? Promise.reject(stalls) : succeed()));
   const plain = service("plain", { go });
@@ -395,7 +395,7 @@ test("a rollback to a release that was current all along has no undo", async (t)
   assert.deepEqual((await rollBack({ to: releases.from.id })).undo, []);
 });
 
-test("a rollback warns of state that only stalled calls may have written", async (t) => {
+test("a rollback warns about state that only stalled calls may have written", async (t) => {
   const { send, release, warnings } = await start(t);
   await release("broken", stalls);
   await send(4, "key");

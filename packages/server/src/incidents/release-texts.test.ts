@@ -78,7 +78,7 @@ test("the error of a blocking call is not sent as new after a retry", async (t) 
   assert.deepEqual(await harness.sent(1), ["began poisoned ticket"]);
 });
 
-test("a call that begins to fail after a rollback is a ticket, although an older call is failing too", async (t) => {
+test("a call that starts failing after a rollback is a ticket, even if an older call is failing too", async (t) => {
   const { harness, send, rollBack, serveAt, incident } = await start(t);
   const go = handler({ retry }, (_ctx, fails?: boolean) => (fails ? Promise.reject(stalls) : succeed()));
   const plain = service("plain", { go });
@@ -100,7 +100,7 @@ test("a call that begins to fail after a rollback is a ticket, although an older
   assert.deepEqual(await harness.kindsAfter(15), ["poisoned ticket"]);
 });
 
-test("a retry does not change when the failures began", async (t) => {
+test("a retry does not change the start time of the failures", async (t) => {
   const { harness, send, release, post, incident } = await start(t);
   await release("broken", stalls);
   await send(2);

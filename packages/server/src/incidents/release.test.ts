@@ -11,7 +11,7 @@ const manifest = endpoint([
   service("billing", ["charge"], { retryPolicy: { initialIntervalMs: 1e9, maxIntervalMs: 1e9 } }),
 ]);
 
-/** The state machine, with addresses that respond unless they are in `down`. */
+/** Drives the state machine, with addresses that respond unless they are in `down`. */
 class Releases {
   readonly w = new World({ monitored: false });
   readonly down = new Set<string>();
@@ -112,7 +112,7 @@ test("an outage is not blamed on a release that had worked, nor on one that was 
   assert.deepEqual(await r.beginning("c", since), [`since ${sentenceTime(since)}`, undefined]);
 });
 
-test("two stalls with the same error on the previous release show an outage, also after a deployment in place", async () => {
+test("two stalls with the same error on the previous release indicate an outage, even after an in-place deployment", async () => {
   for (const next of ["a", "b"]) {
     const r = new Releases();
     const since = r.release("a", "v1", 25, 2);

@@ -23,29 +23,36 @@ import { command, pageOf, type AlertCause, type Handler } from "./finding.ts";
 import { PAST_MIN } from "./surges.ts";
 import type { Survey } from "./survey.ts";
 
-/** The text mentions a release that had worked at first if the failures began this soon after it. */
+/** If the failures started within this time after a release that worked at first, the text mentions that release. */
 const SOON_MS = 15 * MINUTE;
-/** A handler that is rarely called may meet an outage on its first call, so a release is not blamed for failures that begin later. */
+/**
+ * A release is not blamed for failures that start later than this, because a rarely called handler may hit an outage on its
+ * first call.
+ */
 const BLAMED_MS = DAY;
-/** How long the result of asking a target's address is reused, and how long one check for incidents waits for it. */
+/** How long the result of probing a target's address is cached, and how long an incident check waits for the probe. */
 const PROBE_KEPT_MS = 30_000;
 const PROBE_WAIT_MS = 2_000;
 
 export type Beginning = {
-  /** "since release v2 of …", or "since …". */
+  /** A phrase such as "since release v2 of …" or "since …". */
   readonly words: string;
   /**
-   * A rollback, if new calls still go to broken code, and an earlier release that is not known to be broken responds. A dry run of an
-   * undo, if the failures began with a rollback.
+   * The suggested action. It is a rollback if new calls still go to broken code and an earlier release that is not known to
+   * be broken responds. It is a dry run of an undo if the failures started with a rollback.
    */
   readonly rollBack?: IncidentAction;
-  /** If a release is blamed: the permanent failures on it and on later releases, and their share on the last healthy release. */
+  /**
+   * Present if a release is blamed: the number of permanent failures on it and on later releases, and the failure rate of
+   * the last healthy release.
+   */
   readonly blamed?: { readonly failed: number; readonly usualShare: number | undefined };
 };
 
 /**
- * `deployments`: those of the failing calls. `since`: when they began to fail. `blocksKeys`: they hold keys with queues, so a later
- * release may be unproven only because no call can reach it.
+ * Describes when a handler started failing, and which release is to blame. `deployments` lists the deployments of the
+ * failing calls, and `since` is the time at which they started failing. `blocksKeys` is true if they hold keys that have
+ * queues. In that case a later release may be unproven only because no call can reach it.
  */
 export async function beginningOf(
   survey: Pick<Survey, "engine">,
@@ -75,13 +82,13 @@ export async function beginningOf(
   const { label, reported, registeredAt } = first.stored;
   const name = label ?? reported;
   const words = `since ${name === undefined ? "the release" : `release ${name}`} of ${sentenceTime(registeredAt)}`;
-  // After a hotfix that works, the calls that are left behind need a move, not a rollback.
+  // After a working hotfix, the calls that are left on the broken release need a move, not a rollback.
   const isUntested = blocksKeys && !history.isRolledBack && healthOn(current, handler)?.verdict !== "healthy";
   const needsRollback = current === failingOn || isFailing(current, handler) || isUntested;
   const target = needsRollback ? await targetOf(engine, history, first, handler) : undefined;
   return {
     words,
-    // Otherwise the release's counts may include an earlier incident.
+    // Use the release's counts only if the failures started soon after it. Otherwise they may include an earlier incident.
     ...(since - registeredAt <= SOON_MS && { blamed: countsFrom(history, first, handler) }),
     ...(target && { rollBack: rollBackAction(history, target, `${handler} is failing`) }),
   };
@@ -105,7 +112,7 @@ function countsFrom(
   };
 }
 
-/** The name of the release that receives new calls, if it has done so only since `since`, and no call has failed in that time. */
+/** Returns the name of the current release, if it became current after `since` and no call has failed since that change. */
 export function laterReleaseOf(engine: Engine, of: Handler, since: number): string | undefined {
   const history = releasesOf(engine, of.service);
   const isLater = (history?.changes.at(-1)?.at ?? 0) > since;
@@ -114,19 +121,25 @@ export function laterReleaseOf(engine: Engine, of: Handler, since: number): stri
 
 export type LastRollback = { readonly at: number; readonly from: JudgedRelease; readonly to: ReleaseInfo };
 
-/** Undefined unless the latest change of the service was a rollback. */
+/** Returns the service's latest change if it was a rollback, or undefined otherwise. */
 export function lastRollbackOf(engine: Engine, service: string): LastRollback | undefined {
   const { current, previous, changes, isRolledBack } = releasesOf(engine, service) ?? {};
   if (isRolledBack !== true || current === undefined || previous === undefined) return undefined;
   return { at: changes?.at(-1)?.at ?? 0, from: previous, to: current.info };
 }
 
-/** True if a call that has failed on this deployment since `since` began to fail on the rollback's target, soon after the rollback. */
+/**
+ * Returns true if a call that has been failing on `deployment` since `since` started failing on the rollback's target, soon
+ * after the rollback.
+ */
 export function isCausedBy({ at, to }: LastRollback, deployment: string, since: number): boolean {
   return deployment === to.deployment && since >= at && since - at <= SOON_MS;
 }
 
-/** Undefined unless the handler has failed since the latest change, which was a rollback, and began to fail before it or soon after it. */
+/**
+ * Describes failures around a rollback. Returns undefined unless the latest change was a rollback, the handler has failed
+ * since then, and its failures started before the rollback or soon after it.
+ */
 function beginningAtRollback(
   history: ServiceReleases,
   handler: string,
@@ -142,7 +155,10 @@ function beginningAtRollback(
   return { words, rollBack: dryRunAction("Show what undoing the rollback would do", service, previous) };
 }
 
-/** The latest release or rollback, if it was made in the day before `since` and has changed which requests the handler accepts. */
+/**
+ * Describes the latest release or rollback, if it happened within a day before `since` and changed which requests the
+ * handler accepts.
+ */
 export function contractChangeOf(
   engine: Engine,
   { service, handler }: Handler,
@@ -153,7 +169,7 @@ export function contractChangeOf(
   const afterMs = since - (changes?.at(-1)?.at ?? 0);
   if (current === undefined || previous === undefined || afterMs < 0 || afterMs > BLAMED_MS) return undefined;
   const words = `${isRolledBack === true ? "the rollback to" : "release"} ${current.info.name}`;
-  // The manifest of code that was overwritten or removed is gone, so only the time links the release to the rejections.
+  // The manifest of overwritten or removed code is gone, so only the timing links the release to the rejections.
   if (previous.info.status !== "standby") return afterMs <= SOON_MS ? { words } : undefined;
   const before = handlerOn(engine.tables, previous, { service, handler });
   const change = breakingChangeOf(engine.tables, previous, current, { service, handler });
@@ -179,20 +195,20 @@ function dryRunAction(label: string, service: string, target: JudgedRelease): In
   return openAction(label, pageOf(["services", service]), ...words);
 }
 
-/** False if the release that receives new calls is failing. A moved call could fail permanently there. */
+/** Returns false if the current release is failing, because a moved call could fail permanently there. */
 export function isSafeToMove(engine: Engine, service: string, handler?: string): boolean {
   const current = releasesOf(engine, service)?.current;
   return current !== undefined && !isFailing(current, handler);
 }
 
-/** Undefined if the handler has proven healthy on the release that receives new calls. */
+/** Returns the caution for a move, or undefined if the handler has proven healthy on the current release. */
 export function moveCautionOf(engine: Engine, { service, handler }: Handler): string | undefined {
   const current = releasesOf(engine, service)?.current;
   if (current !== undefined && healthOn(current, handler)?.verdict === "healthy") return undefined;
   return "The handler has not proven healthy on the newest code. If that code throws a TerminalError, a moved call fails permanently.";
 }
 
-/** Undefined unless a call of the handler has failed since the latest release or rollback. */
+/** Returns undefined unless a call of the handler has failed since the latest release or rollback. */
 function failureSinceChange(engine: Engine, { service, handler }: Handler) {
   const history = releasesOf(engine, service);
   const at = history?.changes.at(-1)?.at;
@@ -201,12 +217,15 @@ function failureSinceChange(engine: Engine, { service, handler }: Handler) {
   return health !== undefined && health.outcomes.lastFailureAt >= at ? { history, health, at } : undefined;
 }
 
-/** True if the handler's latest outcome on the code that receives new calls is a failure. Otherwise a pause could stop code that works. */
+/**
+ * Returns true if the handler's latest outcome on the current release is a failure. Otherwise a pause could stop working
+ * code.
+ */
 export function isFailingNow(engine: Engine, of: Handler): boolean {
   return (failureSinceChange(engine, of)?.health.outcomes.streak ?? 0) > 0;
 }
 
-/** The latest release or rollback, if the handler keeps failing after it. */
+/** Returns the latest release or rollback as an alert cause, if the handler keeps failing after it. */
 export function failedChangeOf(engine: Engine, of: Handler): AlertCause | undefined {
   const found = failureSinceChange(engine, of);
   if (found === undefined) return undefined;
@@ -219,15 +238,21 @@ export function failedChangeOf(engine: Engine, of: Handler): AlertCause | undefi
 export type PastRollback = {
   /** The name of the release that receives new calls. */
   readonly to: string;
-  /** The deployments of the releases that this rollback left. */
+  /** The deployments of the releases that were rolled back. */
   readonly deployments: ReadonlySet<string>;
-  /** When it began to move invocations, epoch ms. Undefined after an activation, which moves none. */
+  /**
+   * The time at which the rollback started moving invocations, in epoch milliseconds. Undefined after an activation, which
+   * moves none.
+   */
   readonly movedAt: number | undefined;
-  /** A dry run of the same rollback. It lists the incompatible calls, and those that can be restarted. */
+  /**
+   * Builds an action for a dry run of the same rollback. The dry run lists the incompatible calls, and the calls that can be
+   * restarted.
+   */
   readonly review: (label: string) => IncidentAction;
 };
 
-/** Undefined unless the latest change of the service was a rollback, and the handler is not failing on its target. */
+/** Describes the service's latest change, if it was a rollback and the handler is not failing on its target. */
 export function pastRollbackOf(engine: Engine, { service, handler }: Handler): PastRollback | undefined {
   const history = releasesOf(engine, service);
   if (history?.isRolledBack !== true) return undefined;
@@ -247,7 +272,10 @@ export function pastRollbackOf(engine: Engine, { service, handler }: Handler): P
   };
 }
 
-/** For a service whose current deployment is unreachable: a rollback, if that is a new release that has not proven healthy. */
+/**
+ * Suggests a rollback for a service whose current deployment is unreachable, if that deployment is a new release that has
+ * not proven healthy.
+ */
 export async function rollBackOfUnreachable(
   engine: Engine,
   service: string,
@@ -262,7 +290,10 @@ export async function rollBackOfUnreachable(
   return rollBackAction(history, target, `${current.info.name} is unreachable`);
 }
 
-/** Operators are shown the dry run, because the server cannot know whether the target still works with today's data and dependencies. */
+/**
+ * Builds a rollback action. Operators are shown the dry run, because the server cannot know whether the target still works
+ * with the current data and dependencies.
+ */
 function rollBackAction(
   { service, current }: ServiceReleases,
   target: JudgedRelease,
@@ -296,7 +327,10 @@ function healthOn({ handlers }: JudgedRelease, handler: string): HandlerHealth |
   return handlers.find(({ outcomes }) => outcomes.handler === handler);
 }
 
-/** The incident already says that the handler fails, so a release on which it has never worked needs no further evidence. */
+/**
+ * Returns true if the handler has failed on a release without proving healthy there. The incident already shows that the
+ * handler is failing, so no further evidence is needed.
+ */
 function isBroken(health: HandlerHealth | undefined): boolean {
   if (health === undefined || health.verdict === "healthy" || health.verdict === "waiting") return false;
   return health.outcomes.failed + health.outcomes.stalled > 0;
@@ -309,7 +343,7 @@ function isFailing(release: JudgedRelease, handler: string | undefined): boolean
 /** The calls of an incident that have its most common error. */
 type Failures = { readonly handler: string; readonly deployments: readonly string[]; readonly since: number };
 
-/** True if the failures also affected `worked`, a release before `suspect` on which the handler had worked. */
+/** Returns true if the failures also affected `worked`, a release before `suspect` on which the handler had worked. */
 function isOutage(
   worked: JudgedRelease,
   { failingStreak, outcomes }: HandlerHealth,
@@ -318,7 +352,8 @@ function isOutage(
 ): boolean {
   if (outcomes.lastFailureAt < since - MINUTE) return false;
   if (failingStreak > 0) return true;
-  // Stalls are never business results, so one is enough. It must have the same error, and must not be an old, isolated case.
+  // Stalls are never business outcomes, so one is enough. It must have the same error, and must not be an old, isolated
+  // case.
   const { registeredAt } = suspect.stored;
   const hasSameError =
     since < registeredAt ||
@@ -328,8 +363,9 @@ function isOutage(
 }
 
 /**
- * Walks back from `failingOn` over the releases on which the handler was broken or not called. Undefined if no release is to blame:
- * the handler has worked on `failingOn`, has never worked, or was already failing on the release on which it had worked.
+ * Finds the first broken release by walking back from `failingOn` over the releases on which the handler was broken or not
+ * called. Returns undefined if no release is to blame: the handler has worked on `failingOn`, has never worked, or was
+ * already failing on the release on which it had worked.
  */
 function firstBroken(
   { releases, changes }: ServiceReleases,
@@ -338,7 +374,7 @@ function firstBroken(
 ): JudgedRelease | undefined {
   const { handler, since } = failures;
   if (!isBroken(healthOn(failingOn, handler))) return undefined;
-  // Its successes may be unknown.
+  // A reconstructed release may have had successes that are no longer known.
   if (failingOn.stored.reconstructed && since - failingOn.stored.registeredAt > SOON_MS) return undefined;
   let first = failingOn;
   for (const release of releases.slice(0, releases.indexOf(failingOn)).toReversed()) {
@@ -379,7 +415,10 @@ type Probe = { readonly release: string; readonly until: number; result: Promise
 /** The latest probe of each service. */
 const probes = new WeakMap<Engine, Map<string, Probe>>();
 
-/** No attempt goes to a drained deployment, so only asking shows that it was shut down. A slow address counts as not served for now. */
+/**
+ * Probes a rollback target. No attempt goes to a drained deployment, so only a probe shows that it was shut down. A slow
+ * address counts as not served for now.
+ */
 function isServed(engine: Engine, history: ServiceReleases, target: JudgedRelease): Promise<boolean> {
   const known = probes.get(engine) ?? new Map<string, Probe>();
   probes.set(engine, known);
@@ -393,7 +432,7 @@ function isServed(engine: Engine, history: ServiceReleases, target: JudgedReleas
   const settle = (isThere: boolean): void => {
     clearTimeout(timer);
     resolve(isThere);
-    // A late response serves the next check.
+    // The next check can use a late response.
     probe.result = Promise.resolve(isThere);
   };
   verifyServed(engine, history, target).then(

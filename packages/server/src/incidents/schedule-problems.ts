@@ -20,16 +20,22 @@ import {
 import { describeAction, openAction } from "./actions.ts";
 import { nameOf, pageOf } from "./finding.ts";
 
-/** A schedule with at least this interval is an incident after one failed run. Others are after this many in a row. */
+/**
+ * A schedule with at least this interval becomes an incident after one failed run. Other schedules need `REPEATED`
+ * consecutive failures.
+ */
 export const INFREQUENT_MS = 15 * MINUTE;
 const REPEATED = 3;
-/** A run blocks its schedule after this multiple of its normal duration, but not before the first time; without a past, after the second. */
+/**
+ * A run counts as blocking its schedule after this multiple of its normal duration, but no sooner than `BLOCKING_MS_MIN`.
+ * Without history, it does so after `BLOCKING_MS_WITHOUT_PAST`.
+ */
 const BLOCKING_FACTOR = 3;
 const BLOCKING_MS_MIN = 2 * MINUTE;
 const BLOCKING_MS_WITHOUT_PAST = 5 * MINUTE;
 /** A pause that is older than this may have been forgotten. */
 const FORGOTTEN_MS = DAY;
-/** Restarts of a failed run that are followed to find out whether it succeeded later. */
+/** The number of restarts of a failed run that are followed to find out whether it eventually succeeded. */
 const RESTARTS_MAX = 5;
 
 type Entry = Readonly<ScheduleEntryRow>;
@@ -40,7 +46,7 @@ export type Schedule = {
   readonly row: Readonly<ScheduleRow>;
   /** The newest entries, newest first. */
   readonly history: readonly Entry[];
-  /** The mean duration of the handler's calls. */
+  /** Returns the mean duration of the handler's calls. */
   readonly normalMs: () => Promise<number | undefined>;
 };
 
@@ -48,16 +54,16 @@ export type ScheduleProblem = {
   readonly type: keyof typeof PREDICATES;
   readonly severity: IncidentSeverity;
   readonly since: number;
-  /** Occurrences that have been lost or held up. */
+  /** The number of occurrences that have been lost or delayed. */
   readonly occurrences: number;
-  /** Older entries of the history, which were not read, may add to `occurrences`. */
+  /** True if older history entries, which were not read, may add to `occurrences`. */
   readonly isLowerBound?: boolean;
   readonly cause?: string | undefined;
   readonly outlook: string;
   readonly actions?: readonly IncidentAction[];
 };
 
-/** Completes a title that begins with one schedule, or with several. */
+/** The phrases that complete a title, in the singular and the plural. */
 export const PREDICATES = {
   "no-handler": ["cannot run: its handler is not registered", "cannot run: their handler is not registered"],
   rejected: ["could not start its last run", "could not start their last runs"],
@@ -110,7 +116,10 @@ function unreadable({ row, history }: Schedule): ScheduleProblem {
   };
 }
 
-/** A schedule that was paused first, or that a release replaced by a renamed one, was removed on purpose. */
+/**
+ * Reports a schedule that the code no longer declares. A schedule that was paused first, or that a release renamed, was
+ * removed on purpose and is not reported.
+ */
 function undeclared({ tables, row }: Schedule): ScheduleProblem | undefined {
   if (row.paused !== undefined || row.counts.ran === 0) return undefined;
   const since = row.absences?.at(-1)?.from ?? row.modifiedAt;
@@ -125,7 +134,10 @@ function undeclared({ tables, row }: Schedule): ScheduleProblem | undefined {
   };
 }
 
-/** True if the release at `since` added as many schedules with this one's handler, or with its timing, as it dropped. */
+/**
+ * Returns true if the release at `since` added at least as many schedules as it dropped with this schedule's handler, or
+ * with its timing.
+ */
 function wasRenamed({ schedules }: Tables, row: Readonly<ScheduleRow>, since: number): boolean {
   const own = settingsOfSchedule(row);
   const timingOf = ({ cron, every }: Pick<typeof own, "cron" | "every">): string =>
@@ -153,7 +165,7 @@ function wasRenamed({ schedules }: Tables, row: Readonly<ScheduleRow>, since: nu
 function pausedProblem({ row, history, now }: Schedule, reason: string): ScheduleProblem {
   const isSkipped = ({ why, at }: Entry): boolean => why === "paused" && at >= (row.resumedAt ?? 0);
   const occurrences = countOf(history.filter(isSkipped));
-  // The reason of an automatic pause begins with the id of the run.
+  // The reason for an automatic pause starts with the ID of the run.
   const run = history.find(
     ({ id, result }) => result === "failed" && id !== undefined && reason.startsWith(id),
   )?.id;
@@ -206,7 +218,7 @@ async function blocked({
   const skipped = history.filter(
     ({ why, at }) => (why === "overlap" || why === "backlog") && at >= run.createdAt,
   );
-  // Occurrences that were already waiting when the run started are a backlog that is being worked off.
+  // Occurrences that were already waiting when the run started are a backlog that is draining.
   const waiting = row.waiting.filter(({ due }) => due > run.createdAt);
   const occurrences = countOf(skipped) + waiting.length;
   if (occurrences === 0) return undefined;
@@ -246,7 +258,7 @@ function overrun({ row, history }: Schedule): ScheduleProblem | undefined {
 function failed({ tables, row, history }: Schedule): ScheduleProblem | undefined {
   const runs = history.filter(({ result }) => result === "failed" || result === "succeeded");
   const firstSuccess = runs.findIndex(({ result }) => result === "succeeded");
-  // An operator who starts a run or a backfill sees its outcome.
+  // Ignore manual runs and backfills, because the operator who starts them sees their outcome.
   const failures = (firstSuccess < 0 ? runs : runs.slice(0, firstSuccess)).filter(
     ({ by }) => by === undefined,
   );

@@ -37,7 +37,7 @@ test("one failed run of a daily schedule is a ticket until a run succeeds", asyn
   assert.deepEqual(await harness.kindsAfter(12 * 60), []);
 });
 
-test("a frequent schedule may fail once, skip behind a run of normal length, and miss a short outage", async (t) => {
+test("a frequent schedule may fail once, skip during a run of normal length, and miss a short outage", async (t) => {
   let runs = 0;
   const run = async (ctx) => {
     await ctx.sleep("150s");
@@ -89,7 +89,7 @@ for (const [overlap, title] of [
   });
 }
 
-test("schedules whose handler is gone are one incident before their next occurrence, among many others", async (t) => {
+test("among many schedules, those whose handler is gone are one incident, even before their next occurrence", async (t) => {
   const harness = await WatchHarness.start(t, [service("jobs", { payout: ok, other: ok })]);
   const create = (name: string, target: string) =>
     operations(harness).create({ name, service: "jobs", handler: target, cron: "0 2 * * *" });
@@ -170,7 +170,7 @@ test("a schedule may be renamed twice and back, but one new name does not hide t
   assert.deepEqual(await stopped(), ["jobs/payout"]);
 });
 
-test("pausing a schedule whose run failed closes its incident, and does not call it resolved", async (t) => {
+test("pausing a schedule whose run failed closes its incident, but does not report it as resolved", async (t) => {
   const harness = await WatchHarness.start(t, [
     jobs(
       DAILY,

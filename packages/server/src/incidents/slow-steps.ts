@@ -9,16 +9,19 @@ import { nameOf, pageOf, short, type Finding, type Handler } from "./finding.ts"
 import type { Seen, Survey } from "./survey.ts";
 import { seriesOf, type Usual } from "./usual.ts";
 
-/** A step is slow after this many times its usual duration, but not before the first time; without a usual one, after the second. */
+/**
+ * A step counts as slow after this multiple of its usual duration, but no sooner than `SLOW_MS_MIN`. Without a usual
+ * duration, it does so after `SLOW_MS_WITHOUT_PAST`.
+ */
 const FACTOR = 10;
 const SLOW_MS_MIN = 5 * MINUTE;
 const SLOW_MS_WITHOUT_PAST = HOUR;
-/** From this many hanging calls on, the incident is urgent. */
+/** The number of hung calls at which the incident becomes urgent. */
 const MANY = 10;
 
 type Running = Seen & { readonly step: string; readonly since: number };
 
-/** `startedAt`: when this server began to run attempts. */
+/** Finds slow steps. `startedAt` is the time at which this server started running attempts. */
 export async function findSlowSteps(survey: Survey, usual: Usual, startedAt: number): Promise<Finding[]> {
   const { now } = survey;
   const findings: Finding[] = [];
@@ -38,7 +41,7 @@ export async function findSlowSteps(survey: Survey, usual: Usual, startedAt: num
       const wasSlow =
         known !== undefined && known.since < startedAt && known.finding.callIds?.includes(row.id) === true;
       const began = wasSlow ? step.since : Math.max(step.since, startedAt);
-      // Time in which it was paused or suspended, or waited for its next attempt, is not the step's.
+      // Exclude the time in which the invocation was paused, suspended or waiting for its next attempt.
       const rested = row.breaks.reduce(
         (sum, { from, to }) => sum + Math.max(0, to - Math.max(from, began)),
         0,
@@ -88,7 +91,8 @@ async function findingOf(
     ...(slow.length === 1 ? { page: pageOf(["invocations", id]) } : {}),
     actions: [
       describeAction(slow.length === 1 ? "Inspect it" : "Inspect the longest", id),
-      // If many calls hang, the cause is not in one of them. An undo step must be allowed to finish.
+      // Suggest a cancel only for a single call. If many calls hang, the cause is elsewhere. An undo step must be allowed to
+      // finish.
       ...(slow.length === 1 && !isUndoName(step)
         ? [cancelAction("Cancel the call and undo its steps", id)]
         : []),

@@ -10,23 +10,26 @@ import { nameOf, pageOf, short, type Finding } from "./finding.ts";
 import type { Survey } from "./survey.ts";
 import { RECENT_MS, seriesOf, type Usual } from "./usual.ts";
 
-/** A slowdown begins when the median reaches this multiple of the baseline, and ends when it falls below the second. */
+/**
+ * A slowdown starts when the median reaches `FACTOR` times the baseline, and ends when it falls below `RECOVERED_FACTOR`
+ * times the baseline.
+ */
 const FACTOR = 10;
 const RECOVERED_FACTOR = 3;
-/** A smaller increase is not reported, whatever the factor. */
+/** A smaller increase is not reported, regardless of the factor. */
 const INCREASE_MS_MIN = 500;
-/** Values needed for a median, and for a baseline. */
+/** The number of values needed for a median, and for a baseline. */
 const LATEST_MIN = 5;
 const BASELINE_MIN = 5;
 /** Occasional slow values delay the next update of a baseline by at most this time. */
 const BASELINE_AGE_MS_MAX = 30 * MINUTE;
-/** A slowdown that has been acknowledged for this long is the new normal. */
+/** A slowdown that has been acknowledged for this long becomes the new baseline. */
 const ACCEPTED_MS = DAY;
 const FINDINGS_MAX = 20;
-/** Recent calls of a slow handler that are read to find its callers. */
+/** The number of recent calls of a slow handler that are read to find its callers. */
 const CALLS_READ = 5;
 
-/** The last time at which a series was normal, and the mean of this process until then. */
+/** The last time at which a series was normal, and its mean in this process up to that time. */
 type Normal = { readonly at: number; readonly meanMs: number | undefined; readonly baselineMs?: number };
 
 export class Slowdowns {
@@ -40,7 +43,7 @@ export class Slowdowns {
   async find(survey: Survey, usual: Usual, all: readonly Durations[]): Promise<Finding[]> {
     const { engine, known } = survey;
     const slow: Array<readonly [Durations, Finding]> = [];
-    // Without enough new values, as after a restart, nothing shows that a slowdown has ended.
+    // Without enough new values, for example after a restart, there is no evidence that a slowdown has ended.
     const unjudged = new Map([...known].filter(([, { finding }]) => finding.kind === "slowdown"));
     for (const series of all) {
       if (series.latest.length < LATEST_MIN || series.service === OTHER) continue;
@@ -101,7 +104,7 @@ function identityOf({ service, handler, step }: Durations): string {
   return `slowdown ${service}/${handler}${step === undefined ? "" : ` ${step}`}`;
 }
 
-/** The mean of the history's intervals that ended before `until`. */
+/** Returns the mean of the history intervals that ended before `until`. */
 async function storedMean(
   usual: Usual,
   of: Durations,
@@ -118,7 +121,7 @@ async function storedMean(
   return count < BASELINE_MIN ? undefined : points.reduce((total, point) => total + point[2], 0) / count;
 }
 
-/** A handler is not reported if one of its steps, or a handler that it calls, explains its slowdown. */
+/** Omits each handler whose slowdown is explained by one of its steps or by a handler that it calls. */
 async function withoutConsequences(
   survey: Survey,
   all: ReadonlyArray<readonly [Durations, Finding]>,

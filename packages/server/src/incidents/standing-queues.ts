@@ -1,4 +1,7 @@
-/** Finds deadlocks, and keys whose queue is blocked by one holder. A queue that another finding blocks belongs to that finding. */
+/**
+ * Finds deadlocks, and keys whose queue is blocked by one lock holder. A queue that is blocked by the cause of another
+ * finding belongs to that finding.
+ */
 
 import { objectKeyOf, splitObjectKey } from "@holdfast/engine";
 import {
@@ -21,11 +24,14 @@ import { tagsOf, whose, type Survey } from "./survey.ts";
 export const BLOCKED_MS: number = 15 * MINUTE;
 /** A holder that has held its key for less than this is not examined. */
 const HELD_MS_MIN = 2_000;
-/** Limits of one check: keys, the oldest queued invocations whose keys are always included, and blocking chains. */
+/**
+ * The limits of one check: the number of keys, of oldest queued invocations whose keys are always included, and of blocking
+ * chains.
+ */
 const KEYS_MAX = 1_000;
 const OLDEST = 100;
 const CHAINS_MAX = 30;
-/** Calls that are read from each queue, for their tags. */
+/** The number of calls that are read from each queue to collect their tags. */
 const QUEUED_READ = 50;
 
 type Queue = {
@@ -59,7 +65,7 @@ export async function findStandingQueues(survey: Survey, others: readonly Findin
   return [...findings.values()];
 }
 
-/** The queues that may be blocked, longest wait first. */
+/** Returns the queues that may be blocked, longest wait first. */
 async function suspects(survey: Survey): Promise<readonly Queue[]> {
   const { engine, now } = survey;
   const keys = new Set<string>();
@@ -108,7 +114,7 @@ async function deadlock(survey: Survey, queue: Queue, blocked: BlockedBy): Promi
   const names = [
     ...new Set(ring.flatMap(({ service, key }) => (key === undefined ? [] : [`${service}/${key}`]))),
   ].toSorted();
-  // A call that has not started has nothing to undo.
+  // Prefer to cancel a call that has not started, because it has nothing to undo.
   const victim = ring.find(({ status }) => status === "queued") ?? ring[0];
   const who = names.length > 3 ? `${names[0]} and ${names.length - 1} other keys` : names.join(" and ");
   return {
@@ -138,7 +144,7 @@ async function standing(
   const about = await aboutQueue(survey, queue, blocked);
   const reason = cause.reason?.kind ?? "running";
   const until = cause.waitingFor?.find((wait) => wait.until !== undefined)?.until;
-  // A step that takes longer than usual is a finding of its own.
+  // A step that takes longer than usual is reported separately.
   const endsAnyway = reason === "timer" || reason === "limit" || reason === "running";
   const withoutEnd = endsAnyway
     ? "The queue continues when that has finished"
