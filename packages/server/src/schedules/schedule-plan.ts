@@ -1,4 +1,4 @@
-/** The occurrences of a schedule that have no outcome yet, across changes of its timing. */
+/** Computes the occurrences of a schedule that have no outcome yet, taking changes to its timing into account. */
 
 import {
   hashText,
@@ -13,9 +13,9 @@ import { parseStoredDuration, parseInstant } from "@holdfast/protocol";
 
 import { Calendar } from "./calendar.ts";
 
-/** An occurrence may be this late without `catchUp`, so that a restart or a change of leader misses none. */
+/** An occurrence may be this late without `catchUp`, so that a restart or a leader change misses none. */
 const CATCH_UP_DEFAULT_MS = 60_000;
-/** Late cron occurrences are counted for this many hours that have any, so that many schedules do not delay the start. */
+/** Counting late cron occurrences stops after this many non-empty hours, so that many schedules do not delay startup. */
 const LATE_HOURS_MAX = 200;
 const FOREVER = Number.POSITIVE_INFINITY;
 
@@ -31,12 +31,12 @@ type Stretch = {
   readonly until: number;
 };
 
-/** The period that an occurrence covers. */
+/** Returns the period that an occurrence covers. */
 export function coversOf(timing: ScheduleTiming, calendar: Calendar, due: number): Covers {
   return { calendar: calendarId(timing), until: calendar.next(due) ?? due + 1 };
 }
 
-/** Equal for timings that differ only in their bounds, their jitter or the spelling of their interval. */
+/** Returns an id that is equal for timings that differ only in their bounds, their jitter or the spelling of their interval. */
 export function calendarId({ cron, every, zone = "UTC", start }: ScheduleTiming): number {
   const intervalMs = parseStoredDuration(every ?? "");
   const identity =
@@ -50,10 +50,10 @@ export class SchedulePlan {
   readonly #row: PlannedRow;
   readonly #catchUpMs: number | undefined;
   readonly #current: Stretch;
-  /** Oldest first, without overlaps. An undeclared schedule has only its earlier timings. */
+  /** Oldest first, without overlaps. A schedule that is no longer declared has only its earlier timings. */
   readonly #stretches: Stretch[] = [];
 
-  /** Throws what `Calendar` throws for the current settings. */
+  /** Throws if `Calendar` throws for the current settings. */
   constructor(row: PlannedRow) {
     const settings = settingsOfSchedule(row);
     this.#row = row;
@@ -63,18 +63,21 @@ export class SchedulePlan {
       try {
         this.#stretches.push({ ...earlier, calendar: new Calendar(earlier.timing) });
       } catch {
-        // This machine cannot read the replaced timing, which must not stop the settings that corrected it.
+        // This machine cannot parse the replaced timing. That must not block the settings that corrected it.
       }
     }
     if (row.ended === undefined) this.#stretches.push(this.#current);
   }
 
-  /** The stored occurrence comes first, whatever this machine's zone data say about it. */
+  /** Returns the next occurrence. A stored occurrence takes precedence over this machine's time zone data. */
   first(): PlannedTime | undefined {
     return this.#row.next ?? this.after(0);
   }
 
-  /** The jitter is a function of name and time. It ends before the next occurrence, so occurrences keep their order. */
+  /**
+   * Returns the first occurrence after `time`. The jitter is a function of the name and the due time. It ends before the
+   * next occurrence, so occurrences keep their order.
+   */
   after(time: number): PlannedTime | undefined {
     for (const { timing, calendar, after, until } of this.#stretches) {
       const due = calendar.next(Math.max(time, after));
@@ -92,7 +95,7 @@ export class SchedulePlan {
     return coversOf(timing, calendar, due);
   }
 
-  /** The occurrences from `first` on that are too late to run now. Jitter does not make an occurrence late. */
+  /** Returns the occurrences from `first` on that are too late to run now. Jitter does not make an occurrence late. */
   late(first: PlannedTime, now: number): Several | undefined {
     const oldest = now - (this.#catchUpMs ?? CATCH_UP_DEFAULT_MS);
     if (first.at >= oldest) return undefined;
@@ -104,12 +107,12 @@ export class SchedulePlan {
     return this.#several(first, last);
   }
 
-  /** All occurrences from `first` on, for a schedule that is no longer declared. */
+  /** Returns all occurrences from `first` on, for a schedule that is no longer declared. */
   remaining(first: PlannedTime): Several {
     return this.#several(first, this.#last(first, this.#stretches.at(-1)?.until ?? first.due));
   }
 
-  /** The last occurrence from `first` up to and including `limit`. */
+  /** Returns the last occurrence between `first` and `limit`, inclusive. */
   #last(first: PlannedTime, limit: number): number {
     for (const { calendar, after, until } of this.#stretches.toReversed()) {
       const last = calendar.last(Math.max(first.due, after), Math.min(limit, until));

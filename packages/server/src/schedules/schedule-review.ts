@@ -1,8 +1,9 @@
 /**
- * Reviews the options of a schedule whose meaning can be misread: `cron`, `zone` and the durations.
+ * Reviews the schedule options that are easy to misread: `cron`, `zone` and the durations.
  *
- * Earlier versions accepted some values that are rejected today. A schedule that already has such a value keeps it, with its meaning
- * unchanged and a warning, so that an upgrade stops no schedule and no program that declares or creates the same schedule again.
+ * Earlier versions accepted some values that are now rejected. A schedule that already has such a value keeps it, with its
+ * meaning unchanged, and gets a warning. An upgrade therefore breaks neither existing schedules nor programs that declare or
+ * create the same schedule again.
  */
 
 import type { Tables } from "@holdfast/engine";
@@ -33,7 +34,7 @@ export type Objection = Pick<Review, "equivalent"> & {
 const SHOWN_LENGTH = 100;
 const CACHED_MAX = 5_000;
 
-/** Many schedules share a few expressions, and a list reviews every schedule. */
+/** Memoizes a function, because many schedules share a few expressions and listing schedules reviews each one. */
 function cached<Result>(compute: (expression: string) => Result): (expression: string) => Result {
   const results = new Map<string, Result>();
   return (expression) => {
@@ -65,7 +66,7 @@ function subject(field: ReviewedField, value: string): string {
   return `${field === "cron" ? "cron expression" : field} "${shortText(value, SHOWN_LENGTH)}"`;
 }
 
-/** Why a new schedule cannot use this value, if there is a reason. */
+/** Returns why a new schedule cannot use this value, or undefined if it can. */
 export function objectionTo(field: ReviewedField, value: string): Objection | undefined {
   const { objection, equivalent } = reviewOf(field, value);
   if (objection === undefined) return undefined;
@@ -73,7 +74,7 @@ export function objectionTo(field: ReviewedField, value: string): Objection | un
   return { field, reason, ...(equivalent === undefined ? {} : { equivalent }) };
 }
 
-/** The first objection to a value that none of the `earlier` versions of the same schedule has. */
+/** Returns the first objection to a value that none of the `earlier` versions of the same schedule has. */
 export function newObjection(
   fields: ScheduleFields,
   earlier: () => ReadonlyArray<ScheduleFields | undefined>,
@@ -87,7 +88,7 @@ export function newObjection(
   return undefined;
 }
 
-/** Why a service cannot be registered: it declares a schedule with a rejected value that no registered code has declared. */
+/** Returns an error message if a service declares a schedule with a rejected value that no registered code has declared. */
 export function declaredObjection(tables: Tables, services: readonly ServiceManifest[]): string | undefined {
   for (const { name, fields } of declaredBy(services)) {
     const objection = newObjection(fields, () => [
@@ -126,7 +127,7 @@ function keptMeaning(field: ReviewedField, value: string): string {
   return `Until you change it, it keeps its meaning${words === undefined ? "" : `: ${words}`}.`;
 }
 
-/** A warning for a log, where the schedule has to be named. */
+/** Prefixes a warning with the schedule's name, for use in a log. */
 export function namedWarning(name: string, warning: string): string {
   return `Schedule "${name}": ${warning}`;
 }
@@ -139,7 +140,10 @@ export function declaredWarnings(services: readonly ServiceManifest[]): string[]
   );
 }
 
-/** E.g. "At 02:00 every day (Europe/Berlin)". Undefined if the options are invalid, which no checked schedule is. */
+/**
+ * Returns a description such as "At 02:00 every day (Europe/Berlin)". Returns undefined if the options are invalid, which
+ * never happens for a validated schedule.
+ */
 export function scheduleMeaning({
   cron = [],
   every,
@@ -157,7 +161,7 @@ function wordsOf(expression: string): string | undefined {
   try {
     return cachedWords(expression);
   } catch {
-    // A version without schedules stored manifests unchecked. Such a schedule has ended, and its status gives the reason.
+    // Versions before schedules existed stored manifests unvalidated. Such a schedule has ended, and its status says why.
     return undefined;
   }
 }

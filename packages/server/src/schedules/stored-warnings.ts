@@ -1,18 +1,18 @@
-/** After a start, logs the warnings of stored schedules, so that an operator learns of them without looking at each schedule. */
+/** Logs the warnings of stored schedules at startup, so that an operator sees them without inspecting each schedule. */
 
 import { settingsOfSchedule, type Tables } from "@holdfast/engine";
 
 import { namedWarning, newObjection, scheduleWarnings } from "./schedule-review.ts";
 
 const LOGGED_MAX = 10;
-/** Up to this many schedules are checked without yielding, so that a small program has its warnings when the engine has opened. */
+/** This many schedules are checked without yielding, so that a small program's warnings are logged before the engine opens. */
 const IMMEDIATE_MAX = 100;
 
 type Source = { readonly tables: Tables; pause(): Promise<void> | undefined };
 
 /**
- * Covers declared schedules, and others that have a value which is no longer accepted. A schedule that was created with a warning has
- * shown it to its creator. The scan yields to other work, and stops when it is disposed.
+ * Logs warnings for declared schedules and for other schedules with a value that is no longer accepted. Any other warning
+ * was already shown when the schedule was created. The scan yields to other work and stops when it is disposed.
  */
 export function warnOfStoredSchedules(engine: Source, warn: (message: string) => void): AsyncDisposable {
   let isStopped = false;

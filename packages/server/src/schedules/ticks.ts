@@ -1,4 +1,4 @@
-/** Works out what the fold cannot: which times of a schedule are due, which are too late, and which one comes next. */
+/** Computes what the state machine cannot: which occurrences of a schedule are due, which are too late, and which is next. */
 
 import {
   keyOfRun,
@@ -15,7 +15,7 @@ import { MINUTE } from "@holdfast/protocol";
 import type { InvocationAddress } from "../partition/invocation-ids.ts";
 import { SchedulePlan } from "./schedule-plan.ts";
 
-/** Most times of one schedule in a record. Further ones follow in the next. */
+/** The maximum number of occurrences of one schedule in a record. The rest go into the next record. */
 const TIMES_MAX = 100;
 
 export type TickSource = {
@@ -24,7 +24,7 @@ export type TickSource = {
   invocationIdFor(address: InvocationAddress): string;
 };
 
-/** The records for timers that are due. They must be applied before anything else changes the tables. */
+/** Returns the records for timers that are due. They must be applied before anything else changes the tables. */
 export function recordsOfTimers(source: TickSource, keys: readonly string[]): RecordBody[] {
   const { timers, schedules } = source.tables;
   const others: string[] = [];
@@ -47,7 +47,7 @@ function tickOf(source: TickSource, row: Readonly<ScheduleRow>): ScheduleTick {
   try {
     plan = new SchedulePlan(row);
   } catch (error) {
-    // The server that accepted it had other zones, or did not check it.
+    // The server that accepted the schedule had different time zone data or did not validate it.
     return { timer, times: [], problem: error instanceof Error ? error.message : String(error) };
   }
   const now = source.now();

@@ -1,4 +1,4 @@
-/** Decides whether a new schedule may use the name of a time zone. */
+/** Decides whether a new schedule may use a time zone name. */
 
 import { shortText } from "@holdfast/protocol";
 
@@ -7,7 +7,7 @@ import { isZone } from "./zone.ts";
 
 const SHOWN_LENGTH = 100;
 
-/** Node accepts abbreviations that are not in the zone data, with meanings that few expect: its "BST" is in Bangladesh. */
+/** Node accepts abbreviations that are not in the tz database, with surprising meanings. Its "BST" is in Bangladesh. */
 const ABBREVIATION = /^(?!UTC|GMT|[CEMW]ET|[EMH]ST)[A-Z]{2}T$/i;
 
 /** A place where each abbreviation is common, and its offset there. */
@@ -24,7 +24,7 @@ const PLACES: ReadonlyMap<string, readonly [place: string, offset: string]> = ne
   ["CEST", ["Europe/Berlin", "+02:00"]],
 ]);
 
-/** False if the calendar cannot use the zone at all. */
+/** Returns false if the calendar cannot use the zone at all. */
 export function isUsableZone(name: string): boolean {
   return !ABBREVIATION.test(name) && isZone(name);
 }

@@ -1,16 +1,19 @@
-/** Time zones. A wall time is what a zone's clocks show, as the milliseconds that the same reading has in UTC. */
+/**
+ * Time zone calculations. A wall time is a zone's local clock reading, represented as the epoch milliseconds that the same
+ * reading has in UTC.
+ */
 
 import { DAY } from "@holdfast/protocol";
 
 const OFFSET = /GMT(?:([+-])(\d\d):(\d\d)(?::(\d\d))?)?$/;
 
-/** By the name in lower case. Making one takes a hundred times as long as using it. */
+/** Formatters, cached by lowercase zone name. Creating one takes a hundred times as long as using it. */
 const formats = new Map<string, Intl.DateTimeFormat>();
 
 export class Zone {
   readonly #format: Intl.DateTimeFormat | undefined;
 
-  /** Throws a RangeError if this machine does not know the zone. */
+  /** Throws a `RangeError` if the zone is unknown on this machine. */
   constructor(name: string) {
     const key = name.toLowerCase();
     if (key === "utc") return;
@@ -19,14 +22,14 @@ export class Zone {
     formats.set(key, this.#format);
   }
 
-  /** How far its clocks are ahead of UTC at this instant, ms. */
+  /** Returns how far the zone is ahead of UTC at this instant, in milliseconds. */
   offsetAt(instant: number): number {
     if (this.#format === undefined) return 0;
     const [, sign, hours = 0, minutes = 0, seconds = 0] = OFFSET.exec(this.#format.format(instant)) ?? [];
     return (sign === "-" ? -1_000 : 1_000) * (Number(hours) * 3_600 + Number(minutes) * 60 + Number(seconds));
   }
 
-  /** The instant at which the offset changes. It must change once between the two. */
+  /** Returns the instant at which the offset changes. It must change exactly once between `from` and `to`. */
   changeBetween(from: number, to: number): number {
     const before = this.offsetAt(from);
     let [low, high] = [from, to];
@@ -38,7 +41,7 @@ export class Zone {
     return high;
   }
 
-  /** The instants at which its clocks show this: none if they jump over it, two if they are set back. Ascending. */
+  /** Returns the instants that have this wall time, in ascending order: none if it is skipped, and two if it is repeated. */
   instantsOf(wall: number): number[] {
     const [before, after] = [this.offsetAt(wall - DAY), this.offsetAt(wall + DAY)];
     if (before === after) return [wall - before];
@@ -47,13 +50,13 @@ export class Zone {
       .map((offset) => wall - offset);
   }
 
-  /** The first instant at which its clocks show this or more. */
+  /** Returns the first instant at which the zone's clocks reach or pass this wall time. */
   firstReaching(wall: number): number {
     return this.instantsOf(wall)[0] ?? this.changeBetween(wall - DAY, wall + DAY);
   }
 }
 
-/** True if this machine knows the zone. */
+/** Returns true if the zone is known on this machine. */
 export function isZone(name: string): boolean {
   try {
     return Number.isFinite(new Zone(name).offsetAt(0));

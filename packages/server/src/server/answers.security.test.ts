@@ -1,4 +1,4 @@
-/** What callers get back is never taken for a page, and what they send never becomes a property of every object. */
+/** Tests that browsers never interpret a response as HTML and that input cannot pollute `Object.prototype`. */
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -24,7 +24,7 @@ function isPolluted(): boolean {
   return "polluted" in {} || Object.hasOwn(Object.prototype, "0");
 }
 
-test("no answer of the ingress or the admin API is taken for a page, whatever it repeats", async () => {
+test("no ingress or admin API response can be interpreted as HTML, whatever input it echoes", async () => {
   const path = encodeURIComponent(SCRIPT);
   const answers = [
     await ingress.request("/Greeter/echo", { json: SCRIPT, headers: { accept: "text/html" } }),
@@ -51,7 +51,7 @@ test("no answer of the ingress or the admin API is taken for a page, whatever it
   }
 });
 
-test("names that are properties of every object are ordinary names, in every place that takes some", async () => {
+test("names of Object.prototype properties are treated as ordinary names everywhere", async () => {
   for (const name of NAMES) {
     const body = `{"name":"n","${name}":{"polluted":true},"friends":[]}`;
     const init = {
@@ -82,7 +82,7 @@ test("names that are properties of every object are ordinary names, in every pla
   }
 });
 
-test("a handler's failure may carry such names: they are shown, and are no properties", async () => {
+test("such names in a handler's failure metadata are returned as data and do not become properties", async () => {
   const metadata = NAMES.map((name) => [name, "told"]);
   const { text } = await ingress.request("/Greeter/fail", { json: { code: 409, message: "no", metadata } });
   for (const name of NAMES) assert.ok(text.includes(`"${name}":"told"`), `${name}: ${text}`);

@@ -1,4 +1,4 @@
-/** Writes a line for each failed attempt and each failed step to the server's log. */
+/** Writes a line to the server log for each failed attempt and each failed step. */
 
 import { formatDuration, withoutValues } from "@holdfast/protocol";
 
@@ -36,7 +36,7 @@ export function attemptLines(log: ServerLog): FailureListener {
           status: invocation.status,
           nextTryMs,
         },
-        // While a process of handlers is away, all that need it fail for one reason.
+        // Group by deployment. While a handler process is down, all of its invocations fail for the same reason.
         by === "connection"
           ? `connection ${invocation.deployment}`
           : `${service}/${handler} ${code} ${withoutValues(`${step} ${reason}`)}`,
@@ -48,7 +48,7 @@ export function attemptLines(log: ServerLog): FailureListener {
 function what({ attempt, step, executions }: AttemptFailure, reason: string): string {
   const name = JSON.stringify(bounded(step));
   if (executions !== undefined) return `step ${name} failed, execution ${executions}`;
-  // Our SDK's message begins with the step.
+  // Messages from Holdfast's SDK already start with the step name.
   return `attempt ${attempt} failed${step === "" || reason.includes(name) ? "" : ` in step ${name}`}`;
 }
 

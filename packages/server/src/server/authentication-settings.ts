@@ -1,4 +1,4 @@
-/** Creates the authentication from the configuration. Settings that cannot work fail at the start. */
+/** Sets up authentication from the configuration. Invalid settings fail at startup. */
 
 import type { Clock } from "../base/clock.ts";
 import { isLoopbackAddress } from "../http/access.ts";
@@ -14,7 +14,7 @@ import { StaticTokens } from "../ingress/auth/static-tokens.ts";
 import { networkCheck } from "../invoker/network-rules.ts";
 import { invalidSetting, type Config } from "./config.ts";
 
-/** Returns undefined if anyone may call. Throws `config-invalid`. */
+/** Returns undefined if authentication is off. Throws `config-invalid`. */
 export function authenticationOf(
   values: Config,
   clock: Pick<Clock, "now" | "elapsed">,
@@ -57,7 +57,7 @@ function jwtVerifier(
   return new JwtVerifier(rules, keys, () => clock.now(), onRefused);
 }
 
-/** An attacker who can answer in place of the issuer could sign any token, so the URL must use TLS or be on this machine. */
+/** An attacker who can impersonate the issuer could sign any token, so the URL must use TLS or point to this machine. */
 function keysUrl(text: string): URL {
   const key = "ingress.jwt.jwksUrl";
   const url = URL.parse(text);

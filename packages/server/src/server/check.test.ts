@@ -1,4 +1,4 @@
-/** A server asks code on each wire whether the open invocations would go on there. */
+/** Tests replay checks over each transport: the server asks new code whether in-flight invocations are compatible with it. */
 
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
@@ -93,7 +93,7 @@ describe("POST /check", () => {
   });
   after(() => opened.disposeAsync());
 
-  it("asks handlers on the native wire that are not registered", async () => {
+  it("checks unregistered handlers over the native transport", async () => {
     const identityKeys = [server.engine.identityKey];
     assertReport(await post("/check", { url: await served([version(true)], { identityKeys }) }));
     const audit = async () =>
@@ -101,23 +101,23 @@ describe("POST /check", () => {
     await until(async () => (await audit()) === "check journals");
   });
 
-  it("waits for handlers that take few attempts at a time", async () => {
+  it("waits for handlers that accept only a few concurrent attempts", async () => {
     assertReport(await post("/check", { url: await served([version(true)], { sessionsMax: 8 }) }));
   });
 
-  it("asks handlers in an app", async () => {
+  it("checks handlers that are mounted in an app", async () => {
     assertReport(
       await post("/check", { url: await listening(toNodeHandler(fetchHandler([version(true)], quiet))) }),
     );
   });
 
-  it("asks a deployment about the invocations of a filter", async () => {
+  it("checks a deployment against the invocations that match a filter", async () => {
     assert.equal((await post("/check", { deployment })).goOn, 30);
     assert.equal((await post("/check", { deployment, filter: { status: ["paused"] } })).total, 0);
     assert.equal((await post("/check", {})).error, "request-invalid");
   });
 
-  it("names a handler that is gone, and counts other services apart", async () => {
+  it("reports a removed handler by name and counts other services separately", async () => {
     const renamed = await post("/check", { url: await served([service("apps", { ship: async () => {} })]) });
     assert.equal(
       checkSentence(renamed.groups[0]),
@@ -148,7 +148,7 @@ describe("POST /check", () => {
   });
 });
 
-it("handlers in the engine's process judge, also while a test holds the clock", async () => {
+it("in-process handlers run replay checks even while a test has stopped the clock", async () => {
   const old = version(false);
   await using first = await createTestEngine({ services: [old], ...quiet });
   for (let n = 0; n < 30; n++) await first.send(old.deploy, n % 3 === 0);
@@ -160,7 +160,7 @@ it("handlers in the engine's process judge, also while a test holds the clock", 
   );
 });
 
-it("an SDK that knows no trials finds no entries in the Start of one, and so refuses it", () => {
+it("an SDK without replay checks finds no entries in a check's Start message and rejects it", () => {
   const start = {
     type: MessageType.Start,
     invocationId: `inv_1${"0".repeat(33)}`,
@@ -188,7 +188,7 @@ it("an SDK that knows no trials finds no entries in the Start of one, and so ref
   } as const;
   const bytes = Buffer.from(encodeMessage(start));
   assert.deepEqual(decodeMessage(MessageType.Start, new Uint8Array(bytes)), start);
-  // The number of the field becomes one that no SDK knows.
+  // Change the field number to one that no SDK recognizes.
   bytes[bytes.indexOf(Buffer.from([0xe0, 0x08, 7])) + 1] = 0x7f;
   assert.throws(() => decodeMessage(MessageType.Start, bytes), /announces no journal entries/);
 });

@@ -1,4 +1,4 @@
-/** A server that shares its log with others. While another one leads, it follows, and passes requests on. */
+/** A server that shares its log with other servers. While another server is the leader, it follows and forwards requests. */
 
 import { hash, randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -56,15 +56,18 @@ import { LogUnreachableError, openEntries, reached } from "./shared-log-system.t
 import { openTls, type ListenerTls } from "./tls-settings.ts";
 import { spanExporterOf } from "./tracing-settings.ts";
 
-/** Highest edition of records that this program understands. Raise it when an older one would come to other tables from them. */
+/**
+ * The highest record edition that this program supports. Increase it whenever an older program would derive different tables
+ * from the same records.
+ */
 export const EDITION = 3;
 const FILE_MODE = 0o600;
-/** How long a start waits for the shared log's system, and how often it asks, ms. */
+/** How long startup waits for the shared log's backend, and the retry interval. */
 const PATIENCE_MS = 10_000;
 const RETRY_MS = 500;
-/** How often a server notes how far it has read, ms. */
+/** How often a server records how far it has read the log. */
 const NOTE_MS = 1_000;
-/** How long a server that starts waits to know who leads, ms. */
+/** How long a starting server waits to learn who the leader is. */
 const LEADER_MS = 5_000;
 
 export async function startInCluster(options: ServerOptions, given: Prepared): Promise<RunningServer> {
@@ -76,14 +79,14 @@ export async function startInCluster(options: ServerOptions, given: Prepared): P
   const tls = await openTls(values, opened);
   const directory = await openOwnDirectory(given.config);
   opened.defer(() => directory.lock.release());
-  // What watches the disk, for example, has to look at the directory that was free.
+  // Components such as the disk watcher must use the directory that was actually free, not the configured one.
   const prepared = { ...given, config: { ...given.config, values: { ...values, data: directory.path } } };
   const entries = await openLog(values["log.url"], directory.path, log);
   opened.defer(() => entries.close());
   const listeners = await openListeners(prepared, tls);
   opened.defer(() => listeners.close(0));
   const server = await ClusterServer.open({ options, prepared, tls, directory, entries, listeners }, opened);
-  // Before this server stops to lead, so that requests under way are answered.
+  // Close the listeners before this server gives up leadership, so that in-flight requests get a response.
   opened.defer(() => listeners.close());
   opened.defer(() => server.retire());
   const running = opened.move();
@@ -103,7 +106,10 @@ export async function startInCluster(options: ServerOptions, given: Prepared): P
   };
 }
 
-/** Waits a moment for a system that does not answer: it may be starting as well, or servers that start together make its log at once. */
+/**
+ * Opens the shared log, retrying briefly if its backend is unreachable. The backend may still be starting, or several
+ * servers may be creating the log concurrently.
+ */
 async function openLog(url: string, directory: string, log: ServerLog): Promise<EntryStore> {
   const until = performance.now() + PATIENCE_MS;
   for (let isTold = false; ;) {
@@ -123,16 +129,16 @@ async function openLog(url: string, directory: string, log: ServerLog): Promise<
   }
 }
 
-/** All servers sign their requests to handlers with one key. */
+/** Ensures that all servers sign their requests to handlers with the same key. */
 async function agreeOnIdentity(entries: EntryStore, directory: string): Promise<void> {
   const path = identityKeyPath(directory);
-  identityKey(path); // Makes one if there is none.
+  identityKey(path); // Creates the key if it is missing.
   const own = readFileSync(path);
   const agreed = await reached(entries.agree("identity.pem", own));
   if (!own.equals(agreed)) writeFileSync(path, agreed, { mode: FILE_MODE });
 }
 
-/** A second server on the same machine takes free ports, unless it was told which. */
+/** A second server on the same machine falls back to free ports, unless its ports were configured explicitly. */
 async function openListeners({ config, log }: Prepared, tls: ListenerTls): Promise<Listeners> {
   const { sources } = config;
   let { values } = config;
@@ -163,7 +169,7 @@ class ClusterServer implements ClusterAccess {
   readonly #parts: Parts & { readonly logId: string };
   readonly #node: Node;
   readonly #files: SharedFiles;
-  /** Gives up requests to the store of checkpoints, which are repeated for minutes. */
+  /** Aborts requests to the checkpoint store, which would otherwise be retried for minutes. */
   readonly #closing = new AbortController();
   readonly #checkpoints: SharedCheckpoints;
   readonly #completions = new Completions();
@@ -173,16 +179,16 @@ class ClusterServer implements ClusterAccess {
   readonly #spans: ReturnType<typeof spanExporterOf>;
   readonly #member: Member;
   readonly #fitness: Fitness;
-  /** Handlers while this server leads. */
+  /** The HTTP handlers that are used while this server is the leader. */
   #serving: Handlers | undefined;
   #forwarding: Handlers | undefined;
   #engine: Engine | undefined;
-  /** The leader, while this server cannot reach it. */
+  /** The leader, if this server cannot currently reach it. */
   #silent: Node | undefined;
-  /** Position that was noted last. */
+  /** The last log position that `#noteEntry` recorded. */
   #noted = 0;
 
-  /** Resolves when this server leads or follows. */
+  /** Resolves when this server has become the leader or a follower. */
   static async open(parts: Parts, opened: AsyncDisposableStack): Promise<ClusterServer> {
     const { prepared, entries, directory } = parts;
     const { values } = prepared.config;
@@ -190,7 +196,7 @@ class ClusterServer implements ClusterAccess {
     const logId = hash("sha256", secret).slice(0, 16);
     requireCopyOf(logId, directory.path);
     const host = values["cluster.host"] || entries.localAddress;
-    /** Filled when the server's address is known. */
+    /** Set once the server's address is known. */
     const holder: { server?: ClusterServer } = {};
     const onDefect = prepared.log.defect;
     const forwarded = receiveForwarded((source) => holder.server?.handlerFor(source), onDefect);
@@ -232,7 +238,7 @@ class ClusterServer implements ClusterAccess {
     const noting = setInterval(() => made.#noteEntry(), NOTE_MS).unref();
     opened.defer(() => clearInterval(noting));
     await made.#member.start();
-    // The first server leads in a moment, and so does one that has found a dead leader.
+    // The first server becomes the leader almost immediately, as does a server that finds the leader dead.
     await made.#watch.next(LEADER_MS);
     return made;
   }
@@ -303,7 +309,7 @@ class ClusterServer implements ClusterAccess {
     return this.#engine;
   }
 
-  /** Undefined while this server leads. */
+  /** Returns undefined while this server is the leader. */
   #report(): Omit<Report, "name" | "address" | "version"> | undefined {
     const { role, since, position, trouble } = this.#member.state;
     if (role === "leading") return undefined;
@@ -325,16 +331,17 @@ class ClusterServer implements ClusterAccess {
       noteEntry(this.#parts.directory.path, log);
       this.#noted = log.tail();
     } catch {
-      // The disk is full, perhaps. The next time is in a second, and without it only a loss of all servers' logs is noticed later.
+      // The disk may be full. The write is retried in a second, and skipping it only delays detecting a loss of all servers'
+      // logs.
     }
   }
 
-  /** Undefined while this server does not lead. */
+  /** Returns undefined while this server is not the leader. */
   handlerFor(source: "ingress" | "admin"): HttpHandler | undefined {
     return this.#serving?.[source];
   }
 
-  /** Requests go to whoever leads. */
+  /** Sets up forwarding of requests to the current leader. */
   #forward(client: PeerClient): void {
     const { prepared, listeners } = this.#parts;
     const { values } = prepared.config;
@@ -369,7 +376,7 @@ class ClusterServer implements ClusterAccess {
     this.#receive(this.#forwarding);
   }
 
-  /** Of this server alone: whoever collects them asks every server. */
+  /** Sends only this server's metrics. The collector scrapes each server separately. */
   #sendMetrics(req: HttpRequest, res: HttpResponse): void {
     const { config, log } = this.#parts.prepared;
     const { values } = config;
@@ -393,7 +400,7 @@ class ClusterServer implements ClusterAccess {
 
   #receive(handlers: Handlers | undefined): void {
     const { listeners } = this.#parts;
-    // A server that stops closes its ports first.
+    // A server that is stopping closes its ports first.
     if (handlers === undefined || listeners.closing.aborted) return;
     const { ingress, admin } = listeners;
     ingress.reception.open(handlers.ingress);

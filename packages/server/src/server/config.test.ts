@@ -29,7 +29,7 @@ function refusal(input: ConfigInput): HoldfastError {
   return assert.fail("the configuration was accepted");
 }
 
-test("without anything said, every setting has its default", () => {
+test("every setting has its default if nothing is configured", () => {
   const { values, sources } = loadConfig();
   assert.equal(values["ingress.port"], 8080);
   assert.deepEqual(new Set(Object.values(sources)), new Set(["default"]));
@@ -51,7 +51,7 @@ test("arguments override the environment, which overrides the file", (t) => {
   assert.equal(sources["admin.port"], "default");
 });
 
-test("durations and sizes may be written as people write them", () => {
+test("durations and sizes accept human-readable formats", () => {
   const { values } = loadConfig({
     environment: { HOLDFAST_RETENTION_JOURNAL: "1h30m", HOLDFAST_INGRESS_BODY_BYTES_MAX: "2MiB" },
     arguments: { "session.inactivityTimeout": "500ms", "ingress.corsOrigins": "http://a, http://b" },
@@ -62,7 +62,7 @@ test("durations and sizes may be written as people write them", () => {
   assert.deepEqual(values["ingress.corsOrigins"], ["http://a", "http://b"]);
 });
 
-test("names of hosts and origins may be written as people write them", () => {
+test("hosts and origins accept common notations", () => {
   const hosts = ["https://Jobs.test", "jobs.test:443", "jobs.test/", "jobs.test", "http://jobs.test:80/"];
   for (const written of [...hosts, JSON.stringify(["jobs.test"])]) {
     const { values, warnings } = loadConfig({ environment: { HOLDFAST_INGRESS_HOSTS: written } });
@@ -79,7 +79,7 @@ test("names of hosts and origins may be written as people write them", () => {
   ]);
 });
 
-test("a name that no request can have is taken, with a warning", () => {
+test("a host or origin that no request can match is accepted with a warning", () => {
   const { warnings } = loadConfig({
     arguments: { "ingress.hosts": "*.test", "ingress.corsOrigins": "app.test" },
   });
@@ -88,7 +88,7 @@ test("a name that no request can have is taken, with a warning", () => {
   assert.match(warnings[1], /Write it like "https:\/\/app\.example\.com"/);
 });
 
-test("a duration without a unit is milliseconds, with a warning that names the unit", (t) => {
+test("a duration without a unit is read as milliseconds, with a warning that names the unit", (t) => {
   const file = configFile(t, { retention: { workflow: 5 } });
   const { values, warnings } = loadConfig({ file, environment: { HOLDFAST_RETENTION_JOURNAL: "30" } });
   assert.equal(values["retention.workflow"], 5);
@@ -99,7 +99,7 @@ test("a duration without a unit is milliseconds, with a warning that names the u
   assert.deepEqual(loadConfig({ environment: clear, arguments: { "retention.interval": 100 } }).warnings, []);
 });
 
-test("a line end behind a token or a choice is dropped, and a file may begin with a mark", (t) => {
+test("a trailing newline after a token or a choice is dropped, and a file may start with a byte order mark", (t) => {
   const file = configFile(t, '\ufeff{"ingress":{"port":7}}');
   const { values } = loadConfig({
     file,
@@ -110,7 +110,7 @@ test("a line end behind a token or a choice is dropped, and a file may begin wit
   assert.equal(values["admin.open"], "on");
 });
 
-test("a setting that does not exist is an error that says what was probably meant", (t) => {
+test("an unknown setting is an error that suggests the closest match", (t) => {
   const file = configFile(t, { ingress: { bodyByteMax: 5 } });
   const inFile = refusal({ file });
   assert.match(inFile.message, /holdfast\.json sets "ingress\.bodyByteMax", which is no setting/);
@@ -129,7 +129,7 @@ for (const [what, key, value, expected] of [
   ["a number for text", "data", 5, /expected text/],
   ["an object for a list", "ingress.corsOrigins", {}, /expected a list of texts/],
 ] as const) {
-  test(`${what} is refused, naming the key, the value and what was expected`, () => {
+  test(`${what} is rejected with the key, the value and what was expected`, () => {
     const { message } = refusal({ arguments: { [key]: value } });
     assert.match(message, expected);
     assert.ok(message.includes(key));
@@ -137,7 +137,7 @@ for (const [what, key, value, expected] of [
   });
 }
 
-test("a file that is missing or not JSON is named with the reason", (t) => {
+test("the error for a missing or non-JSON file includes the path and the reason", (t) => {
   assert.match(
     refusal({ file: "/nowhere/holdfast.json" }).message,
     /\/nowhere\/holdfast\.json cannot be read/,
@@ -146,7 +146,7 @@ test("a file that is missing or not JSON is named with the reason", (t) => {
   assert.match(refusal({ file: configFile(t, []) }).message, /must hold a JSON object/);
 });
 
-test("a file that nests without end is refused like any other that makes no sense", (t) => {
+test("a file that is nested too deeply is rejected like any other invalid file", (t) => {
   for (const [open, close] of [
     ['{"a":', "}"],
     ["[", "]"],
@@ -156,14 +156,14 @@ test("a file that nests without end is refused like any other that makes no sens
   }
 });
 
-test("a file that holds too much is refused before it is parsed, and for what it is", (t) => {
+test("a file that exceeds the depth or size limits is rejected before parsing, with the specific reason", (t) => {
   const brackets = "[".repeat(200);
   assert.match(refusal({ file: configFile(t, brackets) }).message, /nested deeper than 64 levels/);
   const keys = `[${'{"a":1},'.repeat(250_001)}1]`;
   assert.match(refusal({ file: configFile(t, keys) }).message, /has more than 250000 keys/);
 });
 
-test("a secret is not repeated in the error about it", () => {
+test("the error for an invalid secret does not include its value", () => {
   assert.doesNotMatch(refusal({ arguments: { "admin.token": 12_345 } }).message, /12345/);
 });
 
@@ -172,7 +172,7 @@ test("every setting is read by the server", () => {
     .filter((name) => /^(?!settings\.ts|restate-environment\.ts)[\w-]+\.ts$/.test(name))
     .map((name) => readFileSync(join(import.meta.dirname, name), "utf8"))
     .join();
-  // What both ports have is read with the name of the port in front: `${source}.host`.
+  // Settings that exist for both ports are read with the port name as a prefix, as in `${source}.host`.
   const forms = (key: string): string[] => [
     `"${key}"`,
     key.replace(/^(ingress|admin)/, "}") + "`",
@@ -184,7 +184,7 @@ test("every setting is read by the server", () => {
   assert.deepEqual(unread, [], 'no file in packages/server/src/server reads values["KEY"] of these');
 });
 
-test("what Kubernetes sets for a service called holdfast is no mistake of the operator", () => {
+test("variables that Kubernetes sets for a service named holdfast are ignored", () => {
   loadConfig({
     environment: {
       HOLDFAST_SERVICE_HOST: "10.0.0.1",
@@ -197,7 +197,7 @@ test("what Kubernetes sets for a service called holdfast is no mistake of the op
   });
 });
 
-test("a variable of another program is ignored with a warning, but a misspelt one is an error", () => {
+test("another program's variable is ignored with a warning, but a misspelled variable is an error", () => {
   for (const word of ["URL", "PORT", "VERSION", "IDENTITY_KEY", "ADMIN", "ENV_HOME"]) {
     const { warnings } = loadConfig({ environment: { [`HOLDFAST_${word}`]: "a secret" } });
     assert.equal(warnings.length, 1, word);
@@ -218,11 +218,11 @@ test("a variable of another program is ignored with a warning, but a misspelt on
   }
 });
 
-test("every environment name belongs to one setting", () => {
+test("every environment variable name maps to exactly one setting", () => {
   const names = Object.keys(settings).map(environmentName);
   assert.equal(new Set(names).size, names.length);
 });
 
-test("docs/configuration.md is what the table of settings says", () => {
+test("docs/configuration.md matches the table of settings", () => {
   assertGenerated("docs/configuration.md", configurationDocument());
 });

@@ -1,7 +1,7 @@
 /**
- * Reads the configuration from defaults, a JSON file, the environment and arguments. Later sources win. An unknown setting is an
- * error that names the closest one, because a misspelt limit must not be ignored silently. The environment is shared with other
- * programs, so a variable that resembles no setting only gives a warning.
+ * Reads the configuration from defaults, a JSON file, the environment and arguments. Later sources take precedence. An
+ * unknown setting is an error that suggests the closest match, because a misspelled limit must not be silently ignored. The
+ * environment is shared with other programs, so a variable that resembles no setting causes only a warning.
  */
 
 import { readFileSync } from "node:fs";
@@ -36,19 +36,19 @@ export type ConfigSource = "default" | "file" | "environment" | "argument";
 export type LoadedConfig = {
   readonly values: Config;
   readonly sources: Readonly<Record<SettingKey, ConfigSource>>;
-  /** Warnings for the operator about values without effect. */
+  /** Warnings for the operator about values that have no effect. */
   readonly warnings: readonly string[];
 };
 
 export type ConfigInput = {
-  /** Path of a JSON file; settings may be nested by the dots of their keys. */
+  /** The path of a JSON file. Dotted keys may be written as nested objects. */
   readonly file?: string;
   readonly environment?: Readonly<Record<string, string | undefined>>;
-  /** By key. Values are text or parsed JSON. */
+  /** Settings by key. Values are strings or parsed JSON. */
   readonly arguments?: Readonly<Record<string, unknown>>;
 };
 
-/** Variables with the prefix that are not settings of the server. */
+/** Variables that have the prefix but are not server settings. */
 const OTHER_VARIABLES = new Set([
   "HOLDFAST_ADMIN_URL",
   "HOLDFAST_INGRESS_URL",
@@ -59,13 +59,13 @@ const OTHER_VARIABLES = new Set([
 ]);
 const FILE_DEPTH_MAX = 64;
 const PREFIX = "HOLDFAST_";
-/** From this length on, without the prefix, a name with two wrong letters still counts as misspelt. */
+/** A name of at least this length, excluding the prefix, counts as misspelled even if two letters are wrong. */
 const LONG_NAME_LENGTH = 10;
-/** Variables that Kubernetes sets in every container if a service in the namespace is called "holdfast" or "holdfast-…". */
+/** Variables that Kubernetes sets in every container if the namespace has a service named "holdfast" or "holdfast-…". */
 const KUBERNETES_NAME = /^HOLDFAST(_\w+)?_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TCP|UDP|SCTP)(_\w+)?)$/;
 const KUBERNETES_VALUE = /^(tcp|udp|sctp):\/\//;
 
-/** Throws `config-invalid`, which names the key, the value, the expected value and the source. */
+/** Throws `config-invalid` with the key, the value, the expected value and the source. */
 export function loadConfig(input: ConfigInput = {}): LoadedConfig {
   const values: Record<string, unknown> = {};
   const sources: Record<string, ConfigSource> = {};
@@ -78,7 +78,7 @@ export function loadConfig(input: ConfigInput = {}): LoadedConfig {
     const setting = settingFor(key, where);
     values[key] = readValue(setting, key, raw, where);
     sources[key] = source;
-    // A program that passes numbers knows their unit.
+    // A program that passes a number is assumed to know its unit.
     const isComputed = source === "argument" && typeof raw === "number";
     const warning = isComputed ? undefined : doubtIn(setting, raw);
     if (warning !== undefined) warnings.push(`${where} sets "${key}" to ${warning}`);
@@ -122,7 +122,7 @@ function invalid(reason: string, hint?: string): HoldfastError {
   return new HoldfastError("config-invalid", {}, hint === undefined ? { message } : { message, hint });
 }
 
-/** For a value that can be read, but cannot work. */
+/** Returns the error for a value that parses but cannot work. */
 export function invalidSetting(key: SettingKey, reason: string): HoldfastError {
   return new HoldfastError("config-invalid", { key, reason });
 }
@@ -146,7 +146,7 @@ function readFile(path: string): Array<[string, unknown]> {
     throw invalid(`${path} cannot be read: ${cause instanceof Error ? cause.message : String(cause)}`);
   }
   if (text === undefined) throw invalid(`${path} is neither UTF-8 nor UTF-16`, "Save it as UTF-8.");
-  // Keys have at most three parts. Deeper nesting could exhaust the stack.
+  // Keys have at most three parts. Much deeper nesting could overflow the stack.
   const excess = excessReason(text, FILE_DEPTH_MAX);
   if (excess !== undefined) throw invalid(`${path} ${excess}`);
   let value: unknown;
@@ -189,8 +189,9 @@ function environmentValues(
 }
 
 /**
- * Scripts and programs beside the server have variables of their own, such as HOLDFAST_URL. But this throws for a slip of the finger:
- * without the token or the directory that was meant, the server would be open to all, or start empty.
+ * Returns a warning for an unknown variable. Scripts and programs that run alongside the server have their own variables,
+ * such as HOLDFAST_URL. A likely typo throws instead: without the intended token or directory, the server would be open to
+ * everyone or start with no data.
  */
 function warningOfUnknown(name: string, known: readonly string[]): string {
   const word = name.slice(PREFIX.length);
@@ -210,7 +211,7 @@ function readValue(setting: Setting, key: string, raw: unknown, where: string): 
   switch (setting.type) {
     case "text":
       if (typeof raw !== "string") throw expected("text");
-      // What was read from a file, a token for example, often ends with a line end.
+      // A value that was read from a file, such as a token, often ends with a newline.
       return raw.replace(/[\r\n]+$/, "");
     case "choice": {
       const choice = typeof raw === "string" ? raw.trim().toLowerCase() : undefined;
@@ -235,7 +236,7 @@ function readValue(setting: Setting, key: string, raw: unknown, where: string): 
 
 const READERS = { text: (item: string) => item, host: hostOf, origin: originOf };
 
-/** "a, b", or a list in JSON. */
+/** Parses a comma-separated list ("a, b") or a JSON array. */
 function itemsOf(raw: unknown): readonly string[] | undefined {
   if (typeof raw !== "string") {
     return Array.isArray(raw) && raw.every((item) => typeof item === "string") ? raw : undefined;
@@ -244,7 +245,7 @@ function itemsOf(raw: unknown): readonly string[] | undefined {
     try {
       return itemsOf(JSON.parse(raw) as unknown);
     } catch {
-      // An IPv6 address begins in the same way.
+      // Not JSON. An IPv6 address also starts with "[".
     }
   }
   return raw
@@ -253,7 +254,7 @@ function itemsOf(raw: unknown): readonly string[] | undefined {
     .filter((part) => part !== "");
 }
 
-/** What the server takes as it is, although something else was probably meant. */
+/** Returns a warning for a value that is accepted but is probably not what the operator meant. */
 function doubtIn(setting: Setting, raw: unknown): string | undefined {
   if (setting.type === "number" && setting.unit === "ms") {
     const number = typeof raw === "string" && /^\s*\d/.test(raw) ? Number(raw) : raw;
@@ -295,7 +296,7 @@ function describeNumber({ unit, min, max }: NumberSetting): string {
   return `a number from ${min} to ${max}`;
 }
 
-/** The answer of `GET /limits`: every setting that limits something. */
+/** Returns the response of `GET /limits`: every setting that imposes a limit. */
 export function limitsOf(config: LoadedConfig): LimitInfo[] {
   const limits: LimitInfo[] = [];
   for (const [key, setting] of settingEntries()) {

@@ -29,7 +29,7 @@ This page is generated from \`packages/server/src/server/settings.ts\`.
 
 const TABLE = "| key | default | meaning | error | environment |\n|---|---|---|---|---|\n";
 
-/** Has one section for each first part of the keys. */
+/** Returns the document, with one section for each top-level key prefix. */
 export function configurationDocument(): string {
   let text = HEADER;
   let section = "";

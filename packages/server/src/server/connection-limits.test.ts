@@ -9,10 +9,10 @@ function connectionsOf({ values }: LoadedConfig): readonly [ingress: number, adm
   return [values["ingress.connectionsMax"], values["admin.connectionsMax"]];
 }
 
-describe("connections of a process", () => {
+describe("the connection limits of a process", () => {
   const config = loadConfig();
 
-  it("are as many as configured where enough files may be open, or the system does not say", () => {
+  it("stay as configured if the open file limit is high enough or unknown", () => {
     for (const filesMax of [undefined, 1_048_576, 20_000]) {
       const fitted = fitConnections(config, filesMax);
       assert.equal(fitted.config, config);
@@ -20,7 +20,7 @@ describe("connections of a process", () => {
     }
   });
 
-  it("leave files for everything else, and operators a part, whatever the limit", () => {
+  it("leave descriptors for other uses and a share for the admin API, at any open file limit", () => {
     for (let filesMax = 80; filesMax < 11_300; filesMax += 7) {
       const { config: fitted, warning } = fitConnections(config, filesMax);
       const [ingress, admin] = connectionsOf(fitted);
@@ -32,7 +32,7 @@ describe("connections of a process", () => {
     }
   });
 
-  it("are lowered with a warning that says to what, and how to have more", () => {
+  it("are lowered with a warning that gives the new values and how to raise them", () => {
     const { config: fitted, warning } = fitConnections(config, 96);
     assert.deepEqual(connectionsOf(fitted), [18, 6]);
     assert.equal(
@@ -41,18 +41,18 @@ describe("connections of a process", () => {
     );
   });
 
-  it("are some, however few files may be open", () => {
+  it("never drop below a minimum, however low the open file limit is", () => {
     assert.deepEqual(connectionsOf(fitConnections(config, 10).config), [9, 3]);
   });
 
-  it("stay below numbers that are configured to be small", () => {
+  it("never exceed small configured values", () => {
     const small = loadConfig({ arguments: { "ingress.connectionsMax": 500, "admin.connectionsMax": 2 } });
     assert.deepEqual(connectionsOf(fitConnections(small, 400).config), [269, 2]);
   });
 });
 
-describe("the limit of open files", () => {
-  it("is the soft one of /proc/PID/limits, if there is one", () => {
+describe("the open file limit", () => {
+  it("is the soft limit in /proc/PID/limits, if there is one", () => {
     const line = (soft: string) =>
       `Max processes  1 1 processes\nMax open files            ${soft}    4096    files\n`;
     assert.equal(parseOpenFilesMax(line("1024")), 1024);

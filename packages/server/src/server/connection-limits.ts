@@ -1,6 +1,7 @@
 /**
- * Reduces the numbers of connections to fit the limit of open files. Each connection takes one, and so does each log segment, the
- * checkpoint and each connection to a handler. Clients that only hold connections open must not use up those.
+ * Lowers the connection limits to fit the open file limit. Each client connection uses a file descriptor, as do each log
+ * segment, the checkpoint and each handler connection. Idle client connections must not exhaust the descriptors that those
+ * need.
  */
 
 import { readFileSync } from "node:fs";
@@ -8,35 +9,36 @@ import { readFileSync } from "node:fs";
 import { REFUSED_MAX, refusedConnections } from "../http/refused-connections.ts";
 import type { LoadedConfig } from "./config.ts";
 
-/** Files reserved for the log, the checkpoint, handlers and Node itself. A server without connections has about forty open. */
+/** The descriptors reserved for the log, the checkpoint, handlers and Node itself. An idle server uses about 40. */
 const FILES_KEPT = 64;
-/** Fewest connections, even if the limit of open files is lower. */
+/** The minimum number of connections, even if the open file limit is lower. */
 const CONNECTIONS_MIN = 16;
-/** Part of the possible connections that is for the admin API. */
+/** The fraction of the available connections that is reserved for the admin API. */
 const ADMIN_PART = 1 / 4;
 
 /**
- * Most files that this process may have open. Undefined if the system does not tell. Node raises the soft limit when it starts.
+ * Returns this process's open file limit, or undefined if the system does not report it. Node raises the soft limit at
+ * startup.
  */
 export function openFilesMax(): number | undefined {
   if (process.platform !== "linux") return undefined;
   try {
     return parseOpenFilesMax(readFileSync("/proc/self/limits", "utf8"));
   } catch {
-    return undefined; // Without /proc the limit is unknown, and the configured numbers stay.
+    return undefined; // Without /proc, the limit is unknown and the configured values apply.
   }
 }
 
-/** Reads the soft limit from the text of /proc/PID/limits. */
+/** Parses the soft limit from the contents of /proc/PID/limits. */
 export function parseOpenFilesMax(limits: string): number | undefined {
   const soft = /^Max open files +(\d+) /m.exec(limits)?.[1];
   return soft === undefined ? undefined : Number(soft);
 }
 
 export type FittedConnections = {
-  /** Configuration with numbers of connections that fit. */
+  /** The configuration with connection limits that fit. */
   readonly config: LoadedConfig;
-  /** Warning for the operator if they were reduced. */
+  /** A warning for the operator if the limits were lowered. */
   readonly warning: string | undefined;
 };
 
@@ -57,7 +59,7 @@ export function fitConnections(config: LoadedConfig, filesMax: number | undefine
   };
 }
 
-/** Number of connections to serve, if `room` includes those that are accepted only to be refused. */
+/** Returns how many connections to serve, given that `room` also covers connections that are accepted only to be rejected. */
 function servedOf(room: number): number {
   return room - Math.min(REFUSED_MAX, Math.ceil(room / 4));
 }

@@ -1,15 +1,15 @@
-/** Watches the disk with the data: how full it is, and how much of it the data takes. */
+/** Monitors the disk that holds the data directory: how full it is and how much of it the data uses. */
 
 import { shownBytes } from "@holdfast/protocol";
 
 import type { Problem } from "../admin/problems.ts";
 import { diskUse, type DiskSpace, type DiskUse } from "../base/disk-use.ts";
 
-/** Time between two looks, ms. A look reads the names and sizes of some dozens of files, not in the engine's thread. */
+/** The interval between checks. A check reads the names and sizes of a few dozen files, off the engine's thread. */
 const INTERVAL_MS = 10_000;
-/** A disk is nearly full with less than this part of it free, */
+/** A disk is nearly full if less than this fraction is free and the free space is also below `FREE_BYTES_MIN`. */
 const FREE_PART_MIN = 0.1;
-/** and less than this. */
+/** A disk with at least this much free space is never considered nearly full. */
 const FREE_BYTES_MIN = 5 * 1024 ** 3;
 
 export class DiskWatch {
@@ -22,14 +22,14 @@ export class DiskWatch {
     this.#timer = setInterval(() => void this.#look(), INTERVAL_MS).unref();
   }
 
-  /** Looks once before it resolves. */
+  /** Runs the first check before it resolves. */
   static async start(directory: string): Promise<DiskWatch> {
     const watch = new DiskWatch(directory);
     await watch.#look();
     return watch;
   }
 
-  /** As of the newest look. Undefined if the system does not tell. */
+  /** The disk usage as of the latest check. Undefined if the system does not report it. */
   get use(): DiskUse | undefined {
     return this.#use;
   }

@@ -1,6 +1,7 @@
 /**
- * A program with a schedule for each customer, which a test kills again and again. Each execution of a run appends a line to the ledger.
- * It ends when all schedules have. Arguments: directory, number of schedules, period in ms, start, end.
+ * A program with one schedule per customer, which a test kills repeatedly. Each execution of a run appends a line to the
+ * ledger. The program exits when all schedules have ended. Arguments: directory, number of schedules, period in ms, start,
+ * end.
  */
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";
@@ -24,7 +25,7 @@ const customers = service("customers", {
 
 const engine = await Holdfast.open({ dir: join(directory, "data"), services: [customers], log: () => {} });
 const seconds = Number(periodMs) / 1_000;
-// Half of them catch up on everything, and the others miss what is more than a second late.
+// Half of the schedules catch up on everything. The others miss occurrences that are more than a second late.
 const create = (number: number): Promise<unknown> =>
   engine.schedules.create(`sync.${number}`, customers.sync, {
     ...(number % 3 === 0

@@ -10,7 +10,7 @@ const DAY = 86_400_000;
 const WEEKDAYS = "SUN MON TUE WED THU FRI SAT".split(" ");
 const MONTHS = "JAN FEB MAR APR MAY JUN JUL AUG SEP OCT NOV DEC".split(" ");
 
-/** Walks through each item as a clock hand does, from `max` back to `min` if the range wraps. */
+/** Returns true if a field matches `value`. Steps through each item and wraps from `max` to `min` if necessary. */
 function has(field: string, value: number, min: number, max: number): boolean {
   return field.split(",").some((item) => {
     const [span = "", step] = item.split("/");
@@ -55,13 +55,13 @@ function hasWeekday(dialect: Dialect, field: string, date: Date): boolean {
       if (nth !== undefined && Math.ceil(date.getUTCDate() / 7) !== Number(nth)) return false;
       if (item.endsWith("L") && date.getUTCDate() + 7 <= lengthOfMonth(date)) return false;
       if (sunday === 1) return has(days, today, 1, 7);
-      // Spring's "*" is its own week, Monday (1) to Sunday (7).
+      // In Spring, "*" runs from Monday (1) to Sunday (7).
       const span = dialect === "spring" ? days.replace("*", "1-7") : days;
       return has(span, today, 0, 7) || (today === 0 && has(span, 7, 0, 7));
     });
 }
 
-/** The first `count` times after `after` and before `until`, in UTC. `after` is the last millisecond of a day. */
+/** Returns the first `count` times between `after` and `until`, in UTC. `after` must be the last millisecond of a day. */
 export function timesIn(
   dialect: Dialect,
   text: string,
@@ -131,7 +131,7 @@ function mostly(usual: string, other: fc.Arbitrary<string>): fc.Arbitrary<string
   return fc.oneof({ weight: 3, arbitrary: fc.constant(usual) }, other);
 }
 
-/** The fields from minute to weekday. */
+/** Generates the fields from minute to weekday. */
 function fiveFields(syntax: Syntax, days: fc.Arbitrary<readonly [string, string]>): fc.Arbitrary<string> {
   const month = mostly("*", field(1, 12, { ...syntax, names: MONTHS }));
   return fc

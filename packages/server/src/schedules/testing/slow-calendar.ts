@@ -1,6 +1,7 @@
 /**
- * A second calculation of a schedule's times, which shares nothing with the first. It reads no expression: each form comes with a
- * function that says what it means. It computes no offset: it walks through two years in quarters of an hour, and reads the clock.
+ * A brute-force reference implementation of a schedule's occurrences that shares no code with `Calendar`. It parses no
+ * expressions, because each generated form comes with a function that defines its meaning. It computes no UTC offsets.
+ * Instead, it steps through two years in 15-minute increments and reads the wall clock.
  */
 import assert from "node:assert/strict";
 
@@ -8,7 +9,7 @@ import fc from "fast-check";
 
 import { Calendar } from "../calendar.ts";
 
-/** With changes at midnight, of half an hour, of two hours, four times a year, backwards in summer, and none. */
+/** Zones with clock changes at midnight, by 30 minutes, by two hours, four times a year, backward in summer, or never. */
 export const ZONES = [
   "UTC",
   "Europe/Berlin",
@@ -49,7 +50,7 @@ function all(min: number, max: number): Numbers {
   return { text: "*", values: range(min, max) };
 }
 
-/** A number, a list, a range, or steps. */
+/** Generates a number, a list, a range or a step. */
 function some(min: number, max: number, name: (value: number) => string = String): fc.Arbitrary<Numbers> {
   const one = fc.integer({ min, max });
   const two = fc.tuple(one, one).map((pair) => pair.toSorted((a, b) => a - b) as [number, number]);
@@ -84,7 +85,7 @@ const ofMonth = some(1, 31).map(({ text, values }): Days => ({
 const ofWeek = (name?: (day: number) => string): fc.Arbitrary<Days> =>
   some(0, 6, name).map(({ text, values }) => ({ text, has: (date) => values.includes(date.getUTCDay()) }));
 
-/** The fields for day of month and weekday, with "MONTH" between them. */
+/** The day-of-month and weekday fields, with the placeholder "MONTH" between them. */
 const DAYS = {
   "every day": fc.constant<Days>({ text: "* MONTH *", has: () => true }),
   "days of the month": ofMonth.map(({ text, has }) => ({ text: `${text} MONTH *`, has })),
@@ -128,7 +129,7 @@ const DAYS = {
 type Clock = readonly [seconds: Numbers | undefined, minutes: Numbers, hours: Numbers];
 
 const minute = fc.constantFrom(0, 15, 30, 45, 59).map((value) => just(value));
-/** Those in which clocks are changed. */
+/** The hours in which clock changes occur. */
 const nightHour = fc.constantFrom(0, 1, 2, 3, 23);
 const CLOCKS = {
   "once in the night": fc.tuple(
@@ -207,7 +208,7 @@ const NICKNAMES: readonly Expression[] = [
   { ...onDays((date) => date.getUTCDate() === 1, just(0), just(1)), text: "@yearly" },
 ];
 
-/** By name, each form as the expressions of one schedule. */
+/** Generators for each named form. Each yields the expressions of one schedule. */
 export const FORMS: Readonly<Record<string, fc.Arbitrary<readonly Expression[]>>> = {
   ...Object.fromEntries(
     Object.entries(CLOCKS).map(([name, clock]) => [name, fc.tuple(expressions(clock, DAYS["every day"]))]),
@@ -224,7 +225,7 @@ export const FORMS: Readonly<Record<string, fc.Arbitrary<readonly Expression[]>>
 
 const readings = new Map<string, readonly number[]>();
 
-/** What the zone's clocks show at each quarter of an hour, from a day before the two years on. */
+/** Returns the zone's wall-clock time at every quarter hour, starting one day before the two-year period. */
 function clockReadings(timeZone: string): readonly number[] {
   const known = readings.get(timeZone);
   if (known !== undefined) return known;
@@ -251,7 +252,10 @@ function slowTimes(expression: Expression, zone: string): number[] {
   return times.filter((at) => at >= FROM);
 }
 
-/** Compares all times of the two years, and the search from moments in between, which are between 0 and 1. */
+/**
+ * Compares all occurrences in the two years, and also the searches that start at `moments`. Each moment is a fraction of the
+ * period, between 0 and 1.
+ */
 export function compareTwoYears(
   parts: readonly Expression[],
   zone: string,
@@ -273,7 +277,7 @@ export function compareTwoYears(
     each - (shown[index - 1] ?? each - QUARTER) === QUARTER ? [] : FROM - DAY + index * QUARTER,
   );
   for (const moment of moments) {
-    // Also within three hours of each change of the clocks.
+    // Also search from within three hours of each clock change.
     for (const at of [
       FROM + moment * (TO - FROM - 1),
       ...changes.map((change) => change + ((moment - 0.5) * DAY) / 4),
