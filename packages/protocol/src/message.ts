@@ -23,15 +23,9 @@ export const MessageType = {
   RunAck: 0x0007,
   /** Holdfast extension, from the SDK: a step's function failed, and the SDK will retry it within this attempt. */
   RunAttemptFailed: 0x0300,
-  /**
-   * Holdfast extension, from the engine: finish the running work, then suspend. Equivalent to half-closing the stream on the
-   * Restate transport.
-   */
+  /** Holdfast extension, from the engine: finish running work, then suspend. Like a half-close in Restate's protocol. */
   SuspendRequest: 0x0301,
-  /**
-   * Holdfast extension, from the engine: report what the handler waits for. Sent only to SDKs with `tellsAwaited` in their
-   * manifest.
-   */
+  /** Holdfast extension, from the engine: report what the handler waits for. Requires `tellsAwaited` in the manifest. */
   AwaitingRequest: 0x0302,
   /** Holdfast extension, from the SDK: the response to AwaitingRequest. It is shown to operators but not recorded. */
   Awaiting: 0x0303,
@@ -61,10 +55,7 @@ export const MessageType = {
   AttachInvocation: 0x0412,
   GetInvocationOutput: 0x0413,
   CompleteAwakeable: 0x0414,
-  /**
-   * Holdfast extension: change when a scheduled invocation starts. Completes with void, or with a failure if it is no longer
-   * scheduled.
-   */
+  /** Holdfast extension: move a scheduled start. Completes with void, or fails if the target is no longer scheduled. */
   Reschedule: 0x0440,
 
   // Notifications. A completion's code is 0x8000 + the low bits of its command.
@@ -86,10 +77,7 @@ export const MessageType = {
 
 /** Signal index that means "cancel". Indexes 1-16 are reserved; awakeables count from `FIRST_AWAKEABLE_SIGNAL`. */
 export const CANCEL_SIGNAL = 1;
-/**
- * Holdfast extension: the index of signals that carry a `SchemaNote`. Older SDKs never wait for this index, so they ignore
- * them.
- */
+/** Holdfast extension: the index of signals that carry a `SchemaNote`. Older SDKs never wait for it, and ignore them. */
 export const SCHEMA_SIGNAL = 16;
 export const FIRST_AWAKEABLE_SIGNAL = 17;
 
@@ -97,10 +85,7 @@ export const FIRST_AWAKEABLE_SIGNAL = 17;
 export type Failure = {
   readonly code: number;
   readonly message: string;
-  /**
-   * Arbitrary key/value pairs. The SDK stores an error's name, stack, cause and own data here, under keys that start with
-   * "holdfast.".
-   */
+  /** Arbitrary pairs. The SDK stores an error's name, stack, cause and own data under keys prefixed with "holdfast.". */
   readonly metadata?: ReadonlyArray<readonly [key: string, value: string]>;
 };
 
@@ -128,10 +113,7 @@ export type CommandMeta = {
    * reaction to a result that the journal has between the two. Never part of the replay comparison.
    */
   readonly isAlongside?: true;
-  /**
-   * The completion id of the last notification that the handler had received, if it was a result. Never part of the replay
-   * comparison.
-   */
+  /** The completion id of the last notification received, if it was a result. Never part of the replay comparison. */
   readonly afterResult?: number;
   /** The command is a step without an undo function. Older SDKs do not set this. Never part of the replay comparison. */
   readonly hasNoUndo?: true;
@@ -208,24 +190,15 @@ export type StartMessage = FlowControl & {
   acceptedBy?: SchemaFingerprints;
   /** The handler has schemas, and its code may have been replaced since the invocation was accepted. */
   isCodeReplaced?: true;
-  /**
-   * The number of leading entries that the handler had received when it last suspended. Sent only if the manifest has
-   * `takesPassed`.
-   */
+  /** The number of entries that the handler had received when it last suspended. Requires `takesPassed` in the manifest. */
   passedEntries?: number;
-  /**
-   * The number of leading entries that were sent to the attempt that recorded the last command. That attempt may have ended
-   * before it received them.
-   */
+  /** The number of entries sent to the attempt that recorded the last command. It may not have received all of them. */
   givenEntries?: number;
   /** Set if a rate limit counts the attempts. Steps are then not retried within this attempt, which ends when a retry is due. */
   isMetered?: true;
   /** The tags that the engine currently has. Present if the handler has tags. */
   tags?: Tags;
-  /**
-   * Set for a replay check, in which the SDK only returns a verdict on the journal (see `verdict.ts`). Sent only to SDKs
-   * with `judges` in their manifest.
-   */
+  /** Set for a replay check, in which the SDK only returns a verdict (`verdict.ts`). Requires `judges` in the manifest. */
   isTrial?: true;
   /** In a replay check of a suspended invocation, what the invocation is waiting for. */
   awaitedBefore?: AwaitingSet;
@@ -261,20 +234,14 @@ export type SchemaNote = {
 
 export type SetTagsMessage = { readonly type: typeof MessageType.SetTags; readonly tags: Tags };
 
-/**
- * Asks the engine to record a note. Once it is durable, the engine responds with a `SCHEMA_SIGNAL` that has the note and the
- * result.
- */
+/** Asks the engine to record a note. Once it is durable, the engine sends the note and its result in a `SCHEMA_SIGNAL`. */
 export type ProposeSchemaNoteMessage = {
   readonly type: typeof MessageType.ProposeSchemaNote;
   readonly note: SchemaNote;
   readonly result: Result;
 };
 
-/**
- * Returns the subject of the note that records an awakeable's schema. The note's result is a `CertainSchema` as JSON, or
- * void if there is none.
- */
+/** Returns the subject of the note for an awakeable's schema. Its result is a `CertainSchema` as JSON, or void if none. */
 export function awakeableSchemaSubject(signalIndex: number): string {
   return `schema of awakeable ${signalIndex}`;
 }
@@ -337,20 +304,14 @@ export type ErrorMessage = {
 /** Ends an attempt and the invocation, with the last Output as the outcome (empty success when there was none). */
 export type EndMessage = { readonly type: typeof MessageType.End };
 
-/**
- * Asks the engine to record the result of a `Run` command's function. The engine responds with `RunAck` once the result is
- * durable.
- */
+/** Asks the engine to record the result of a `Run`. The engine responds with `RunAck` once the result is durable. */
 export type ProposeRunCompletionMessage = {
   readonly type: typeof MessageType.ProposeRunCompletion;
   readonly completionId: number;
   readonly result: Result;
 };
 
-/**
- * Confirms that the proposed result of a run is durable. The attempt that proposed it receives this instead of the
- * completion.
- */
+/** Confirms that a proposed result is durable. The proposing attempt receives this instead of the completion. */
 export type RunAckMessage = { readonly type: typeof MessageType.RunAck; readonly completionId: number };
 
 /**
@@ -404,10 +365,7 @@ export type GetLazyStateKeysCommand = CommandMeta & {
   readonly type: typeof MessageType.GetLazyStateKeys;
   readonly completionId: number;
 };
-/**
- * A read served from the state in the Start message. It is journaled with its result, which is `undefined` if the key was
- * absent.
- */
+/** A read served from the state in Start. It is journaled with its result, which is `undefined` if the key was absent. */
 export type GetEagerStateCommand = CommandMeta & {
   readonly type: typeof MessageType.GetEagerState;
   readonly key: string;
