@@ -1,9 +1,9 @@
 /**
- * Writes the parts of the protobuf 3 wire format that the protocol uses. A writer is a growing buffer that is reused. It calls no
- * other code, so all encoders that do not await in between can share one.
+ * Writes the parts of the protobuf 3 wire format that the protocol uses. A writer is a reusable, growing buffer. It calls no
+ * other code, so all synchronous encoders can share one.
  *
- * The bytes that `finish` and `take` return are usually views into a buffer with other results beside them: allocating an
- * ArrayBuffer costs more than encoding a typical message.
+ * The bytes that `finish` and `take` return are usually views into a buffer that is shared with other results, because
+ * allocating an ArrayBuffer costs more than encoding a typical message.
  */
 
 const TWO_32 = 2 ** 32;
@@ -12,10 +12,10 @@ const LENGTH_DELIMITED = 2;
 const FIXED_32 = 5;
 const FIXED_64 = 1;
 
-/** Up to this length a loop beats the calls of TextEncoder or TypedArray.set; measured on V8. */
+/** Up to these lengths, a loop is faster than TextEncoder or TypedArray.set, as measured on V8. */
 const SHORT_TEXT = 20;
 const SHORT_BYTES = 12;
-/** Larger results get a buffer of their own, so that a small result that is kept does not keep a large buffer alive. */
+/** Larger results get their own buffer, so that retaining a small result does not keep a large buffer alive. */
 const SHARED_BYTES = 8192;
 const SHARED_RESULT_BYTES_MAX = 2048;
 /** Added to the size of every reservation, for a tag and a length or number. */
@@ -25,7 +25,7 @@ const textEncoder = new TextEncoder();
 /** Splitting a bigint through memory is much faster than by arithmetic. */
 const wordView = new DataView(new ArrayBuffer(8));
 
-/** A byte field that is not copied into the buffer. It belongs behind the first `at` bytes there. */
+/** A byte field that is not copied into the buffer. In the output it follows the buffer's first `at` bytes. */
 export type Reference = { readonly at: number; readonly bytes: Uint8Array };
 
 export class ProtobufWriter {
@@ -39,7 +39,10 @@ export class ProtobufWriter {
   /** Number of open sub-messages. Their lengths are written at their end, so everything inside is copied. */
   #nesting = 0;
 
-  /** @param copiedBytesMax A longer byte field becomes the `reference`. Only one does until the next `takeReference`. */
+  /**
+   * @param copiedBytesMax A longer byte field is not copied and becomes the `reference`. There is at most one until
+   * `takeReference`.
+   */
   constructor(bufferSize: number = SHARED_BYTES, copiedBytesMax = Number.POSITIVE_INFINITY) {
     this.#bufferSize = bufferSize;
     this.#copiedBytesMax = copiedBytesMax;
@@ -75,7 +78,7 @@ export class ProtobufWriter {
   finish(): Uint8Array {
     if (this.length <= SHARED_RESULT_BYTES_MAX) return this.take();
     if (this.#taken === 0 && this.length > this.#bufferSize) {
-      // It fills most of a buffer that was allocated for it.
+      // The result fills most of a buffer that was allocated for it, so it needs no copy.
       const result = this.#bytes.subarray(0, this.#position);
       this.#renew();
       return result;
@@ -102,7 +105,7 @@ export class ProtobufWriter {
     if (value !== 0) this.presentUint32(field, value);
   }
 
-  /** As `uint32`, but a zero is written too: for fields whose presence means something. */
+  /** Like `uint32`, but also writes a zero. Use it for fields whose presence is significant. */
   presentUint32(field: number, value: number): void {
     if (value >>> 0 !== value) throw outOfRange(field, value);
     this.#tag(field, VARINT, 0);
@@ -223,13 +226,13 @@ export class ProtobufWriter {
     this.#position += length;
   }
 
-  /** Appends bytes as they are. */
+  /** Appends raw bytes. */
   raw(value: Uint8Array): void {
     this.#reserve(this.#copiedPart(value.length));
     this.#copy(value, value.length);
   }
 
-  /** Appends a text in UTF-8 as it is. */
+  /** Appends a string as raw UTF-8, without a tag or length. */
   rawText(value: string): void {
     const length = value.length;
     this.#reserve(length * 3);
@@ -326,7 +329,8 @@ export class ProtobufWriter {
   #grow(more: number): void {
     const used = this.length;
     const needed = used + more;
-    // Repeated growth doubles the buffer. A single large piece gets what it needs, and the usual size for what follows.
+    // Repeated growth doubles the buffer. A single large value gets the space that it needs, plus the default size for what
+    // follows.
     const larger = new Uint8Array(
       needed <= this.#bufferSize ? this.#bufferSize : Math.max(needed + this.#bufferSize, used * 2),
     );

@@ -1,5 +1,6 @@
 /**
- * Why bytes of the other side were refused. The names are stable: tests, logs and the `protocol-violation` error contain them.
+ * The reason why a peer's bytes were rejected. The names are stable, because tests, logs and the `protocol-violation` error
+ * contain them.
  */
 export type ProtocolErrorReason =
   | "truncated"
@@ -15,8 +16,8 @@ export type ProtocolErrorReason =
   | "frame-too-large";
 
 /**
- * The other side sent bytes that are not a message of the protocol. The session is unusable then, or the connection if a frame is
- * malformed.
+ * The peer sent bytes that are not a valid protocol message. This makes the session unusable, or the whole connection if a
+ * frame is malformed.
  */
 export class ProtocolError extends Error {
   override readonly name: string = "ProtocolError";

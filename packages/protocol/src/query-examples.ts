@@ -1,4 +1,4 @@
-/** Statements to begin with. docs/sql.md and the console show them. */
+/** Example queries, shown in docs/sql.md and in the console. */
 
 export type QueryExample = { readonly title: string; readonly sql: string };
 

@@ -1,4 +1,4 @@
-/** Results of queries as people and other programs read them. */
+/** Formats query results for display and export. */
 
 import type { QueryResponse, QueryValue } from "./admin/query.ts";
 import { shownLine } from "./shown-text.ts";
@@ -8,7 +8,7 @@ export function queryText(value: QueryValue): string {
   return typeof value === "object" ? value.join(", ") : String(value);
 }
 
-/** Records in the form of RFC 4180, the names of the columns first. They are safe for spreadsheets and terminals. */
+/** Yields RFC 4180 CSV records, starting with the column names. The output is safe for spreadsheets and terminals. */
 export function* csvOf({ columns, rows }: QueryResponse): Generator<string, void, void> {
   yield columns.map(csvField).join(",");
   for (const row of rows) yield row.map(csvField).join(",");

@@ -1,11 +1,11 @@
-/** How a call waits for its start. Callers set it for one call, and limit rules for all calls that do not. */
+/** Options that control how a call is queued. Callers set them per call, and limit rules provide defaults. */
 import { durationAmbiguity, formatDuration, parseDuration, type Duration } from "./duration.ts";
 
-/** Options of calls and sends. They take no part in the replay comparison, so a release may change them. */
+/** Queueing options for calls and sends. They are not part of the replay comparison, so a release may change them. */
 export type QueueOptions = {
   /**
-   * From -10 to 10; default 0. In the queue of its scope and limit key, the call counts as that many minutes older. So a call with a
-   * low priority is overtaken only for a while.
+   * From -10 to 10, and 0 by default. In the queue of its scope and limit key, the call is treated as that many minutes
+   * older. A low-priority call can therefore be overtaken only for a limited time.
    */
   readonly priority?: number;
   /**
@@ -13,17 +13,26 @@ export type QueueOptions = {
    * A call that replaces a started singleton does not expire.
    */
   readonly expireAfter?: Duration | number;
-  /** The call starts after this time, unless a newer one of its group comes first: then it ends with `superseded`. */
+  /** Delays the call by this long. If a newer call in its group arrives first, this call fails with `superseded`. */
   readonly debounce?: Duration | number;
-  /** With `debounce`: the newest call starts at the latest this long after the first of a series. Its `delay` still applies. */
+  /**
+   * With `debounce`, the newest call starts no later than this long after the first call of a series. Its `delay` still
+   * applies.
+   */
   readonly debounceMax?: Duration | number;
-  /** One call of the group at a time. While there is one, a new call is dropped, or cancels it and starts when it has ended. */
+  /**
+   * Allows only one call of the group at a time. With "drop", a new call is dropped while another is in flight. With
+   * "replace", it cancels the other call and starts when that call has completed.
+   */
   readonly singleton?: "drop" | "replace";
-  /** Calls of one handler, key, scope and limit key are a group for `debounce` and `singleton`. This name divides it further. */
+  /**
+   * Subdivides the group for `debounce` and `singleton`. By default, calls with the same handler, key, scope and limit key
+   * form a group.
+   */
   readonly group?: string;
 };
 
-/** `QueueOptions` as they are stored: checked, with durations in milliseconds. */
+/** `QueueOptions` as they are stored: validated, with durations in milliseconds. */
 export type Queueing = {
   readonly priority?: number;
   readonly expireAfterMs?: number;
@@ -36,14 +45,14 @@ export type Queueing = {
 type Given = { readonly [Name in keyof QueueOptions]?: unknown };
 
 const PRIORITY_MAX = 10;
-/** What one step of priority is worth, ms. */
+/** The age bonus per priority level, in milliseconds. */
 export const PRIORITY_STEP_MS = 60_000;
 const GROUP_CHARACTERS_MAX = 1_024;
 const WAIT_MS_MAX = 366 * 24 * 3_600_000;
 const DURATIONS = ["expireAfter", "debounce", "debounceMax"] as const;
 const QUEUE_OPTION_NAMES = ["priority", ...DURATIONS, "singleton", "group"] as const;
 
-/** Checks the options. Returns what is wrong with them as a text, and `undefined` if none is set. */
+/** Validates the options. Returns the stored form, an error message, or `undefined` if no option is set. */
 export function readQueueOptions(given: Given | undefined): Queueing | string | undefined {
   if (given === undefined || given === null) return undefined;
   const { priority, singleton, group } = given;
@@ -84,7 +93,7 @@ function isSet(value: unknown): boolean {
   return value !== undefined && value !== null;
 }
 
-/** The options as users write them. */
+/** Converts stored options to the form that users write. */
 export function queueOptionsOf(queueing: Queueing): QueueOptions {
   const { priority, singleton, group } = queueing;
   const durations = DURATIONS.flatMap((name) => {
@@ -99,14 +108,14 @@ export function queueOptionsOf(queueing: Queueing): QueueOptions {
   };
 }
 
-/** "priority=3, debounce=5s": the form in the header `x-holdfast-queue`, and in the journal's commands. */
+/** Formats options as "priority=3, debounce=5s", the form used in the `x-holdfast-queue` header and in journal commands. */
 export function queueText(queueing: Queueing): string {
   return Object.entries(queueOptionsOf(queueing))
     .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
     .join(", ");
 }
 
-/** Like `readQueueOptions`, from what `queueText` writes. */
+/** Like `readQueueOptions`, but parses the format of `queueText`. */
 export function readQueueText(text: string): Queueing | string | undefined {
   const given: Record<string, unknown> = {};
   for (const part of text.split(",")) {

@@ -1,8 +1,8 @@
 /** Names of releases. */
 
 /**
- * In a discovery request: the server accepts `release` in the manifest. Servers that predate release names do not send the header, and
- * would take a new name for a changed deployment.
+ * In a discovery request, indicates that the server accepts `release` in the manifest. Servers that predate release names do
+ * not send the header, and would treat a new name as a changed deployment.
  */
 export const ACCEPTS_RELEASE_HEADER = "holdfast-accepts-release";
 
@@ -18,7 +18,7 @@ export function isReleaseName(value: unknown): value is string {
   return typeof value === "string" && RELEASE_NAME.test(value) && !ID.test(value);
 }
 
-/** Identifies a release within its service. It is also the name of a release that has no other. */
+/** Returns the ID of a release, which is unique within its service. It also serves as the name of an unnamed release. */
 export function releaseId(number: number): string {
   return `release-${number}`;
 }

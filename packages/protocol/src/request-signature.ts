@@ -1,14 +1,14 @@
 /**
- * Requests that an engine signs, so that a handler endpoint runs nothing for anyone else. Version 1; the reasons for its form,
- * and what it does not protect from, are in docs/decisions/protocol-signed-requests.md.
+ * Request signatures, which ensure that a handler endpoint runs handlers only for its engine. This is version 1.
+ * docs/decisions/protocol-signed-requests.md explains the design and what it does not protect against.
  *
- * The header holds what the endpoint cannot know by itself. Method, authority and path are taken from the request, so that both
- * sides must agree on them. The algorithm is fixed: version 1 is Ed25519.
+ * The header contains only what the endpoint cannot derive from the request. The method, authority and path are taken from
+ * the request itself, so both sides must agree on them. The algorithm is fixed: version 1 uses Ed25519.
+ *
  *     holdfast-signature: v1.<key>.<deployment>.<issued>.<expires>.<nonce>.<body hash>.<channel>.<signature>
  *
- *
- * An upgrade also has a fresh X25519 share (`channel`), and the endpoint answers with its own. From then on the engine sends
- * records, each with a tag under a key that only these two know.
+ * An upgrade also carries a fresh X25519 share (`channel`), and the endpoint responds with its own. From then on the engine
+ * sends records, each authenticated with a key that only these two parties know.
  */
 import { decodeBase64Url, encodeBase64Url } from "./base64url.ts";
 
@@ -31,7 +31,7 @@ const HASH_BYTES = 32;
 const NONCE_BYTES = 16;
 const SIGNATURE_BYTES = 64;
 const DEPLOYMENT = /^[A-Za-z0-9_-]{1,64}$/;
-/** Milliseconds since the Unix epoch, in the one form they are written in. */
+/** Matches epoch milliseconds in their canonical form. */
 const TIME = /^[1-9][0-9]{0,14}$/;
 
 /** The request as each side sees it. */
@@ -39,12 +39,12 @@ export type SignedRequest = {
   readonly method: string;
   /** Host and port, as in the Host header. */
   readonly authority: string;
-  /** With its query. */
+  /** The path, including the query string. */
   readonly path: string;
 };
 
 export type SignatureClaims = {
-  /** The engine's public key as text: it is its own id. */
+  /** The engine's public key as a string, which also serves as the key's id. */
   readonly key: string;
   /** "" if there is none yet: discovery comes before registration. */
   readonly deployment: string;
@@ -59,7 +59,7 @@ export type SignatureClaims = {
   readonly channel: string;
 };
 
-/** Text of a public key of 32 bytes, as users copy it. */
+/** Formats a 32-byte public key as the string that users copy. */
 export function formatPublicKey(bytes: Uint8Array): string {
   return KEY_PREFIX + encodeBase64Url(bytes);
 }
@@ -69,7 +69,7 @@ export function parsePublicKey(text: string): Uint8Array | undefined {
   return text.startsWith(KEY_PREFIX) ? bytesOf(text.slice(KEY_PREFIX.length), KEY_BYTES) : undefined;
 }
 
-/** The text that is signed. No field can contain a line break, so different requests have different texts. */
+/** Returns the string that is signed. No field can contain a line break, so different requests produce different strings. */
 export function signedText(request: SignedRequest, claims: SignatureClaims): string {
   return [
     "holdfast signed request",

@@ -1,7 +1,7 @@
 /**
- * Decodes what a handler waits for, as Restate's SDKs report it from version 7 of their protocol on: a tree whose leaves are
- * completions and signals, and whose nodes tell how the children are combined. Only the leaves are used, because nothing else can
- * settle the tree.
+ * Decodes what a handler waits for, as Restate's SDKs report it since protocol version 7. The report is a tree whose leaves
+ * are completions and signals, and whose nodes specify how their children are combined. Only the leaves are used, because
+ * nothing else can settle the tree.
  */
 import { MessageType, type AwaitingSet, type SuspensionMessage } from "./message.ts";
 import { ProtobufReader } from "./protobuf-reader.ts";
@@ -12,14 +12,14 @@ const sharedReader = new ProtobufReader();
 /** Field that holds the tree in a Suspension, and the child nodes in a node. */
 const NESTED = 4;
 
-/** Decodes a Suspension of version 7 to the set of leaves, each once. Throws nothing but ProtocolError. */
+/** Decodes a version 7 Suspension into its set of distinct leaves. Throws only ProtocolError. */
 export function readRestateSuspension(body: Uint8Array): SuspensionMessage {
   return { type: MessageType.Suspension, ...readRestateFuture(body, NESTED) };
 }
 
 /**
- * Decodes the tree in field `root` of a message. Without recursion, because a loop that races its last promise with a new one
- * makes trees of any depth.
+ * Decodes the tree in field `root` of a message. It does not recurse, because a loop that races its last promise with a new
+ * one creates trees of any depth.
  */
 export function readRestateFuture(body: Uint8Array, root: number): AwaitingSet {
   const completions: number[] = [];

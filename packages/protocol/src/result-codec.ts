@@ -39,7 +39,7 @@ export function writeResult(writer: ProtobufWriter, fields: ResultFields, result
   }
 }
 
-/** The result in the field that `reader.next()` announced, or undefined if that field is not part of the result. */
+/** Reads the result from the field that `reader.next()` returned. Returns undefined if that field is not part of the result. */
 export function readResult(reader: ProtobufReader, fields: ResultFields, field: number): Result | undefined {
   if (field === fields.value) return { kind: "value", value: reader.wrappedBytes() };
   if (field === fields.failure) return { kind: "failure", failure: readFailure(reader) };
@@ -106,7 +106,7 @@ export function writeMeta(writer: ProtobufWriter, meta: CommandMeta): void {
   if (meta.positions !== undefined) writePairs(writer, POSITIONS_FIELD, meta.positions);
 }
 
-/** Takes the field that `reader.next()` announced into `meta`, or skips it. An empty name counts as none. */
+/** Reads the field that `reader.next()` returned into `meta`, or skips it. An empty name is treated as absent. */
 export function readMeta(reader: ProtobufReader, field: number, meta: Mutable<CommandMeta>): void {
   switch (field) {
     case NAME_FIELD: {
@@ -145,7 +145,7 @@ export function readMeta(reader: ProtobufReader, field: number, meta: Mutable<Co
   }
 }
 
-/** Completion ids count from 1, so a 0 is a field that was not sent. */
+/** Completion ids start at 1, so 0 means that the field was not sent. */
 export function requireCompletionId(id: number, message: string): void {
   if (id === 0) throw new ProtocolError("field-missing", `${message} has no completion id`);
 }

@@ -1,11 +1,11 @@
-/** Who may what on the admin API. Each role also may what the ones before it may. */
+/** The roles of the admin API. Each role includes the permissions of the roles before it. */
 
 export const ROLES = ["viewer", "operator", "admin"] as const;
 export type Role = (typeof ROLES)[number];
 
-/** `GET /whoami`: what the server knows of the one who asks. */
+/** The response of `GET /whoami`: the caller's identity. */
 export type Identity = {
-  /** From `admin.tokens`. Absent with `admin.token`, and where no token is needed. */
+  /** The token's name from `admin.tokens`. Absent for `admin.token`, and if no token is required. */
   readonly name?: string;
   readonly role: Role;
 };
@@ -14,7 +14,7 @@ export function isRole(text: string): text is Role {
   return ROLES.some((role) => role === text);
 }
 
-/** Whether someone with the role `has` may do what `needs` asks for. */
+/** Returns true if the role `has` includes the permissions of the role `needs`. */
 export function roleCovers(has: Role, needs: Role): boolean {
   return ROLES.indexOf(has) >= ROLES.indexOf(needs);
 }

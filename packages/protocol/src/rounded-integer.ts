@@ -6,12 +6,12 @@ const [QUOTE, BACKSLASH, PLUS, MINUS, POINT, ZERO, NINE, LETTER_E] = [
 const LOWER_CASE = 0x20;
 /** Every integer with fewer digits is below 2^53. */
 const DIGITS_MIN = 16;
-/** No longer integer is finite as a number, and a message needs no more of it. */
+/** Any longer integer overflows to Infinity, and an error message does not need more digits. */
 const LENGTH_MAX = 320;
 
 /**
- * The first integer in `json` whose digits change when JavaScript reads and writes it. A number that JavaScript has written is never
- * reported, and neither is one with a fraction or an exponent, which is approximate by its notation.
+ * Returns the first integer in `json` whose digits would change in a JavaScript round trip. Numbers that JavaScript wrote
+ * are never reported. Neither are numbers with a fraction or an exponent, whose notation is approximate anyway.
  */
 export function roundedInteger(json: Uint8Array): string | undefined {
   for (let at = 0; at < json.length; at++) {

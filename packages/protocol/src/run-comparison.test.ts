@@ -31,7 +31,7 @@ function differences(one: ReturnType<typeof runOf>, other: ReturnType<typeof run
   return compareRuns(one, other).map((step) => `${step.name}: ${differenceText(step)}`);
 }
 
-test("steps are aligned by name and order, and what differs is said", () => {
+test("steps are aligned by name and order, and their differences are reported", () => {
   const first = runOf({ name: "build", result: 1 }, { name: "migrate", failure: "no" });
   const second = runOf(
     { name: "build", result: 2, ms: 900 },
@@ -48,7 +48,7 @@ test("steps are aligned by name and order, and what differs is said", () => {
   assert.deepEqual(differences(second, first)[0], "build: other result, faster in the second");
 });
 
-test("as many steps as possible are aligned, also in long runs", () => {
+test("as many steps as possible are aligned, even in long runs", () => {
   const numbered = (from: number, to: number): Step[] =>
     Array.from({ length: to - from }, (_, index) => ({ name: `step ${from + index}` }));
   const steps = compareRuns(
@@ -60,7 +60,7 @@ test("as many steps as possible are aligned, also in long runs", () => {
   assert.ok(long.length >= 3_001);
 });
 
-test("the time until a restart does not count for the step that it executes again", () => {
+test("the time before a restart does not count toward a step that it executes again", () => {
   const restart = { ...runOf({ name: "ship", ms: 60_001 }), createdAt: new Date(60_000).toISOString() };
   assert.equal(compareRuns(runOf({ name: "ship" }), restart)[0].sides[1].tookMs, 1);
 });

@@ -1,13 +1,13 @@
-/** Compares the journals of two runs, step by step. The command line and the console show it. */
+/** Compares the journals of two runs, step by step. The CLI and the console show the result. */
 import type { FailureInfo, InvocationDetail, JournalEntryInfo, ValuePreview } from "./admin/invocations.ts";
 
-/** What differs: only one run has the step, or its input, its failure, its result or its duration. */
+/** How a step differs: it is missing from one run, or its input, failure, result or duration is different. */
 export type StepDifference = "missing" | "input" | "failure" | "result" | "duration";
 
-/** What became of a step in one of the runs. */
+/** The outcome of a step in one of the runs. */
 export type ComparedSide = {
   readonly entry: JournalEntryInfo;
-  /** Absent while it has no result, and for commands that have none. */
+  /** Absent if the step has no result yet, and for commands that never have one. */
   readonly tookMs?: number;
   readonly isOpen: boolean;
   readonly value?: ValuePreview;
@@ -17,17 +17,17 @@ export type ComparedSide = {
 export type ComparedStep = {
   readonly type: string;
   readonly name: string;
-  /** Absent where that run does not have the step. */
+  /** The step in each run, or undefined for a run that does not have it. */
   readonly sides: readonly [ComparedSide | undefined, ComparedSide | undefined];
   readonly differences: readonly StepDifference[];
 };
 
 type Run = Pick<InvocationDetail, "journal"> & { readonly createdAt?: string };
 
-/** A shorter difference says nothing: the machine may have been busy. */
+/** Smaller differences are ignored, because the machine may just have been busy. */
 const DURATION_MS_MIN = 100;
 const DURATION_FACTOR = 2;
-/** Most pairs of steps that are considered for the best alignment. Beyond, the next pair that fits is taken. */
+/** The maximum number of step pairs considered for an optimal alignment. Beyond that, steps are matched greedily. */
 const PAIRS_MAX = 4_000_000;
 
 export function compareRuns(one: Run, other: Run): readonly ComparedStep[] {
@@ -35,7 +35,7 @@ export function compareRuns(one: Run, other: Run): readonly ComparedStep[] {
   return aligned(left.map(keyOf), right.map(keyOf)).map(([a, b]) => stepOf(left[a ?? -1], right[b ?? -1]));
 }
 
-/** The words for a difference, e.g. "other result". */
+/** Describes a step's differences, such as "other result". */
 export function differenceText({ sides: [one, other], differences }: ComparedStep): string {
   const words = differences.map((difference) => {
     switch (difference) {
@@ -62,7 +62,7 @@ function sidesOf({ journal, createdAt = "" }: Run): readonly ComparedSide[] {
       const outcome = entry.completedBy === undefined ? undefined : byIndex.get(entry.completedBy);
       const { value = isOutput(entry) ? entry.value : undefined, failure = entry.failure } = outcome ?? {};
       const { completedAt } = entry;
-      // A restart keeps entries with their old times. A result that it has kept took no time in this run.
+      // A restart keeps entries with their original timestamps. A kept result took no time in this run.
       const at = entry.at < createdAt ? createdAt : entry.at;
       const hasTaken = completedAt !== undefined && completedAt >= createdAt;
       return {
@@ -108,14 +108,14 @@ function isOtherDuration(one: number | undefined, other: number | undefined): bo
 
 type Pair = readonly [one: number | undefined, other: number | undefined];
 
-/** Pairs of places with the same key, in order, and as many as possible; the others stand alone. */
+/** Aligns two lists by their longest common subsequence. Returns index pairs in order, with undefined for an unmatched side. */
 function aligned(one: readonly string[], other: readonly string[]): readonly Pair[] {
   let same = 0;
   while (same < one.length && same < other.length && one[same] === other[same]) same += 1;
   const pairs: Pair[] = Array.from({ length: same }, (_, place) => [place, place]);
   const [rows, columns] = [one.length - same, other.length - same];
   const isLong = rows * columns > PAIRS_MAX;
-  // For each pair of places, the number of steps that can be aligned from there on.
+  // For each pair of positions, the number of steps that can be aligned from there to the end.
   const width = columns + 1;
   const counts = new Uint32Array(isLong ? 0 : (rows + 1) * width);
   const countAt = (row: number, column: number): number => counts[row * width + column] ?? 0;

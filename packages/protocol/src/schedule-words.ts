@@ -1,4 +1,4 @@
-/** Schedules in words, for the command line and the console. */
+/** Formats schedules as text, for the CLI and the console. */
 
 import type { ScheduleInfo, ScheduleTime } from "./admin/schedules.ts";
 import type { ScheduleFields, ScheduleSettings } from "./schedules.ts";

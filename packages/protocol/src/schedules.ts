@@ -1,37 +1,43 @@
-/** Schedules: what programs write, and the JSON that manifests, the admin API and the log hold. */
+/** Schedule options as programs write them, and their JSON form in manifests, the admin API and the log. */
 
 import type { Duration } from "./duration.ts";
 import { encodeValue } from "./value-encoder.ts";
 
-/** Headers that each run of a schedule gets: the schedule's name, and the time that the run is for, as an ISO date. */
+/** The headers that each run of a schedule receives: the schedule's name, and the occurrence's due time as an ISO date. */
 export const SCHEDULE_HEADER = "x-holdfast-schedule";
 export const SCHEDULE_DUE_HEADER = "x-holdfast-due";
 
 export const OVERLAPS = ["skip", "queue-one", "queue", "cancel", "kill", "allow"] as const;
-/** What happens to a time that is due while an earlier run of the schedule has not ended. */
+/** The policy for an occurrence that is due while an earlier run of the schedule is still in flight. */
 export type Overlap = (typeof OVERLAPS)[number];
 
-/** When and how a schedule calls its handler. It needs `cron` or `every`. */
+/** When and how a schedule calls its handler. Either `cron` or `every` is required. */
 export type ScheduleOptions<Input = unknown> = {
-  /** E.g. "0 2 * * *" or "30 0 9 * * MON-FRI", with seconds first. With several, the times of all. */
+  /**
+   * A cron expression, such as "0 2 * * *", or "30 0 9 * * MON-FRI" with a leading seconds field. With several expressions,
+   * the schedule runs at the times of all of them.
+   */
   readonly cron?: string | readonly string[];
-  /** An interval, counted from `start`, or else from midnight of 1970-01-01 in UTC. */
+  /** An interval, counted from `start` or, by default, from the Unix epoch. */
   readonly every?: Duration;
   /** Time zone of `cron`, e.g. "Europe/Berlin". Default "UTC". */
   readonly zone?: string;
-  /** No time is before `start`, and none after `end`. */
+  /** The bounds of the schedule. No occurrence is before `start` or after `end`. */
   readonly start?: Date | string;
   readonly end?: Date | string;
-  /** Each run begins up to this much after its time, and before the next one. */
+  /** Delays each run by up to this long, but never past the next occurrence. */
   readonly jitter?: Duration;
-  /** Default "skip". */
+  /** What to do if an earlier run is still in flight. Defaults to "skip". */
   readonly overlap?: Overlap;
-  /** How late a time may still run, after the engine was down. Default: a minute, and the newest time however late. */
+  /**
+   * How late an occurrence may still run after an outage. By default, occurrences up to one minute late run, and the most
+   * recent one always runs.
+   */
   readonly catchUp?: Duration;
   /** Pauses the schedule when a run fails. */
   readonly pauseOnFailure?: boolean;
   readonly input?: Input;
-  /** Key of the object. For a workflow, how the keys of its runs begin: "KEY@TIME". Default there: the schedule's name. */
+  /** The key of the object. For a workflow, the prefix of the run keys ("KEY@TIME"), which defaults to the schedule's name. */
   readonly key?: string;
   readonly scope?: string;
   readonly limitKey?: string;
@@ -50,20 +56,20 @@ export type ScheduleFields = Omit<ScheduleOptions, "every" | "start" | "end" | "
 
 export type ScheduleSettings = ScheduleFields & { readonly service: string; readonly handler: string };
 
-/** A schedule in a manifest. `name` tells several of one handler apart. */
+/** A schedule in a manifest. `name` distinguishes several schedules of one handler. */
 export type DeclaredSchedule = ScheduleFields & { readonly name?: string };
 
-/** New values for some options. `null` takes back what was set: the code's value holds again, or the default. */
+/** New values for some options. `null` removes a value, so that the declared value or the default applies again. */
 export type ScheduleChanges<Fields = ScheduleOptions> = {
   readonly [Name in keyof Fields]?: Fields[Name] | null;
 };
 
-/** Only these names contain a slash, so they never meet one that was created at run time. */
+/** Returns the name of a declared schedule. Only these names contain a slash, so they never collide with runtime schedules. */
 export function declaredScheduleName(service: string, handler: string, name: string | undefined): string {
   return name === undefined ? `${service}/${handler}` : `${service}/${handler}/${name}`;
 }
 
-/** Ready for `JSON.stringify`, which writes the dates. The input is in the form of every call's input. */
+/** Prepares options for `JSON.stringify`, which serializes the dates. The input is encoded like the input of any call. */
 export function scheduleJson<Options extends { readonly input?: unknown }>(options: Options): Options {
   if (options.input === undefined) return options;
   return {

@@ -19,7 +19,7 @@ test("an address is shown without its password or token", () => {
     assert.equal(shownAddress(plain), plain);
 });
 
-test("so are those in a text", () => {
+test("addresses inside a longer string are redacted too", () => {
   assert.equal(
     withShownAddresses('"nats://a:hush@one" is not http://two, says a@b'),
     '"nats://a:***@one" is not http://two, says a@b',

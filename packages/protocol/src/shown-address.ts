@@ -1,7 +1,10 @@
-/** Addresses as messages show them: without passwords and tokens. */
+/** Redacts passwords and tokens from addresses, for use in messages. */
 
 const HIDDEN = "***";
-/** A path of HTTP may have an "@". Elsewhere the login ends at the last one, also if its special characters were not encoded. */
+/**
+ * An HTTP path may contain "@". For other schemes the credentials end at the last "@", even if their special characters are
+ * not encoded.
+ */
 const LOGIN = /^(https?:\/\/)([^/]*)@|^(?!https?:)([a-z][a-z0-9+.:-]{0,30}:\/\/)(.*)@/is;
 const SECRET_OPTION = /([?&][\w-]{0,30}(?:password|secret|token|signature)=)[^&]*/gi;
 const ADDRESS = /\b[a-z][a-z0-9+]{0,20}:\/\/[^\s"]+/gi;
@@ -13,13 +16,13 @@ export function shownAddress(address: string): string {
     .replace(LOGIN, (whole, http?: string, ofHttp?: string, other?: string, ofOther?: string) => {
       const [scheme, login] = [http ?? other ?? "", ofHttp ?? ofOther ?? ""];
       const colon = login.indexOf(":");
-      // A login of one word is a token, except in PostgreSQL.
+      // Credentials without a colon are a token, except in PostgreSQL addresses.
       if (colon < 0 && /^postgres/i.test(scheme)) return whole;
       return `${scheme}${login.slice(0, colon + 1)}${HIDDEN}@`;
     });
 }
 
-/** The same for all addresses in a text. */
+/** Applies `shownAddress` to every address in a string. */
 export function withShownAddresses(text: string): string {
   return text.replace(ADDRESS, shownAddress);
 }

@@ -7,7 +7,10 @@ const SIZES = [
   ["KiB", KIB],
 ] as const;
 
-/** A setting as people write it, without rounding: "7d", "10 MiB". Texts have no `unit`, and neither has an answer of an older server. */
+/**
+ * Formats a setting without rounding, such as "7d" or "10 MiB". `unit` is absent for string settings and in responses from
+ * older servers.
+ */
 export function shownSetting(value: string, unit?: "bytes" | "ms" | "count"): string {
   if (unit === "ms") return formatDuration(Number(value));
   const bytes = unit === "bytes" ? Number(value) : 0;

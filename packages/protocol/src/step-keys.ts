@@ -1,16 +1,19 @@
 /**
- * The idempotency keys of an invocation's steps. The SDK hands them to the steps, and the server works out the same ones when it
- * plans a restart. docs/identities.md has the rules.
+ * The idempotency keys of an invocation's steps. The SDK passes them to the steps, and the server computes the same keys
+ * when it plans a restart. docs/identities.md describes the rules.
  */
 
-/** Stands for all steps, as the last completion id of a base. */
+/** As the last completion id of a base, matches all steps. */
 export const ALL_STEPS = 0xffff_ffff;
 
-/** Keys that do not begin with the invocation's own id. */
+/** Step keys that do not start with the invocation's own id. */
 export type KeptKeys = {
-  /** Steps up to this completion id have the key "base:completionId". Ascending; the first that fits counts. */
+  /** Steps up to `lastCompletionId` have the key "base:completionId". Sorted in ascending order, and the first match wins. */
   readonly bases: ReadonlyArray<readonly [base: string, lastCompletionId: number]>;
-  /** Keys of single steps, which count before `bases`. `occurrence`: how many steps with this name come before it. */
+  /**
+   * The keys of individual steps, which take precedence over `bases`. `occurrence` is the number of earlier steps with the
+   * same name.
+   */
   readonly steps: ReadonlyArray<readonly [name: string, occurrence: number, key: string]>;
 };
 
@@ -29,7 +32,7 @@ export class StepKeys {
     }
   }
 
-  /** Call once for each step, in the order of the journal. */
+  /** Returns the key of the next step. Call it once for each step, in journal order. */
   next(name: string, completionId: number): string {
     const named = this.#named.get(name);
     const key = named?.keys.get(named.seen);

@@ -1,8 +1,8 @@
-/** Compares the values that completed steps take from the handler's variables, between the current code and the new code. */
+/** Compares the values that completed steps capture from the handler's variables, between the current code and the new code. */
 import type { Outlook, StepValues } from "./outlook.ts";
 import type { Objection, Verdict } from "./verdict.ts";
 
-/** A minifier assigns such names anew in each build. */
+/** Names up to this length are assumed to come from a minifier, which reassigns them in each build. */
 const MINIFIED_LENGTH_MAX = 2;
 
 const NO_BASELINE: Objection = {
@@ -16,10 +16,11 @@ const NO_BASELINE: Objection = {
 type Notes = Pick<Verdict, "valuesNotCompared" | "valuesDiffer">;
 
 /**
- * Returns what to add to a verdict that is compatible so far.
+ * Returns the fields to add to a verdict that is compatible so far.
  *
- * @param repeated A second trial of the new code. Only the values that it confirms are compared. One that differs comes from a clock or
- * a random source, such as the id of a span. One that is missing is in an object that both trials have used, such as a client.
+ * @param repeated A second replay check of the new code. Only the values that it confirms are compared. A value that differs
+ * comes from a clock or a random source, such as the id of a span. A missing value is in an object that both checks used,
+ * such as a client.
  */
 export function compareStepValues(
   now: Outlook,
@@ -94,13 +95,13 @@ function hasMinified(hashes: Hashes, path: string, hash: number): boolean {
   );
 }
 
-/** The path of a value of `one`, if `other` has neither that value nor its variable. */
+/** Returns the path of a value in `one` for which `other` has neither the value nor its variable. */
 function unmatchedPath(one: Hashes, other: Hashes): string | undefined {
   const [hashes, variables] = [new Set(other.values()), new Set(Array.from(other.keys(), variableOf))];
   return [...one].find(([path, hash]) => !hashes.has(hash) && !variables.has(variableOf(path)))?.[0];
 }
 
-/** The rest of a path can hold keys from the invocation's data. */
+/** Returns the variable name of a path. The rest of the path can contain keys from the invocation's data. */
 function variableOf(path: string): string {
   return path.replace(/[.[].*/s, "");
 }

@@ -1,4 +1,4 @@
-/** Tags in messages: field 1 once for each, with its name and its value. */
+/** Encodes tags in messages. Field 1 is repeated for each tag, and holds its name and value. */
 
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import type { ProtobufWriter } from "./protobuf-writer.ts";

@@ -1,16 +1,16 @@
 /**
- * Tags: fields of an input by which people find invocations, such as the customer. The SDK, the engine and the admin API share
- * their limits, and the JSON paths that say where in an input they are.
+ * Tags are input fields, such as the customer, by which operators search for invocations. This file has the limits and the
+ * JSON path handling that the SDK, the engine and the admin API share.
  */
 
-/** Values by name. Look a name up with `tagOf`: "constructor" is a valid one. */
+/** Tag values by name. Use `tagOf` for lookups, because "constructor" is a valid tag name. */
 export type Tags = Readonly<Record<string, string>>;
 
 export const TAG_NAME = /^[A-Za-z][\w.-]{0,63}$/;
 export const TAG_NAME_RULE = 'a letter, then letters, digits, "_", "-" or ".", up to 64 characters in all';
-/** Most tags that a handler gives, and most that operators set for one service. */
+/** The maximum number of tags from a handler, and also of operator-defined tags for one service. */
 export const TAGS_MAX = 16;
-/** A longer value is left out. If it were cut, two customers could become one. */
+/** Longer values are dropped. Truncating them could make two customers look like one. */
 export const TAG_LENGTH_MAX = 256;
 const PATH_LENGTH_MAX = 500;
 
@@ -26,32 +26,35 @@ export function isTagValue(value: string): boolean {
   return value !== "" && value.length <= TAG_LENGTH_MAX;
 }
 
-/** Each as "name=value", the form of filters. */
+/** Formats each tag as "name=value", the form used in filters. */
 export function tagTexts(tags: Tags = {}): string[] {
   return Object.entries(tags).map(([name, value]) => `${name}=${value}`);
 }
 
-/** Name and value of "name=value"; undefined if it has no valid name, or no "=". */
+/** Splits "name=value". Returns undefined if the name is invalid or there is no "=". */
 export function splitTag(text: string): readonly [name: string, value: string] | undefined {
   const at = text.indexOf("=");
   return at > 0 && TAG_NAME.test(text.slice(0, at)) ? [text.slice(0, at), text.slice(at + 1)] : undefined;
 }
 
-/** Tags in a query: "customer=ada,region=eu". A backslash goes before each comma and backslash of a value. */
+/**
+ * Formats tags for a query string, such as "customer=ada,region=eu". Commas and backslashes in values are escaped with a
+ * backslash.
+ */
 export function formatTagFilter(tags: Tags): string {
   return tagTexts(tags)
     .map((text) => text.replace(/[\\,]/g, "\\$&"))
     .join(",");
 }
 
-/** Undefined if a part is no tag, or a name comes twice. */
+/** Parses a tag filter. Returns undefined if a part is not a tag, or if a name occurs twice. */
 export function parseTagFilter(text: string): Tags | undefined {
   const parts = text.match(/(?:[^\\,]|\\.?)+/gs) ?? [];
   const tags = new Map(parts.map((part) => splitTag(part.replace(/\\([\\,])/g, "$1")) ?? ["", ""]));
   return tags.size === 0 || tags.size < parts.length || tags.has("") ? undefined : Object.fromEntries(tags);
 }
 
-/** The names for which a table has columns: the three that most of its rows have. */
+/** Returns the tags to show as table columns: the three that occur in the most rows. */
 export function tagColumns(rows: ReadonlyArray<{ readonly tags?: object }>): readonly string[] {
   const counts = new Map<string, number>();
   for (const { tags = {} } of rows)
@@ -60,7 +63,7 @@ export function tagColumns(rows: ReadonlyArray<{ readonly tags?: object }>): rea
   return sorted.slice(0, 3).map(([name]) => name);
 }
 
-/** Names of fields, from the outside in. A number among them also means a place in an array. */
+/** Field names, outermost first. A numeric name also matches an array index. */
 export type JsonPath = readonly string[];
 
 export const JSON_PATH_RULE =
@@ -70,7 +73,10 @@ const PLAIN_FIELD = /^[A-Za-z_][\w-]*$/;
 const INDEX = /^(?:0|[1-9]\d{0,8})$/;
 const PART = /\.([^\s.[\]*'"?$@=]+)|\[(0|[1-9]\d{0,8})\]|\['([^'\\]*)'\]|\[("(?:[^"\\]|\\.)*")\]/y;
 
-/** Reads the part of JSONPath that names one value. The "$." in front may be left out. Undefined for anything else. */
+/**
+ * Parses the subset of JSONPath that selects a single value. The leading "$." is optional. Returns undefined for anything
+ * else.
+ */
 export function parseJsonPath(given: string): JsonPath | undefined {
   if (given === "" || given.length > PATH_LENGTH_MAX) return undefined;
   const text = given.startsWith("$") ? given.slice(1) : /^[.[]/.test(given) ? given : `.${given}`;
@@ -97,7 +103,7 @@ export function formatJsonPath(path: JsonPath): string {
 /** A tag that an operator has set. It outlives deployments. */
 export type TagPath = {
   readonly service: string;
-  /** Absent: all handlers of the service. */
+  /** If absent, the tag applies to all handlers of the service. */
   readonly handler?: string;
   readonly name: string;
   /** As `formatJsonPath` writes it. */
@@ -106,15 +112,15 @@ export type TagPath = {
 
 /** `GET /tags`: where a tag of new invocations comes from. */
 export type TagInfo = Omit<TagPath, "path"> & {
-  /** Absent if the handler computes it: then an invocation has it from its first attempt on. */
+  /** Absent if the handler computes the tag. An invocation then gets the tag at its first attempt. */
   readonly path?: string;
   readonly setBy: "handler" | "operator";
 };
 
 /** How many invocations have each value of a tag. */
 export type TagValues = {
-  /** Number of different values. */
+  /** The number of distinct values. */
   readonly distinct: number;
-  /** The most frequent ones, in that order. */
+  /** The most frequent values, in descending order. */
   readonly top: ReadonlyArray<{ readonly value: string; readonly count: number }>;
 };

@@ -9,7 +9,7 @@ import { attemptsOf, timeSpent, type TimeKind } from "./time-spent.ts";
 type Detail = Parameters<typeof timeSpent>[0];
 type Break = NonNullable<InvocationDetail["breaks"]>[number];
 
-/** Seconds since it was created. */
+/** Returns the timestamp this many seconds after the invocation was created. */
 const at = (seconds: number): string => new Date(seconds * 1_000).toISOString();
 const NOW = 1_000_000;
 
@@ -35,7 +35,7 @@ function parts(
   return Object.fromEntries(found.map(({ kind, ms }) => [kind, ms / 1_000]));
 }
 
-test("every second has one part, and the parts add up", () => {
+test("every second belongs to one part, and the parts add up", () => {
   const detail = {
     scheduledAt: at(10),
     startedAt: at(15),
@@ -57,7 +57,7 @@ test("every second has one part, and the parts add up", () => {
   assert.deepEqual(parts(detail, entries), {
     call: 140,
     steps: 15 + 10 + 30,
-    // Of the 50 s without a command, it waited for an awakeable.
+    // During the 50 s without a command, the invocation waited for an awakeable.
     decision: 20 + 50,
     sleep: 10 + 20 + 10,
     queue: 5 + 20,
@@ -67,7 +67,7 @@ test("every second has one part, and the parts add up", () => {
   });
 });
 
-test("what goes on counts until now, and what has not begun queues", () => {
+test("ongoing spans count until now, and an invocation that has not started counts as queued", () => {
   assert.deepEqual(parts({}), { queue: 1_000 });
   assert.deepEqual(parts({ scheduledAt: at(2_000) }), { sleep: 1_000 });
   const open = { startedAt: at(0), breaks: [pause("suspended", 1)] };
@@ -99,7 +99,7 @@ test("attempts lie between the breaks", () => {
   assert.deepEqual(attemptsOf({ createdAt: at(0), journalEntries: 0 }, NOW), []);
 });
 
-test("whatever overlaps, the parts add up to the time that the invocation took", () => {
+test("the parts add up to the invocation's duration, however the spans overlap", () => {
   const ms = fc.nat(100_000);
   const iso = (time: number): string => new Date(time).toISOString();
   const kinds = fc.constantFrom("Run", "Call", "Sleep", "GetPromise", "SetState");

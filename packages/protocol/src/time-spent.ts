@@ -1,9 +1,9 @@
-/** Where the time of one invocation went. The console shows it as a bar, the command line as a line. */
+/** Breaks down where an invocation's time went. The console shows the result as a bar, and the CLI as a line of text. */
 
 import type { InvocationDetail, JournalEntryInfo } from "./admin/invocations.ts";
 
 export const TIME_KINDS = [
-  /** Steps were executed. A step with a `retry` of its own also waits between its tries. */
+  /** Executing steps. For a step with its own `retry`, this includes the delays between executions. */
   "steps",
   /** The next attempt was not due yet. */
   "retry",
@@ -11,12 +11,12 @@ export const TIME_KINDS = [
   "queue",
   "call",
   "decision",
-  /** A sleep, or a start that was set for later. */
+  /** A sleep or a delayed start. */
   "sleep",
   "paused",
-  /** The handler's own code between its steps, replays, and the way to its process. */
+  /** The handler's own code between steps, replays, and the latency to its process. */
   "other",
-  /** Behind the entries that were read. */
+  /** The time after the last entry that was read. */
   "unread",
 ] as const;
 export type TimeKind = (typeof TIME_KINDS)[number];
@@ -33,12 +33,12 @@ export const TIME_WORDS: Readonly<Record<TimeKind, string>> = {
   unread: "not read",
 };
 
-/** Of a longer journal, the rest is "not read". */
+/** The maximum number of journal entries to read. The time after them is reported as "not read". */
 export const TIMED_ENTRIES_MAX = 20_000;
 
 export type TimeSpent = {
   readonly totalMs: number;
-  /** Those that are not empty, the longest first. Times that overlap count once, and all add up to the total. */
+  /** The non-empty parts, longest first. Overlapping times count once, so the parts add up to the total. */
   readonly parts: ReadonlyArray<{ readonly kind: TimeKind; readonly ms: number }>;
 };
 
@@ -47,7 +47,7 @@ type Timed = Pick<
   "createdAt" | "scheduledAt" | "startedAt" | "completedAt" | "breaks" | "journalEntries"
 >;
 
-/** What covers a moment. Of several, the first here counts. */
+/** The kinds of spans that can cover a moment, in order of precedence. */
 const COVERS = [
   "paused",
   "queue",
@@ -80,7 +80,10 @@ const SECOND = 1_000;
 const TENTH = 100;
 const TENTHS_BELOW = 10 * SECOND;
 
-/** `entries`: the journal from its beginning, as far as it was read. `now`: for what goes on, epoch ms. */
+/**
+ * `entries` is the prefix of the journal that was read. `now` is the end time for anything still in progress, in epoch
+ * milliseconds.
+ */
 export function timeSpent(detail: Timed, entries: readonly JournalEntryInfo[], now: number): TimeSpent {
   const from = Date.parse(detail.createdAt);
   const to = Math.max(from, detail.completedAt === undefined ? now : Date.parse(detail.completedAt));
@@ -111,7 +114,7 @@ function spansOf(detail: Timed, entries: readonly JournalEntryInfo[], end: numbe
   return spans;
 }
 
-/** Cuts the time wherever a span begins or ends, and says for each piece what it was. */
+/** Splits the time range wherever a span starts or ends, and classifies each slice. */
 function* slices(
   spans: readonly Span[],
   from: number,
@@ -139,12 +142,12 @@ function kindOf(open: ReadonlyMap<Cover, number>): TimeKind {
   const [first, ...others] = covers;
   if (first === undefined) return "other";
   if (first !== "suspended") return first;
-  // No step runs without an attempt. What is no command of the journal is an awakeable or a signal.
+  // No step runs without an attempt. A wait that has no command in the journal is for an awakeable or a signal.
   const waits = others.find((cover) => cover !== "steps");
   return waits === undefined || waits === "suspended" ? "decision" : waits;
 }
 
-/** In units that people read, with the rest given to the parts that lost most by it. So the numbers add up as they are shown. */
+/** Rounds the parts to readable units with the largest remainder method, so that the displayed numbers add up. */
 function rounded(spent: ReadonlyMap<TimeKind, number>, total: number): TimeSpent {
   const unit = total >= TENTHS_BELOW ? SECOND : total >= SECOND ? TENTH : 1;
   const totalMs = Math.floor(total / unit) * unit;
@@ -164,7 +167,7 @@ function rounded(spent: ReadonlyMap<TimeKind, number>, total: number): TimeSpent
   };
 }
 
-/** When it had an attempt. */
+/** Returns the periods in which the invocation had an attempt. */
 export function attemptsOf(
   { startedAt, completedAt, breaks = [] }: Timed,
   now: number,
@@ -175,7 +178,7 @@ export function attemptsOf(
     if (from !== undefined) attempts.push({ from, to: Date.parse(pause.from) });
     from = timeOf(pause.to);
   }
-  // An invocation that ended during a break had no attempt after it.
+  // An invocation that completed during a break had no attempt after it.
   const end = timeOf(completedAt);
   const isOver = from === undefined || (end !== undefined && from >= end && attempts.length > 0);
   if (from !== undefined && !isOver)

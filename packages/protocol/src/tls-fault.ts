@@ -1,7 +1,7 @@
-/** Explains why a connection with TLS failed, by the codes of Node's errors. */
+/** Explains why a TLS connection failed, based on Node's error codes. */
 
 export type TlsFault = {
-  /** The peer's fault, as part of a sentence. */
+  /** The peer's problem, as a sentence fragment. */
   readonly reason: string;
   readonly hint: string;
 };
@@ -35,7 +35,7 @@ const faults: Readonly<Record<string, TlsFault>> = {
   },
 };
 
-/** `code`: of Node's error. Undefined if it is about something else. */
+/** Returns the explanation for a Node error code, or undefined if it is not a known TLS error. */
 export function tlsFault(code: unknown): TlsFault | undefined {
   return typeof code === "string" && Object.hasOwn(faults, code) ? faults[code] : undefined;
 }

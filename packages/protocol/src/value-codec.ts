@@ -1,7 +1,8 @@
 /**
- * The stored form of values: always JSON text in UTF-8, so that a person, a query or a program in another language can
- * read it. What JSON knows is written as JSON.stringify would. The rest is an object with a single key that begins with
- * "$", e.g. `{"$date":"2026-11-23T00:00:00.000Z"}`; an object of the user with just such a key is escaped as `{"$object":[…]}`.
+ * The stored form of values. It is always JSON text in UTF-8, so that people, queries and programs in other languages can
+ * read it. Values that JSON supports are written as JSON.stringify would write them. Any other value becomes an object with
+ * a single key that starts with "$", such as `{"$date":"2026-11-23T00:00:00.000Z"}`. A user's object that has only such a
+ * key is escaped as `{"$object":[…]}`.
  */
 export { decodeValue } from "./value-decoder.ts";
 export { encodeValue } from "./value-encoder.ts";

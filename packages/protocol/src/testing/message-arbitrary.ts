@@ -1,4 +1,4 @@
-/** Any message the model allows, for property tests of what carries messages. */
+/** Generators for every message that the model allows, for property tests of codecs and transports. */
 
 import fc from "fast-check";
 
@@ -17,7 +17,10 @@ import {
 /** Decoded messages are ordinary objects. */
 const PLAIN = { noNullPrototype: true } as const;
 
-/** Texts without lone surrogates, which UTF-8 cannot hold; often ASCII, sometimes around the length of a fast path. */
+/**
+ * Strings without lone surrogates, which UTF-8 cannot encode. Often ASCII, and sometimes near the length limit of a fast
+ * path.
+ */
 const text = fc.oneof(
   fc.string({ unit: "binary", maxLength: 60 }),
   fc.string({ unit: "binary-ascii", maxLength: 30 }),
