@@ -29,7 +29,7 @@ test("JSON is written exactly as JSON.stringify writes it", () => {
   );
 });
 
-test("any storable value comes back as it was", () => {
+test("any storable value survives a round trip", () => {
   const key = fc.oneof(
     fc.string(),
     fc.constantFrom("$date", "$", "$object", "__proto__", "constructor", "toJSON"),
@@ -68,7 +68,7 @@ test("any storable value comes back as it was", () => {
   );
 });
 
-/** Values with the text they are stored as. The texts are a promise to journals that exist. */
+/** Values and their stored text. Existing journals contain these texts, so they must not change. */
 const STORED: ReadonlyArray<readonly [value: unknown, text: string]> = [
   [undefined, ""],
   [null, "null"],
@@ -105,7 +105,7 @@ const STORED: ReadonlyArray<readonly [value: unknown, text: string]> = [
 ];
 
 for (const [value, text] of STORED) {
-  test(`${text === "" ? "undefined" : text} is stored so and read back`, () => {
+  test(`${text === "" ? "undefined" : text} is stored in this form and read back`, () => {
     const bytes = encodeValue(value);
     assert.equal(textOf(bytes), text);
     assert.deepStrictEqual(decodeValue(bytes), value);
@@ -115,22 +115,22 @@ for (const [value, text] of STORED) {
 test("undefined properties are dropped, as JSON does", () => {
   assert.equal(textOf(encodeValue({ a: undefined, b: 1n, $c: undefined })), '{"b":{"$bigint":"1"}}');
   assert.deepEqual(decodeValue(encodeValue({ a: undefined, b: 1n })), { b: 1n });
-  // What is left could read as a date.
+  // The remaining object could be mistaken for a date.
   assert.deepEqual(decodeValue(encodeValue({ $date: "mine", a: undefined })), { $date: "mine" });
 });
 
-test("an object without prototype is an object", () => {
+test("an object without a prototype is stored as a plain object", () => {
   const bare: object = Object.assign(Object.create(null) as object, { a: 1, b: new Date(5) });
   assert.deepStrictEqual(decodeValue(encodeValue(bare)), { a: 1, b: new Date(5) });
 });
 
-test("a view is stored without what surrounds it", () => {
+test("a view is stored without the rest of its buffer", () => {
   const view = new Uint16Array(Uint16Array.of(1, 2, 3, 4).buffer, 2, 2);
   assert.deepStrictEqual(decodeValue(encodeValue(view)), Uint16Array.of(2, 3));
   assert.deepStrictEqual(decodeValue(encodeValue(Buffer.from("xhi").subarray(1))), Buffer.from("hi"));
 });
 
-test("a Buffer is one wherever it lies, and other bytes beside it are not", () => {
+test("a Buffer is restored as a Buffer wherever it is nested, and other bytes are not", () => {
   const value = {
     '{ "$bytes":"': '{ "$bytes":"AQL/"}',
     list: [Buffer.from("a"), Uint8Array.of(1), Buffer.alloc(0)],
@@ -144,7 +144,7 @@ test("a Buffer is one wherever it lies, and other bytes beside it are not", () =
   assert.equal(String(cause), "d");
 });
 
-test("values of another realm are what they are there", () => {
+test("values from another realm keep their types", () => {
   const foreign: unknown = runInNewContext(
     "({ a: [new Date(5)], m: new Map([[1, new Set([2])]]), e: new TypeError('x') })",
   );
@@ -181,7 +181,7 @@ test("an error keeps class, message, stack, cause and its own properties", () =>
   assert.ok(!Object.keys(revived).includes("cause"));
 });
 
-test("an aggregate keeps its errors", () => {
+test("an AggregateError keeps its errors", () => {
   const revived = decodeValue(encodeValue(new AggregateError([new RangeError("a"), "b"], "many")));
   assert.ok(revived instanceof AggregateError);
   assert.ok(revived.errors[0] instanceof RangeError);
@@ -213,7 +213,7 @@ test("a registered class comes back as an instance", () => {
   assert.equal(revived.message, "out of stock");
 });
 
-test("a class that extends a registered one comes back as that", () => {
+test("a subclass of a registered class is restored as the registered class", () => {
   class StorageError extends Error {}
   class DiskFullError extends StorageError {
     override readonly name = "DiskFullError";
@@ -231,7 +231,7 @@ test("a class that extends a registered one comes back as that", () => {
   assert.ok(decodeValue(encodeValue(new ParseError("x"))) instanceof SyntaxError);
 });
 
-test("a class without a name can only be registered with one", () => {
+test("an anonymous class requires an explicit name to be registered", () => {
   const made = (() => class extends Error {})();
   assert.throws(() => registerErrorClass(made), /^TypeError: registerErrorClass takes a class and the name/);
   assert.throws(() => registerErrorClass(new Error("x") as never), TypeError);
@@ -239,7 +239,7 @@ test("a class without a name can only be registered with one", () => {
   assert.ok(decodeValue(encodeValue(new made("x"))) instanceof made);
 });
 
-test("without its marks, a stored text is the one that the first release wrote", () => {
+test("removing the marks from a stored value gives the text that the first release wrote", () => {
   class CardError extends TypeError {
     override readonly name = 'Card "Error"';
   }
@@ -252,7 +252,7 @@ test("without its marks, a stored text is the one that the first release wrote",
   );
 });
 
-test("what cannot be stored is left out of an error, and only of an error", () => {
+test("unstorable properties are omitted from an error, but only from an error", () => {
   const error: Error & { request?: unknown } = new Error("failed", { cause: () => 1 });
   error.request = { socket: { write() {} }, error };
   const revived = decodeValue(encodeValue(Object.assign(error, { status: 502 }))) as Error & {
@@ -263,7 +263,7 @@ test("what cannot be stored is left out of an error, and only of an error", () =
   assert.ok(!("request" in revived));
 });
 
-test("an error without stack does not get the decoder's", () => {
+test("an error without a stack does not get the decoder's stack", () => {
   const error = new RangeError("x");
   Reflect.set(error, "stack", undefined);
   assert.equal((decodeValue(encodeValue(error)) as Error).stack, "RangeError: x");
@@ -298,7 +298,7 @@ const UNSTORABLE: ReadonlyArray<readonly [value: unknown, message: RegExp]> = [
 ];
 
 for (const [value, message] of UNSTORABLE) {
-  test(`refused: ${message.source}`, () => {
+  test(`rejected: ${message.source}`, () => {
     assert.throws(
       () => encodeValue(value, "result"),
       (error) => error instanceof UnstorableValueError && message.test(error.message) && error.hint !== "",
@@ -315,7 +315,7 @@ test("values nested as deep as allowed are stored and read", () => {
 
 // -- decoding --------------------------------------------------------------------------------------------------------
 
-test("keys named __proto__ are data, and pollute nothing", () => {
+test("keys named __proto__ are treated as data and do not pollute prototypes", () => {
   const texts = [
     '{"__proto__":{"polluted":1}}',
     '{"__proto__":{"polluted":1},"a":{"$date":"1970-01-01T00:00:00.000Z"}}',
@@ -332,7 +332,7 @@ test("keys named __proto__ are data, and pollute nothing", () => {
   assert.deepEqual(Object.keys(own as object), ["__proto__", "a"]);
 });
 
-test("JSON of others that happens to use such keys is ordinary data", () => {
+test("foreign JSON that happens to use $ keys is ordinary data", () => {
   for (const text of [
     '{"$ref":"#/a"}',
     '{"$date":"x","more":1}',
@@ -344,7 +344,7 @@ test("JSON of others that happens to use such keys is ordinary data", () => {
   }
 });
 
-/** Each looks like a value of ours, but we would not have written it. */
+/** Each of these looks like a tagged value, but the encoder would never write it. */
 const NO_TAGS = [
   '{"$date":1}',
   '{"$date":"never"}',
@@ -376,19 +376,19 @@ const NO_TAGS = [
 ];
 
 for (const text of NO_TAGS) {
-  test(`data of others: ${text}`, () => {
+  test(`foreign data: ${text}`, () => {
     assert.deepEqual(decodeValue(bytesOf(text)), JSON.parse(text));
   });
 }
 
-test("what lies in such data is read like all else", () => {
+test("tagged values nested in foreign data are decoded normally", () => {
   assert.deepEqual(decodeValue(bytesOf('{"$set":{"at":{"$date":"1970-01-01T00:00:00.000Z"}}}')), {
     $set: { at: new Date(0) },
   });
 });
 
-test("what lies in such data is read once, however deep it lies", () => {
-  // Twice at each level would take longer than the universe has had.
+test("values nested in foreign data are decoded only once, at any depth", () => {
+  // Decoding twice at each level would take exponential time.
   for (const tag of ["$object", "$map"]) {
     const text = `${`{"${tag}":[[1,`.repeat(150)}{"$bigint":"7"}${",0]]}".repeat(150)}`;
     let value = decodeValue(bytesOf(text));
@@ -401,7 +401,7 @@ test("what lies in such data is read once, however deep it lies", () => {
   });
 });
 
-test("a byte order mark is no part of the text", () => {
+test("a byte order mark is ignored", () => {
   assert.deepEqual(decodeValue(Uint8Array.of(0xef, 0xbb, 0xbf, 0x7b, 0x7d)), {});
 });
 
@@ -413,11 +413,11 @@ for (const text of MALFORMED) {
   });
 }
 
-test("bytes that are no UTF-8 are refused", () => {
+test("bytes that are not UTF-8 are rejected", () => {
   assert.throws(() => decodeValue(Uint8Array.of(0x22, 0xff, 0x22)), ValueDecodeError);
 });
 
-test("any text gives a value or a ValueDecodeError", () => {
+test("any text produces a value or a ValueDecodeError", () => {
   const tag = fc.constantFrom(
     "$date",
     "$map",

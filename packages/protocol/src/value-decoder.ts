@@ -10,8 +10,9 @@ import { isValueTag, type ValueTag } from "./value-tags.ts";
 const textDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: false });
 
 /**
- * Decodes a stored value; no bytes are `undefined`. Throws ValueDecodeError. An object that looks like one of our tags but has
- * other content is an ordinary object: callers use keys that begin with "$" too (`{"$ref":…}`, `{"$set":{"status":"paid"}}`).
+ * Decodes a stored value. Empty input decodes to `undefined`. Throws ValueDecodeError. An object that looks like a tag but
+ * has different content is an ordinary object, because callers also use keys that start with "$" (`{"$ref":…}`,
+ * `{"$set":{"status":"paid"}}`).
  */
 export function decodeValue(bytes: Uint8Array): unknown {
   if (bytes.length === 0) return undefined;
@@ -19,7 +20,7 @@ export function decodeValue(bytes: Uint8Array): unknown {
   let isTagged: boolean;
   try {
     const text = textDecoder.decode(bytes);
-    // Searching for one character is several times as fast as for two, and usually decides.
+    // Searching for one character is several times faster than searching for two, and usually settles the question.
     isTagged = text.includes("$") && text.includes('"$');
     parsed = JSON.parse(isTagged ? text.replaceAll(BUFFER_MARK, `${BYTES}${BUFFER_ESCAPE}`) : text);
   } catch (cause) {
@@ -45,7 +46,7 @@ function revive(value: unknown, depth: number): unknown {
       if (!(error instanceof MalformedTag)) throw error;
     }
   }
-  // Every key is an own data property here, also "__proto__"; so assigning can reach no setter.
+  // Every key here is an own data property, including "__proto__", so assignment cannot trigger a setter.
   for (const name of keys) Reflect.set(value, name, revive(Reflect.get(value, name), depth + 1));
   return value;
 }
@@ -56,8 +57,8 @@ function reviveList(list: unknown[], depth: number): unknown[] {
 }
 
 /**
- * Checks the whole form of the content before it decodes anything inside. Otherwise malformed content would be decoded twice, and
- * nested tags would double that at each level.
+ * A reviver must validate the shape of its content before it decodes anything inside. Otherwise malformed content would be
+ * decoded twice, and nested tags would double that at each level.
  */
 type Reviver = (content: unknown, depth: number) => unknown;
 
@@ -92,7 +93,7 @@ function reviveBigint(content: unknown): bigint {
   return /^-?\d+$/.test(text) ? BigInt(text) : malformed("$bigint");
 }
 
-/** A day, or a moment with its time zone. `Date` accepts much more: "room 5" is a day in May. */
+/** Matches a date, or a timestamp with a time zone. `Date` accepts much more: it parses "room 5" as a day in May. */
 const ISO_DATE = /^(?:\d{4}|[+-]\d{6})-\d\d-\d\d(?:T[\d:.]+(?:Z|[+-]\d\d:\d\d))?$/;
 
 function reviveDate(content: unknown): Date {
@@ -106,7 +107,7 @@ interface BufferClass {
   from(buffer: ArrayBuffer): Uint8Array;
 }
 
-/** A Buffer if the runtime has this class, which extends Uint8Array. */
+/** Decodes bytes. Bytes that are marked as a Buffer become one if the runtime has that class. */
 function reviveBytes(content: unknown): Uint8Array {
   const text = textOf(content, "$bytes");
   if (!text.startsWith(BUFFER_SIGN)) return bytesOf(text, "$bytes");
@@ -145,7 +146,7 @@ const typedArrays = new Map<unknown, TypedArrayConstructor>(
     BigUint64Array,
   ].map((view: TypedArrayConstructor) => [view.name, view]),
 );
-// Not every runtime has it yet.
+// Not every runtime has Float16Array yet.
 const float16: unknown = Reflect.get(globalThis, "Float16Array");
 if (typeof float16 === "function")
   typedArrays.set("Float16Array", float16 as unknown as TypedArrayConstructor);

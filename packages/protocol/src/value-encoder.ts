@@ -7,18 +7,18 @@ import { UnstorableValueError } from "./value-error.ts";
 import { BUFFER_MARK, BYTES, errorClassMark } from "./value-marks.ts";
 import { isValueTag } from "./value-tags.ts";
 
-/** Deeper nesting is refused: it is most likely a mistake, and could exhaust the stack of a reader. */
+/** Deeper nesting is rejected. It is most likely a mistake, and could overflow a reader's stack. */
 export const VALUE_DEPTH_MAX = 500;
 
 const EMPTY = new Uint8Array(0);
 const sharedWriter = new ProtobufWriter();
 const textEncoder = new TextEncoder();
-/** Longer texts get a buffer of their own, because the shared one would have to reserve three bytes for each character. */
+/** Longer strings get their own buffer, because the shared one would have to reserve three bytes per character. */
 const SHARED_TEXT_MAX = 2048;
 
 /**
- * Encodes a value; `undefined` has no bytes. Throws UnstorableValueError, whose path begins with `root`. Properties that are
- * undefined are left out, like in JSON.
+ * Encodes a value. `undefined` encodes to no bytes. Properties that are undefined are omitted, as in JSON. Throws
+ * UnstorableValueError, whose path starts with `root`.
  */
 export function encodeValue(value: unknown, root = "value"): Uint8Array {
   if (value === undefined) return EMPTY;
@@ -84,7 +84,7 @@ class ValueWriter {
       case "boolean":
         return value ? "true" : "false";
       case "number":
-        // JSON can say -0, but JSON.stringify does not.
+        // JSON can represent -0, but JSON.stringify drops the sign.
         if (Object.is(value, -0)) return "-0";
         return Number.isFinite(value) ? String(value) : `{"$number":"${value}"}`;
       case "undefined":
@@ -191,7 +191,7 @@ class ValueWriter {
     return text;
   }
 
-  /** An object that would be decoded as one of our tags, because its only key is one. */
+  /** Escapes an object that would otherwise be decoded as a tagged value, because its only key is a tag. */
   #writeEscaped(value: object, [key = ""]: readonly string[]): string {
     return `{"$object":[[${JSON.stringify(key)},${this.#writeAt(key, Reflect.get(value, key))}]]}`;
   }
@@ -205,8 +205,8 @@ class ValueWriter {
   }
 
   /**
-   * Errors are stored to report a failure, and some libraries attach sockets and requests to them. So a property that cannot be
-   * stored is left out and not refused.
+   * Errors are stored to report a failure, and some libraries attach sockets and requests to them. A property that cannot be
+   * stored is therefore omitted instead of rejected.
    */
   #writeError(value: object): string {
     const error = value as Error;
@@ -267,7 +267,10 @@ function describe(value: object): string {
   return name === "" ? "an object with a prototype of its own" : `an instance of ${name}`;
 }
 
-/** Compares the name, because an object of another realm (a test runner's, a frame's) has another constructor. */
+/**
+ * Compares constructor names, because an object from another realm (such as a test runner or a frame) has a different
+ * constructor.
+ */
 function isNamed(value: object, name: string): boolean {
   const constructor: unknown = Reflect.get(value, "constructor");
   return typeof constructor === "function" && constructor.name === name;

@@ -1,11 +1,11 @@
-/** Errors of values that cannot be stored or read. */
+/** Errors for values that cannot be stored or read. */
 import { MarkedError, markErrorClasses } from "./marked-error.ts";
 
 /** Thrown by `encodeValue`. The message names the place in the value, the problem, and what to store instead. */
 export class UnstorableValueError extends MarkedError {
   override readonly name: string = "UnstorableValueError";
   readonly code = "value-not-storable";
-  /** Where in the value, e.g. `result.items[3].onClick`. */
+  /** The location in the value, such as `result.items[3].onClick`. */
   readonly path: string;
   readonly hint: string;
 

@@ -1,16 +1,16 @@
 /**
- * Marks in the stored form of values that the first release did not write. It ignores both when it reads, so its handlers can be
- * called by newer ones. A replay of values that it recorded must ignore them too.
+ * Two marks that were added to the stored form of values after the first release. That release ignores them when it reads a
+ * value, so newer handlers can call its handlers. Replaying the values that it recorded must also ignore them.
  */
 
 /**
- * A Buffer is stored like a Uint8Array, but with a blank before the key. No JSON text can contain this by chance, because its
- * quotes would be escaped.
+ * A Buffer is stored like a Uint8Array, but with a space before the key. No JSON string can contain this by accident,
+ * because its quotes would be escaped.
  */
 export const BUFFER_MARK = '{ "$bytes":"';
 export const BYTES = '{"$bytes":"';
 
-/** First field of an error whose name differs from that of its class: the class that it is an instance of. */
+/** Returns the field that records an error's class. It comes first, in errors whose name differs from their class name. */
 export function errorClassMark(className: string): string {
   return `"$class":${JSON.stringify(className)},`;
 }
@@ -25,7 +25,7 @@ export function asFirstStored(value: Uint8Array): Uint8Array {
   return encoder.encode(withoutMarks(decoder.decode(value)));
 }
 
-/** The same for a text. */
+/** Like `asFirstStored`, for a string. */
 export function withoutMarks(text: string): string {
   return text.includes("$") ? text.replaceAll(BUFFER_MARK, BYTES).replaceAll(ERROR_CLASS_MARK, "") : text;
 }

@@ -1,6 +1,6 @@
 /**
- * Tags: the single key of an object that represents a value which JSON cannot. A user's object with exactly such a key is escaped
- * (`$object`); all other keys that begin with "$" are ordinary.
+ * A tag is the only key of an object that represents a value that JSON cannot represent. A user's object whose only key is a
+ * tag is escaped with `$object`. All other keys that start with "$" are ordinary keys.
  */
 export const VALUE_TAGS = [
   "$undefined",

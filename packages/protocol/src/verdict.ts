@@ -1,6 +1,6 @@
 /**
- * A trial replays one journal against code, and executes no step, call or send. It is a session whose Start has `isTrial`. The SDK
- * answers with one message, which holds the verdict.
+ * A replay check replays one journal against code without executing any step, call or send. It is a session whose Start has
+ * `isTrial`. The SDK responds with one message, which contains the verdict.
  */
 
 import type { HandlerEndpoint } from "./endpoint.ts";
@@ -16,22 +16,29 @@ import {
 import { isOutlook, type Outlook } from "./outlook.ts";
 
 export type Verdict = (Objection | { readonly kind: "goes-on" }) & {
-  /** What `ctx.since` has answered in the replay, by name. */
+  /** The results of `ctx.since` during the replay, by name. */
   readonly since?: ReadonlyArray<readonly [name: string, answer: boolean]>;
   /** What the code does after the journal. Absent if the verdict does not depend on a baseline, and from older SDKs. */
   readonly outlook?: Outlook;
   /** The invocation is compatible only because it fails in the same way with its current code. */
   readonly failsAlready?: true;
   /**
-   * No objection was found, but the values of completed steps were not all compared with the current code. The verdict is unknown if
-   * that code is only unreachable. An operator's move or rollback takes the invocation in either case.
+   * No objection was found, but not all values of completed steps were compared with the current code. If the only reason is
+   * that the current code is unreachable, the verdict is unknown. An operator's move or rollback includes the invocation in
+   * either case.
    */
   readonly valuesNotCompared?: true;
-  /** The current code was needed for a comparison and did not respond, so a later check can give another verdict. */
+  /** The current code was needed for a comparison but did not respond, so a later check may give a different verdict. */
   readonly isProvisional?: true;
-  /** The verdict is unknown only because a completed step has used another value. Repeat the trial, and pass both to `conclude`. */
+  /**
+   * The verdict is unknown only because a completed step used a different value. Repeat the check, and pass both verdicts to
+   * `conclude`.
+   */
   readonly valuesDiffer?: true;
-  /** The verdict is unknown only because an older SDK, which has replayed the journal without a mismatch, cannot look ahead. */
+  /**
+   * The verdict is unknown only because an older SDK does not support look-ahead. It replayed the journal without a
+   * mismatch.
+   */
   readonly replays?: true;
 };
 
@@ -43,53 +50,56 @@ export type Objection = {
   readonly at?: string;
   /** Line of the new code, e.g. "deploy.ts:41". */
   readonly place?: string;
-  /** E.g. "the new code calls `backup` first". It holds no value of the invocation. */
+  /** The reason, such as "the new code calls `backup` first". It contains none of the invocation's data. */
   readonly reason: string;
   /** The change that would make the invocation compatible, or its verdict known. */
   readonly edit?: string;
-  /** What differs in this invocation. It may hold its values. */
+  /** The specific difference in this invocation. It may contain the invocation's data. */
   readonly detail?: string;
 };
 
 export type ObjectionCause =
-  /** The code issues other commands than the journal has. */
+  /** The code issues different commands than the journal contains. */
   | "inserted"
   | "removed"
   | "moved"
   | "replaced"
   | "other-arguments"
-  /** A random value, an awakeable or a signal that the invocation has used would go to another call of `ctx`, or might. Or a completed step has used another value. */
+  /**
+   * A random value, awakeable or signal that the invocation has used would, or might, go to a different `ctx` call. Also
+   * used if a completed step used a different value.
+   */
   | "other-values"
   /** A step that the invocation has started no longer has an undo function. */
   | "undo-removed"
   /** The code no longer waits for a signal or an awakeable that the invocation waits for. */
   | "other-wait"
-  /** A stored value does not fit a schema. */
+  /** A stored value does not match a schema. */
   | "schema"
   | "throws"
   | "handler-gone"
-  /** Only for invocations that wait for a version that nobody serves. */
+  /** Only for invocations that wait for a version that no deployment serves. */
   | "deployment-removed"
   | "handler-kind"
   /** The verdict depends on what the current code does, and that code is gone, unreachable or has an older SDK. */
   | "no-baseline"
-  /** The code reads stored data that the trial did not get. */
+  /** The code reads stored data that the replay check was not given. */
   | "stored-data"
-  /** The handler neither ends nor waits for `ctx`. */
+  /** The handler neither returns nor waits on `ctx`. */
   | "hangs"
   /** The codec cannot decode a stored value. */
   | "unreadable"
-  /** The code reads a field that an export has left out. */
+  /** The code reads a field that an export omitted. */
   | "left-out"
-  /** An SDK of Restate, or an older one of ours. */
+  /** The code uses a Restate SDK or an older Holdfast SDK. */
   | "sdk"
   | "unreachable";
 
 export const GOES_ON: Verdict = { kind: "goes-on" };
 
-/** Code of the Error that ends a trial. Its message is the verdict as JSON. */
+/** The code of the Error message that ends a replay check. Its `message` is the verdict as JSON. */
 const VERDICT_CODE = 572;
-/** Longest text of a verdict that is kept, in characters. */
+/** The maximum length of each string in a verdict, in characters. */
 const TEXT_MAX = 1_000;
 
 export function verdictMessage(verdict: Verdict): ErrorMessage {
@@ -103,7 +113,7 @@ export function verdictMessage(verdict: Verdict): ErrorMessage {
   };
 }
 
-/** The verdict in the answer to a trial, which comes from another program. */
+/** Extracts and validates the verdict from the response to a replay check, which comes from another program. */
 export function verdictIn(message: SdkMessage): Verdict {
   const isVerdict = message.type === MessageType.Error && message.code === VERDICT_CODE;
   const fields = isVerdict ? fieldsOf(message.message) : {};
@@ -143,7 +153,7 @@ export function noAnswer(why: string): Objection {
   return { kind: "cannot-tell", cause: "unreachable", reason: "the new code gave no verdict", detail: why };
 }
 
-/** What is known of an invocation without its journal. */
+/** The facts about an invocation that are known without its journal. */
 export type TrialSubject = {
   readonly service: string;
   readonly handler: string;
@@ -153,7 +163,7 @@ export type TrialSubject = {
   readonly schedule?: { readonly name: string; readonly hasKey: boolean; readonly isDeclared: boolean };
 };
 
-/** Undefined if only a trial can tell. */
+/** Returns the objection that follows from the manifest alone, or undefined if a replay check is needed. */
 export function verdictOfManifest(manifest: EndpointManifest, subject: TrialSubject): Objection | undefined {
   const { service, handler, kind, usesRestateSdk } = subject;
   const now = manifest.services
@@ -178,7 +188,10 @@ export function olderSdk(ability: string): Objection {
   return { kind: "cannot-tell", cause: "sdk", reason, edit: "Upgrade the SDK of the new code" };
 }
 
-/** Why the server would reject every run of a schedule. `now`: the kind of its handler in the new code. */
+/**
+ * Returns the reason why the server would reject every run of a schedule, if any. `now` is the kind of its handler in the
+ * new code.
+ */
 function scheduleObjection(
   subject: TrialSubject,
   hasKey: boolean,
@@ -203,7 +216,7 @@ export function handlerGone({ service, handler }: Pick<TrialSubject, "service" |
   };
 }
 
-/** Holds a trial with handlers of this process, whose manifest has `judges`. */
+/** Runs a replay check against in-process handlers. Their manifest must have `judges`. */
 export function judge(
   endpoint: HandlerEndpoint,
   start: StartMessage,

@@ -3,8 +3,8 @@ import { test } from "node:test";
 
 import { xxh3 } from "./xxh3.ts";
 
-// Made with the reference implementation (xxHash compiled to WebAssembly) over `inputOf(length)`: every branch of the
-// algorithm and both sides of every border between two.
+// Generated with the reference implementation (xxHash compiled to WebAssembly) from `inputOf(length)`. The lengths cover
+// every branch of the algorithm, and both sides of each boundary between branches.
 const VECTORS: ReadonlyArray<readonly [length: number, hash: string]> = [
   [0, "2d06800538d394c2"],
   [1, "d0d496e05c553485"],

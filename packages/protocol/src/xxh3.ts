@@ -1,8 +1,8 @@
 /**
- * XXH3 with 64 bits, seed 0 and the standard secret, after the published algorithm (Yann Collet, xxHash).
+ * 64-bit XXH3 with seed 0 and the default secret, following the published algorithm (Yann Collet, xxHash).
  *
- * Every keyed call hashes its key, so this is arithmetic on pairs of 32-bit halves: the same with BigInt takes twenty
- * times as long. The pair under work is `low` and `high`; a function's comment says what it does to them.
+ * Every keyed call hashes its key, so this implementation uses pairs of 32-bit halves. BigInt is twenty times slower. The
+ * working value is the pair `low` and `high`, and each function's comment describes its effect on that pair.
  */
 
 const SECRET_HEX =
@@ -14,7 +14,7 @@ const SECRET_HEX =
 const STRIPE_BYTES = 64;
 const STRIPES_PER_BLOCK = 16;
 const BLOCK_BYTES = STRIPE_BYTES * STRIPES_PER_BLOCK;
-/** Eight lanes to begin with, low half first: primes of the algorithm. */
+/** The initial values of the eight lanes, low half first. They are the algorithm's primes. */
 const FIRST_LANES = [
   0xc2b2ae3d, 0x00000000, 0x85ebca87, 0x9e3779b1, 0x27d4eb4f, 0xc2b2ae3d, 0x9e3779f9, 0x165667b1, 0xc2b2ae63,
   0x85ebca77, 0x85ebca77, 0x00000000, 0x165667c5, 0x27d4eb2f, 0x9e3779b1, 0x00000000,
@@ -65,13 +65,13 @@ function hashUpTo3(input: Uint8Array, length: number): void {
 function hashUpTo8(input: Uint8Array, length: number): void {
   low = word(secret, 8) ^ word(secret, 16) ^ word(input, length - 4);
   high = word(secret, 12) ^ word(secret, 20) ^ word(input, 0);
-  // Exclusive or with itself rotated left by 49 and by 24.
+  // XOR the pair with itself rotated left by 49 and by 24.
   const rotatedLow = ((high << 17) | (low >>> 15)) ^ ((low << 24) | (high >>> 8));
   const rotatedHigh = ((low << 17) | (high >>> 15)) ^ ((high << 24) | (low >>> 8));
   low ^= rotatedLow;
   high ^= rotatedHigh;
   multiply(0x1e98df25, 0x9fb21c65);
-  // Exclusive or with (itself shifted right by 35) + length.
+  // XOR the pair with (pair >> 35) + length.
   const shifted = high >>> 3;
   const total = shifted + length;
   low ^= total;
@@ -173,7 +173,7 @@ function scramble(lanes: Uint32Array): void {
   }
 }
 
-/** Adds the mixture of 16 bytes to the sum. */
+/** Mixes 16 bytes and adds the result to the sum. */
 function mix16(input: Uint8Array, at: number, secretAt: number): void {
   foldProduct(
     word(input, at) ^ word(secret, secretAt),
@@ -202,7 +202,7 @@ function addPair(addLow: number, addHigh: number): void {
   sumLow = total >>> 0;
 }
 
-/** Makes the avalanche of the sum the pair. */
+/** Sets the pair to the avalanche of the sum. */
 function finishSum(): void {
   low = sumLow;
   high = sumHigh;
@@ -219,7 +219,7 @@ function avalancheXxh64(): void {
   xorShifted(32);
 }
 
-/** Exclusive or of the pair with itself, shifted right. */
+/** XORs the pair with itself shifted right by `bits`. */
 function xorShifted(bits: number): void {
   if (bits >= 32) {
     low ^= high >>> (bits - 32);
@@ -235,7 +235,7 @@ function multiply(byLow: number, byHigh: number): void {
   low = Math.imul(low, byLow);
 }
 
-/** Makes the two halves of a 128-bit product, combined by exclusive or, the pair. */
+/** Sets the pair to the XOR of the two halves of a 128-bit product. */
 function foldProduct(aLow: number, aHigh: number, bLow: number, bHigh: number): void {
   const firstHigh = highOfProduct(aLow, bLow);
   const crossLow = Math.imul(aHigh, bLow) >>> 0;

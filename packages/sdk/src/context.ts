@@ -16,17 +16,20 @@ import type { CheckDurable } from "./durable.ts";
 import type { TerminalError } from "./errors.ts";
 import type { OutputOf, SchemaRecord, StandardSchema } from "./standard-schema.ts";
 
-/** The context of every handler. Handlers of plain services have exactly this one; those of objects and workflows have more. */
+/** The context that every handler receives. Handlers of objects and workflows receive an extended context. */
 export interface Context {
   /** Id of this invocation, e.g. "inv_1…". The same in every attempt. */
   readonly invocationId: string;
-  /** Number of this attempt, from 1. It differs between attempts, so branch on it only inside a step. */
+  /** The number of this attempt, starting at 1. It differs between attempts, so branch on it only inside a step. */
   readonly attempt: number;
   /** Key of the object or workflow; "" in a plain service. */
   readonly key: string;
-  /** Headers that the caller sent, by name in lower case. */
+  /** The headers that the caller sent, keyed by lowercase name. */
   readonly headers: ReadonlyMap<string, string>;
-  /** If a schedule has started this invocation: its name, and the time that the run is for, however late it began. */
+  /**
+   * The name of the schedule that started this invocation, if any, and the time at which the run was due, even if it started
+   * late.
+   */
   readonly schedule: { readonly name: string; readonly due: Date } | undefined;
   /** Idempotency key of this call, if the caller sent one. */
   readonly idempotencyKey: string | undefined;
@@ -37,8 +40,8 @@ export interface Context {
   /** Limit key of this call, if the caller set one. */
   readonly limitKey: string | undefined;
   /**
-   * Aborts when the attempt ends before the handler returns: it was suspended, killed, paused or timed out, or the connection was
-   * lost. Cancelling the invocation does not abort it: see `cancelSignal`.
+   * Aborts when the attempt ends before the handler returns, because it was suspended, killed, paused or timed out, or
+   * because the connection was lost. Cancelling the invocation does not abort this signal. Use `cancelSignal` for that.
    */
   readonly abortSignal: AbortSignal;
   /**
@@ -48,19 +51,20 @@ export interface Context {
    * @example await pRetry(() => ctx.run("charge", charge), { signal: ctx.cancelSignal });
    */
   readonly cancelSignal: AbortSignal;
-  /** Writes to the log, once: nothing is logged while the handler repeats what an earlier attempt did. */
+  /** A replay-aware logger. It logs nothing while the handler replays the work of an earlier attempt. */
   readonly log: Log;
-  /** The time, recorded, so that a replay sees the same one. */
+  /** A durable clock. The time is recorded, so a replay sees the same value. */
   readonly date: DurableDate;
 
   /**
    * Runs `step` and records its result. A replay returns the recorded result and does not run `step` again.
    *
-   * @param name Shown to operators and compared on replay, e.g. "build image".
-   * @param options Retries, a time limit, an undo. Without `retry`, an error in `step` ends the attempt, and the `retry`
-   *   of the handler decides when the next one begins.
-   * @throws TerminalError when `step` threw one, when `retry` is used up, or when the invocation is cancelled.
-   * @example const { image } = await ctx.run("build", ({ signal }) => build(revision, signal), { retry: { attempts: 5 } });
+   * @param name The step's name, such as "build image". It is shown to operators and compared on replay.
+   * @param options The retry policy, timeout and undo function. Without `retry`, an error in `step` ends the attempt, and
+   * the handler's `retry` determines when the next attempt starts.
+   * @throws TerminalError if `step` throws one, if the retries are exhausted, or if the invocation is cancelled.
+   * @example
+   * const { image } = await ctx.run("build", ({ signal }) => build(revision, signal), { retry: { attempts: 5 } });
    */
   run<Output>(
     name: string,
@@ -69,7 +73,7 @@ export interface Context {
   ): Promise<Output>;
 
   /**
-   * Waits, for milliseconds or months. The wait survives restarts, and a long one uses no memory.
+   * Sleeps for any duration, from milliseconds to months. The sleep survives restarts, and a long one uses no memory.
    *
    * @param duration A number with its unit, e.g. "500ms", "30s", "3d".
    * @param name Shown to operators.
@@ -78,9 +82,9 @@ export interface Context {
   sleep(duration: Duration, name?: string): Promise<void>;
 
   /**
-   * Waits until a point in time. Continues at once if that has passed. A replay uses the time that was recorded first.
+   * Sleeps until a point in time, or continues immediately if it has passed. A replay uses the originally recorded time.
    *
-   * @param moment A Date, an ISO text with its time zone, e.g. "2027-01-31T08:00:00Z", or milliseconds since 1970.
+   * @param moment A Date, an ISO string with a time zone such as "2027-01-31T08:00:00Z", or epoch milliseconds.
    * @param name Shown to operators.
    * @example await ctx.sleepUntil(trial.endsAt, "end of the trial");
    */
@@ -112,22 +116,26 @@ export interface Context {
   ): Promise<SendHandle<OutputOfRef<Ref>>>;
 
   /**
-   * Waits for the outcome of any invocation, by its id or by what it was called with.
+   * Waits for the outcome of any invocation, identified by its id, its workflow key or its idempotency key.
    *
-   * @throws TerminalError with the invocation's failure, or with code 404 when there is no such invocation.
+   * @throws TerminalError with the invocation's failure, or with code 404 if there is no such invocation.
    * @example const receipt = await ctx.attach({ handler: payments.charge, idempotencyKey: order.id });
    */
   attach<Output = unknown>(invocation: InvocationRef<Output>): Promise<Output>;
-  /** Result of an invocation if it has ended, without waiting: `undefined` while it has not. Throws its failure. */
+  /**
+   * Returns the result of an invocation without waiting, or `undefined` if it has not completed. Throws if the invocation
+   * failed.
+   */
   output<Output = unknown>(
     invocation: InvocationRef<Output>,
   ): Promise<{ readonly value: Output } | undefined>;
-  /** Cancels an invocation: its next wait throws a CancelledError, so that it can clean up before it ends. */
+  /** Cancels an invocation. Its next wait throws a CancelledError, so that it can clean up before it completes. */
   cancel(invocationId: string): void;
 
   /**
-   * A promise that is settled once, by anyone who has its id: a handler, a program, or an HTTP client. With a schema, a value
-   * that does not fit throws a TerminalError, unless the engine can tell and refuses it to its sender.
+   * Creates a promise that can be settled once by any handler, program or HTTP client that has its id. With a schema, an
+   * invalid value makes the promise throw a TerminalError. If the engine can detect that a value is invalid, it rejects the
+   * sender's request instead.
    *
    * @example
    * const approval = ctx.awakeable(z.object({ by: z.string() }));
@@ -136,7 +144,7 @@ export interface Context {
    */
   awakeable<Value = unknown>(): Awakeable<Value>;
   awakeable<Schema extends StandardSchema>(schema: Schema): Awakeable<OutputOf<Schema>>;
-  /** Settles an awakeable with a value. The first to settle it wins. */
+  /** Resolves an awakeable with a value. Only the first call to settle it has an effect. */
   resolveAwakeable(id: string, value?: unknown): void;
   /** Settles an awakeable with a failure: awaiting it throws a TerminalError whose message is `reason`. */
   rejectAwakeable(id: string, reason: string): void;
@@ -157,7 +165,7 @@ export interface Context {
   ): Promise<OutputOf<Schema>>;
   signal<Value = unknown>(name: string, options: { readonly timeout: Duration }): Promise<Wait<Value>>;
   signal<Value = unknown>(name: string): Promise<Value>;
-  /** Sends a signal to an invocation that has not ended. If it has, the signal is lost. */
+  /** Sends a signal to an in-flight invocation. If the invocation has completed, the signal is dropped. */
   sendSignal(invocationId: string, name: string, value?: unknown): void;
 
   /** A random number in [0, 1), the same on every replay. */
@@ -166,9 +174,9 @@ export interface Context {
   uuid(): string;
 
   /**
-   * Guards a change inside a handler. True for an invocation that comes here for the first time, false for one that was past this place
-   * before the code had the call. The first answer for a name stays, also in a loop. `holdfast deployments since` tells when the call
-   * can be deleted.
+   * Guards a code change inside a handler. Returns true for an invocation that reaches this point for the first time, and
+   * false for one that had already passed it before the call was added. The first result for a name is permanent, even in a
+   * loop. `holdfast deployments since` reports when the call can be deleted.
    *
    * @example
    * if (ctx.since("charge-tax")) await ctx.run("charge tax", () => chargeTax(order));
@@ -176,24 +184,30 @@ export interface Context {
   since(name: string): boolean;
 }
 
-/** What a `shared` handler of an object can use. It runs beside other handlers of the same key, so it only reads state. */
+/**
+ * The context of an object's `shared` handler. It runs concurrently with other handlers of the same key, so its state is
+ * read-only.
+ */
 export interface SharedContext<State = OpenStateView> extends Context {
   readonly state: State;
 }
 
-/** What an exclusive handler of an object can use. No other exclusive handler runs for its key, so it may write state. */
+/** The context of an object's exclusive handler. No other exclusive handler runs for its key, so it can write state. */
 export interface ObjectContext<State = OpenState> extends Context {
   readonly state: State;
 }
 
-/** What the main handler of a workflow can use. */
+/** The context of a workflow's main handler. */
 export interface WorkflowContext<Promises = SchemaRecord, State = OpenState> extends Context {
   readonly state: State;
-  /** One of the promises that the workflow declares. Await it, or use its methods. */
+  /** Returns one of the promises that the workflow declares. Await it, or use its methods. */
   promise<Name extends keyof Promises & string>(name: Name): PromiseOf<Promises[Name]>;
 }
 
-/** What the other handlers of a workflow can use. They run beside the main handler, read its state and settle its promises. */
+/**
+ * The context of a workflow's other handlers. They run concurrently with the main handler, and can read its state and settle
+ * its promises.
+ */
 export interface WorkflowSharedContext<Promises = SchemaRecord, State = OpenStateView> extends Context {
   readonly state: State;
   promise<Name extends keyof Promises & string>(name: Name): PromiseOf<Promises[Name]>;
@@ -202,7 +216,7 @@ export interface WorkflowSharedContext<Promises = SchemaRecord, State = OpenStat
 export type PromiseOf<Schema> =
   Schema extends StandardSchema<infer Input, infer Value> ? NamedPromise<Input, Value> : never;
 
-/** An invocation: its id, what `ctx.send` returned, or what it was called with. */
+/** Identifies an invocation by its id, the handle from `ctx.send`, its workflow key, or its idempotency key. */
 export type InvocationRef<Output = unknown> =
   | string
   | SendHandle<Output>
@@ -214,95 +228,102 @@ export type InvocationRef<Output = unknown> =
     }
   | {
       readonly handler: HandlerRef<readonly unknown[], Output>;
-      /** Key of the object; left out for a service. */
+      /** The key of the object. Omit it for a plain service. */
       readonly key?: string;
       readonly idempotencyKey: string;
       /** Scope of the call, if it had one. */
       readonly scope?: string;
     };
 
-/** What the function of a step gets. */
+/** The argument of a step's function. */
 export interface StepContext {
   /**
    * Aborts when the step times out, when the invocation is cancelled, and when the attempt ends. Pass it to the calls you make.
    */
   readonly signal: AbortSignal;
   /**
-   * Number of this execution of the step, from 1. Executions that failed and were repeated by the step's own `retry` count, those
-   * of earlier attempts included. Executions that ended their attempt or were cut off by a crash do not: without `retry` this is
-   * always 1, and `ctx.attempt` counts the attempts.
+   * The number of this execution of the step, starting at 1. It counts the executions that the step's own `retry` has
+   * retried, including those in earlier attempts. It does not count executions that ended their attempt or were interrupted
+   * by a crash. Without `retry` it is always 1, and `ctx.attempt` counts the attempts.
    */
   readonly attempt: number;
   /** The same in every execution of this step. Pass it to services that accept such a key, so that they do the work once. */
   readonly idempotencyKey: string;
   /**
-   * Greater in every execution: of this step, of later steps, and of later calls for the same key. Store it with what the step
-   * writes, and let the store refuse the write if it has a greater one. An abandoned execution that writes late, also from
-   * another process, then changes nothing.
+   * A number that increases with every execution of this step, of later steps, and of later calls for the same key. Store it
+   * with the data that the step writes, and make the store reject the write if it already has a greater token. A late write
+   * from an abandoned execution then has no effect, even if it comes from another process.
    *
-   * @example await sql`update domains set target = ${to}, fence = ${fencingToken} where name = ${name} and fence <= ${fencingToken}`;
+   * @example
+   * await sql`update domains set target = ${to}, fence = ${fencingToken}
+   *   where name = ${name} and fence <= ${fencingToken}`;
    */
   readonly fencingToken: number;
 }
 
 /** Options of a step. */
 export interface RunOptions<Output> {
-  /** Repeat the step when its function throws. Without it, an error ends the attempt, and the handler's own `retry` decides. */
+  /**
+   * Retries the step when its function throws. Without this option, an error ends the attempt, and the handler's `retry`
+   * applies.
+   */
   readonly retry?: RetryOptions;
-  /** Longest time for one execution. Then its signal aborts, and the execution has failed. Default: no limit. */
+  /**
+   * The timeout of one execution. When it expires, the step's signal aborts and the execution fails. By default there is no
+   * timeout.
+   */
   readonly timeout?: Duration;
   /**
-   * How long the function may go on after its signal aborted. Until it ends, the step is neither undone nor executed again. An
-   * undo that waits longer than this pauses the invocation. Default "10s", with `undo` "30s".
+   * How long the function may keep running after its signal aborts. Until it finishes, the step is neither undone nor
+   * executed again. An undo that has to wait longer than this pauses the invocation. Defaults to "10s", or "30s" with
+   * `undo`.
    */
   readonly stopTimeout?: Duration;
   /**
-   * Takes the step back. When the invocation fails or is cancelled, the undo functions of all started steps run as steps of their
-   * own, last step first. The function gets the step's result, or `undefined` if the step was interrupted.
+   * A function that compensates for the step. When the invocation fails or is cancelled, the undo functions of all started
+   * steps run in reverse order, each as its own step. The function receives the step's result, or `undefined` if the step
+   * was interrupted.
    */
   readonly undo?: Undo<Output> | UndoOptions<Output>;
 }
 
-/** Function that takes a step back. */
+/** A function that compensates for a step. */
 export type Undo<Output> = (result: NoInfer<Output> | undefined, step: StepContext) => unknown;
 
-/** An undo function with options of its own. */
+/** An undo function with its own options. */
 export interface UndoOptions<Output> extends Pick<RunOptions<Output>, "retry" | "timeout" | "stopTimeout"> {
   readonly run: Undo<Output>;
 }
 
-/** When to repeat what failed, and when to give up. */
+/** A retry policy with exponential backoff. */
 export interface RetryOptions {
-  /** Number of executions, the first included. Default: no limit. */
+  /** The maximum number of executions, including the first. By default there is no limit. */
   readonly attempts?: number;
-  /** Wait before the second execution. Default "100ms". */
+  /** The delay before the first retry. Defaults to "100ms". */
   readonly initial?: Duration;
-  /** Factor by which the wait grows each time. Default 2. */
+  /** The factor by which the delay grows after each retry. Defaults to 2. */
   readonly factor?: number;
-  /** Longest wait. Default "60s". */
+  /** The maximum delay. Defaults to "60s". */
   readonly max?: Duration;
 }
 
 /** Options of `ctx.call`. */
 export interface CallOptions extends FlowControl, QueueOptions {
-  /**
-   * Calls of the same handler and key with the same idempotency key are one invocation: the later ones get the outcome of the
-   * first.
-   */
+  /** Calls with the same handler, key and idempotency key share one invocation, so later calls get the outcome of the first. */
   readonly idempotencyKey?: string;
   readonly headers?: Readonly<Record<string, string>>;
 }
 
 /** Options of `ctx.send`. */
 export interface SendOptions extends FlowControl, QueueOptions {
-  /** Start after this time. Default: at once. */
+  /** Delays the start by this long. By default the invocation starts immediately. */
   readonly delay?: Duration;
-  /** Idempotency key: sends to the same handler and key with the same id are one invocation. The input of the first counts. */
+  /** The idempotency key. Sends with the same handler, key and id share one invocation, which uses the input of the first. */
   readonly id?: string;
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** The outcome of a call, and the id of the invocation that was called, e.g. to cancel it. */
+/** A promise for the outcome of a call. It also provides the callee's invocation id, which you can use to cancel the call. */
 export interface CallPromise<Output> extends Promise<Output> {
   readonly invocationId: Promise<string>;
 }
@@ -318,47 +339,50 @@ export interface SendHandle<Output = unknown> {
   readonly "~output"?: Output | undefined;
 }
 
-/** A promise that is settled by its id. */
+/** A promise that can be settled externally through its id. */
 export interface Awakeable<Value> {
-  /** Id that settles the promise, e.g. "sign_1…". */
+  /** The id with which to settle the promise, such as "sign_1…". */
   readonly id: string;
   readonly promise: Promise<Value>;
 }
 
-/** Result of a wait with a time limit. A timeout is a value, not an exception. */
+/** The result of a wait with a timeout. A timeout is returned as a value, not thrown. */
 export type Wait<Value> =
   | { readonly ok: true; readonly value: Value }
   | { readonly ok: false; readonly reason: "timeout"; readonly error?: undefined }
   | { readonly ok: false; readonly reason: "rejected"; readonly error: TerminalError };
 
-/** State of a promise now: its value, its failure, or "pending". */
+/** The current state of a promise: its value, its failure, or "pending". */
 export type Peek<Value> =
   | { readonly ok: true; readonly value: Value }
   | { readonly ok: false; readonly reason: "pending"; readonly error?: undefined }
   | { readonly ok: false; readonly reason: "rejected"; readonly error: TerminalError };
 
 /**
- * Result of settling a promise. `first`: this call settled it. `outcome`: what the promise holds now, which is what an earlier
- * call gave it if `first` is false.
+ * The result of settling a promise. `first` is true if this call settled it. `outcome` is the promise's current state, which
+ * comes from an earlier call if `first` is false.
  */
 export interface Settled<Value> {
   readonly first: boolean;
   readonly outcome: Peek<Value>;
 }
 
-/** A durable promise of a workflow. Awaiting it gives the value, or throws TerminalError when it was rejected. */
+/** A durable promise of a workflow. Awaiting it returns the value, or throws a TerminalError if it was rejected. */
 export interface NamedPromise<Input, Value> extends PromiseLike<Value> {
-  /** Waits for the promise, for `timeout` at most. Running out of time and a rejection are values; a cancel still throws. */
+  /**
+   * Waits for the promise, for at most `timeout`. A timeout or a rejection is returned as a value. A cancellation still
+   * throws.
+   */
   get(options?: { readonly timeout?: Duration }): Promise<Wait<Value>>;
-  /** State of the promise now, without waiting. */
+  /** Returns the current state of the promise, without waiting. */
   peek(): Promise<Peek<Value>>;
-  /** Settles the promise with a value, if nothing has settled it before. */
+  /** Resolves the promise with a value, unless it is already settled. */
   resolve(value: Input): Promise<Settled<Value>>;
-  /** Settles the promise with a failure, if nothing has settled it before. */
+  /** Rejects the promise, unless it is already settled. */
   reject(reason: string): Promise<Settled<Value>>;
 }
 
-/** State of one key, with any names and any values that can be stored. */
+/** The untyped state of one key, which accepts any names and any storable values. */
 export interface OpenState extends OpenStateView {
   set(key: string, value: unknown): void;
   clear(key: string): void;
@@ -382,7 +406,7 @@ export interface TypedStateView<Schemas extends SchemaRecord> {
   keys(): Promise<readonly string[]>;
 }
 
-/** State of an object: typed where its definition declares types, open where it does not. */
+/** The state of an object: typed if its definition declares types, and untyped otherwise. */
 export type StateOf<Schemas extends SchemaRecord> = string extends keyof Schemas
   ? OpenState
   : TypedState<Schemas>;

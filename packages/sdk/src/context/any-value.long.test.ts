@@ -1,6 +1,6 @@
 /**
- * Whatever JavaScript programs pass, return and throw: no value may end the process, keep an invocation from ending, or make a
- * replay differ from what was stored. Each verb gets each value, in an invocation of its own that is replayed afterwards.
+ * Checks that no value that JavaScript code passes, returns or throws can crash the process, hang an invocation, or make a
+ * replay differ from what was stored. Each operation is given each value in a separate invocation, which is then replayed.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -76,11 +76,11 @@ function fail(error: unknown): never {
   throw error;
 }
 
-/** Another back-off for each step: the test engine waits in real time while a further step is due at the same moment. */
+/** Each step gets a different backoff, because the test engine waits in real time if another step is due at the same moment. */
 let lastBackOffMs = 0;
 const backOff = () => ({ initial: (lastBackOffMs += 7) });
 
-/** Fails in its first execution alone. */
+/** Returns a step that fails only on its first execution. */
 function failOnce(error: (value: never) => unknown): Verb {
   return (ctx, value) =>
     ctx.run("step", ({ attempt }) => (attempt === 1 ? fail(error(value)) : 1), {
@@ -180,11 +180,11 @@ const VERBS: Readonly<Record<string, Verb>> = {
   },
 };
 
-test("no value ends the process, hangs, or differs on a replay", async () => {
+test("no value crashes the process, hangs, or differs on replay", async () => {
   const flow = workflow("flow", { promises: { done: anything }, retry: { attempts: 3 } }, async (ctx) => {
     const [verb = "", name = ""] = ctx.key.split("|");
     const result: unknown = await VERBS[verb]?.(ctx as never, VALUES[name] as never);
-    await ctx.sleep("1h"); // Ends the attempt, so that another one replays what was done.
+    await ctx.sleep("1h"); // Ends the attempt, so that the next one replays it.
     return result;
   });
   const engine = await createTestEngine({ services: [flow, echo, keyed], log: () => {} });
@@ -196,7 +196,7 @@ test("no value ends the process, hangs, or differs on a replay", async () => {
   for (const [id, key] of sent) {
     const row = engine.engine.tables.invocations.get(id);
     const why = row?.lastFailure?.message ?? "";
-    // To sleep for 140,000 years is what was asked for.
+    // With these values, sleeping for 140,000 years is the requested behavior.
     const isOver =
       row?.status === "completed" || row?.status === "paused" || /\|(?:Infinity|1e300)$/.test(key);
     assert.ok(isOver, `${key}: ${row?.status} after ${row?.attempt} attempts: ${why}`);

@@ -1,4 +1,7 @@
-/** What handlers pass to the context, against the real engine: a replay compares it with what was stored. */
+/**
+ * Tests the arguments that handlers pass to the context against the real engine, where a replay compares them with the
+ * journal.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -8,7 +11,7 @@ import { z } from "zod";
 
 import { drive, errorIn } from "../testing/drive.ts";
 
-/** As a title is that was cut after so many characters. */
+/** A string that is truncated inside an emoji, as can happen to a title. */
 const CUT = "cake 🎂".slice(0, 6);
 
 const echo = service("echo", {
@@ -16,7 +19,7 @@ const echo = service("echo", {
 });
 const keyed = object("keyed", { key: async (ctx) => ctx.key });
 
-/** The outcome of a handler that has slept, and so was replayed, at the end. */
+/** Returns the outcome of a handler that sleeps, and is therefore replayed before it completes. */
 async function replayed(engine: TestEngine, run: Promise<{ attach(): Promise<unknown> }>): Promise<unknown> {
   let outcome: unknown = "pending";
   (await run).attach().then(
@@ -32,7 +35,7 @@ for (const [what, odd] of [
   ["nothing", ""],
   ["a number", 4711 as unknown as string],
 ] as const) {
-  test(`${what} in a text is replayed as it was stored`, async () => {
+  test(`${what} as a string argument is replayed as it was stored`, async () => {
     const stored = String(odd).toWellFormed();
     const flow = workflow("flow", { promises: { done: z.string() } }, async (ctx) => {
       await ctx.run(odd, () => 1, { undo: () => {} });
@@ -88,7 +91,7 @@ test("a key is the same for handlers and for callers of the embedded engine", as
   await engine.close();
 });
 
-test("something can be rejected with the error itself, by handlers and from outside", async () => {
+test("handlers and external callers can pass an Error as the rejection reason", async () => {
   const late = new RangeError("too late") as unknown as string;
   const flow = workflow("flow", { promises: { a: z.string(), b: z.string() } }, async (ctx) => {
     const { id, promise } = ctx.awakeable();
@@ -103,7 +106,7 @@ test("something can be rejected with the error itself, by handlers and from outs
   await engine.close();
 });
 
-test("headers are taken from a Map, and left out where they have no value", async () => {
+test("headers can be a Map, and headers without a value are omitted", async () => {
   const flow = service("flow", {
     run: async (ctx) => {
       await ctx.sleep("1h");
@@ -123,7 +126,7 @@ test("headers are taken from a Map, and left out where they have no value", asyn
   await engine.close();
 });
 
-test("a wait that is over ends at once, also when it was computed", async () => {
+test("a wait whose deadline has passed ends immediately, even if the duration was computed", async () => {
   const flow = service("flow", {
     run: async (ctx) => {
       const now = await ctx.date.now();
@@ -189,7 +192,7 @@ const SLIPS: ReadonlyArray<readonly [what: string, run: (ctx: Context) => unknow
 ];
 
 for (const [what, run, message] of SLIPS) {
-  test(`${what} pauses the invocation, with what is wrong`, async () => {
+  test(`${what} pauses the invocation with an explanation`, async () => {
     const error = errorIn(await drive(async (ctx) => run(ctx)).engine.attempt());
     assert.match(error.message, /^UsageError: /);
     assert.match(error.message, message);

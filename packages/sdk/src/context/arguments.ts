@@ -1,7 +1,6 @@
 /**
- * Checks the arguments that handlers pass to `ctx`, and converts them to the form that is stored: a replay compares them with
- * what the journal holds. JavaScript programs can pass anything. Invalid arguments throw a UsageError, because a retry would not
- * help.
+ * Validates the arguments that handlers pass to `ctx`, and converts them to their stored form, which a replay compares with
+ * the journal. JavaScript callers can pass anything. Invalid arguments throw a UsageError, because a retry would not help.
  */
 import { parseAwakeableId, type AnyHandlerRef, type Header } from "@holdfast/protocol";
 
@@ -11,8 +10,8 @@ import { stepRetryPolicy } from "../definition/retry.ts";
 import { shown, TerminalError, UsageError } from "../errors.ts";
 
 /**
- * Text as it is stored. Half of a surrogate pair, which remains when a text is cut inside an emoji, has no UTF-8 form and becomes
- * U+FFFD.
+ * Converts a value to a string as it is stored. A lone surrogate, which results from cutting a string inside an emoji, has
+ * no UTF-8 form and becomes U+FFFD.
  */
 export function textFrom(value: unknown, what: string): string {
   if (typeof value === "string") return value.toWellFormed();
@@ -31,7 +30,7 @@ export function idempotencyKeyFrom(value: unknown, option: "id" | "idempotencyKe
   return key;
 }
 
-/** Ids come from outside and may be wrong without a mistake in the handler, so this throws a TerminalError. */
+/** Ids come from external input and can be invalid without any bug in the handler, so this throws a TerminalError. */
 export function awakeableIdFrom(value: unknown, what: string): string {
   const id = textFrom(value, what);
   if (parseAwakeableId(id) !== undefined) return id;
@@ -41,7 +40,10 @@ export function awakeableIdFrom(value: unknown, what: string): string {
   });
 }
 
-/** Headers of a call: an object, or an iterable of pairs (a Map, Headers). Those without a value are left out. */
+/**
+ * Converts the headers of a call from an object or an iterable of pairs (a Map, Headers). Headers without a value are
+ * omitted.
+ */
 export function headersFrom(headers: unknown): readonly Header[] {
   if (headers === undefined || headers === null) return NO_HEADERS;
   if (typeof headers !== "object")
@@ -60,7 +62,7 @@ export function refuseStep(name: string, step: unknown): never {
   );
 }
 
-/** Options of a step. Those of its undo are checked now, not when the step has to be undone. */
+/** Validates the options of a step. The undo options are validated now, not when the step has to be undone. */
 export function stepOptionsFrom(options: RunOptions<unknown>): RunOptions<unknown> {
   const given = withoutNull(options, "The options of ctx.run");
   if (given.undo === undefined || typeof given.undo === "function") return given;
@@ -75,7 +77,7 @@ export function stepOptionsFrom(options: RunOptions<unknown>): RunOptions<unknow
   return undo === given.undo ? given : { ...given, undo };
 }
 
-/** Options that were read from JSON can be null. That means the same as leaving them out. */
+/** Removes null options, which can come from JSON. A null option is treated as omitted. */
 function withoutNull<Options extends object>(options: Options, what: string): Options {
   if (options === null) return {} as Options;
   if (typeof options !== "object")
@@ -85,7 +87,7 @@ function withoutNull<Options extends object>(options: Options, what: string): Op
   return Object.fromEntries(entries.filter(([, value]) => value !== null)) as Options;
 }
 
-/** Throws a UsageError if `ref` is not a reference to a handler, e.g. because its name is misspelt. */
+/** Throws a UsageError if `ref` is not a handler reference, for example because its name is misspelled. */
 export function requireReference(ref: AnyHandlerRef, what: string): void {
   const { service, handler } = (ref ?? {}) as Partial<Record<keyof AnyHandlerRef, unknown>>;
   if (typeof service === "string" && typeof handler === "string") return;

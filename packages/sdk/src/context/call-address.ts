@@ -18,7 +18,7 @@ export interface CallAddress<Options> {
   readonly handler: string;
   /** "" for plain services. */
   readonly key: string;
-  /** The fields of the command for its scope and its wait. */
+  /** The command's fields for the scope, the limit key and the queueing options. */
   readonly flow: FlowControl & { readonly queueing?: Queueing };
   readonly input: unknown;
   readonly options: Options | undefined;

@@ -24,9 +24,9 @@ interface Source {
   readonly schema: StandardSchema;
   readonly what: string;
   readonly place: ValuePlace;
-  /** True for a value that the handler gives, and does not wait for. */
+  /** Set for a value that the handler supplies, rather than one that it waits for. */
   readonly isOffer?: true;
-  /** Whether the sender was promised another schema: "yes", "maybe" if it cannot describe itself, or "no". */
+  /** Whether a different schema was in effect for the sender. "maybe" if the schema cannot describe itself. */
   readonly wasOther: () => "yes" | "maybe" | "no";
 }
 
@@ -40,12 +40,15 @@ export class CheckedWaits {
 
   signal(name: string, place: ValuePlace, schema: StandardSchema): Reader<unknown> {
     const what = `signal ${JSON.stringify(name)}`;
-    // A signal has no schema before a wait takes it.
+    // A signal has no schema until a wait consumes it.
     const source = { schema, what, place, wasOther: never };
     return (result) => this.#read(source, result, (bytes) => this.#numbered(subjectOf(what, bytes)));
   }
 
-  /** Also tells the engine what the schema is certain to refuse, so that such a value does not use up the awakeable. */
+  /**
+   * Also reports the awakeable's `CertainSchema` to the engine, so that a definitely invalid value does not settle the
+   * awakeable.
+   */
   awakeable(index: number, place: ValuePlace, schema: StandardSchema): Reader<unknown> {
     const { notes } = this.#session;
     const { fingerprint } = traitsOf(schema);
@@ -87,13 +90,16 @@ export class CheckedWaits {
     };
   }
 
-  /** Earlier SDKs ran no schema for `peek` and `resolve`. What they recorded after such a call follows from the bare value. */
+  /**
+   * Earlier SDKs did not apply the schema in `peek` and `resolve`. What they recorded after such a call is based on the
+   * unvalidated value.
+   */
   #wasUnchecked(subject: string): boolean {
     const { notes, start } = this.#session;
     return start.takesSchemaNotes !== true || notes.isBehindReplay(subject);
   }
 
-  /** Tells equal values apart by their order. */
+  /** Numbers repeated subjects, to distinguish equal values by their order. */
   #numbered(subject: string): string {
     const count = (this.#counts.get(subject) ?? 0) + 1;
     this.#counts.set(subject, count);
@@ -123,11 +129,11 @@ export class CheckedWaits {
     if (!session.notes.isReplaying || session.isCancelAhead) {
       const answer = wasOther();
       const misfits = answer === "no" ? [] : issuesOfForm(issues, value, answer === "yes");
-      // The wait stays open, and the cancel ends it.
+      // Leave the wait open, so that the cancel ends it.
       if (misfits.length > 0 && session.isCancelAhead) throw new AttemptOver();
       if (misfits.length > 0) waitForPerson(session, what, misfits);
     }
-    // An earlier SDK left no note. Only the replay tells whether its schema refused the value too.
+    // An earlier SDK recorded no note. Only the replay can show whether its schema also rejected the value.
     if (session.notes.isReplaying) session.notes.suspicion = misfitOf(session, what, issues);
     const message = `${what} does not fit its schema: ${describeIssues(issues)}`;
     return new TerminalError(message, { status: 400, code: "payload-invalid" });
@@ -146,7 +152,7 @@ function never(): "no" {
   return "no";
 }
 
-/** With a hash of the value, because a restart can keep a note and put another value in its place. */
+/** Includes a hash of the value, because a restart can keep a note and replace its value. */
 function subjectOf(what: string, bytes: Uint8Array): string {
   return `${what} (${hash32(bytes).toString(16)})`;
 }
