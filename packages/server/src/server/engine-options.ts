@@ -1,4 +1,4 @@
-/** The settings of a server's engine, from its configuration. */
+/** Builds the options for a server's engine from its configuration. */
 
 import { defaultFoldSettings, type FoldSettings } from "@holdfast/engine";
 import { eachDuration } from "@holdfast/protocol";
@@ -19,7 +19,7 @@ export type EngineParts = Pick<
   EngineOptions,
   "log" | "store" | "wasCrash" | "completions" | "sharedLogId"
 > & {
-  /** Directory with the key that requests to handlers are signed with. */
+  /** The directory that contains the key for signing requests to handlers. */
   readonly directory: string;
   readonly spans: SpanSink | undefined;
   readonly serverLog: ServerLog;
@@ -67,7 +67,7 @@ export function engineOptions(
   };
 }
 
-/** Nothing may be acknowledged any more. */
+/** Logs an engine failure and exits, or calls `onFailed` if it is set. Nothing may be acknowledged after this point. */
 export function endFailed({ onFailed }: ServerOptions, log: ServerLog, reason: Error): void {
   log.write("error", "failed", `The engine has failed and stops: ${reason.message}`);
   log.close();

@@ -1,4 +1,4 @@
-/** What a server does whose `ids.secret` is not that of its data. */
+/** Tests a server whose `ids.secret` differs from the secret that its data was written with. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -21,7 +21,7 @@ function shopIn(data) {
   const till = service("till", {
     charge: (ctx, order) => ctx.call(bank.charge, order, { idempotencyKey: order }),
   });
-  /** Starts a server, charges each order from outside and from a handler, and stops. */
+  /** Starts a server, charges each order both directly and through a handler, and stops the server. */
   const charge = async (secret, former, ...orders) => {
     const secrets = { "ids.secret": secret, "ids.formerSecret": former };
     const config = loadConfig({ arguments: { data, "ingress.port": 0, "admin.port": 0, ...secrets } });
@@ -44,7 +44,7 @@ function shopIn(data) {
   return { charged, charge, bank };
 }
 
-test("a server starts only with the secret of its data", async (t) => {
+test("a server starts only with the secret that its data was written with", async (t) => {
   const { charge, charged } = shopIn(temporaryDirectory(t));
   await charge("red", "", "a");
   await assert.rejects(charge("blue", "", "a"), { code: "config-invalid", message: /another ids\.secret/ });
@@ -54,7 +54,7 @@ test("a server starts only with the secret of its data", async (t) => {
   assert.deepEqual(charged, ["a"]);
 });
 
-test("a secret that is introduced, changed and removed forgets no key of the one before", async (t) => {
+test("introducing, changing or removing a secret keeps the keys from the previous secret", async (t) => {
   const { charge, charged } = shopIn(temporaryDirectory(t));
   await charge("", "", "a");
   await assert.rejects(charge("red", "", "a"), { hint: /ids\.formerSecret=none/ });
@@ -66,7 +66,7 @@ test("a secret that is introduced, changed and removed forgets no key of the one
   assert.deepEqual(charged, ["a", "b", "c"]);
 });
 
-test("a lost secret is given up by its mark, which excuses nothing later", async (t) => {
+test("a lost secret can be abandoned by giving its mark, which does not cover later mismatches", async (t) => {
   const { charge, charged } = shopIn(temporaryDirectory(t));
   await charge("red", "", "a");
   const { hint } = await charge("blue", "").catch((error) => error);
@@ -76,7 +76,7 @@ test("a lost secret is given up by its mark, which excuses nothing later", async
   await assert.rejects(charge("green", lost), { code: "config-invalid" });
 });
 
-test("data that names no secret takes that of the first server", async (t) => {
+test("data without a recorded secret adopts the secret of the first server", async (t) => {
   const data = temporaryDirectory(t);
   const { charge, bank } = shopIn(data);
   await (await Holdfast.open({ dir: data, services: [bank] })).close();
@@ -84,7 +84,7 @@ test("data that names no secret takes that of the first server", async (t) => {
   await assert.rejects(charge("blue", ""), { code: "config-invalid" });
 });
 
-test("a server that follows stops when the leader's secret turns out to be another one", async () => {
+test("a follower stops when it discovers that the leader uses a different secret", async () => {
   const memory = new EntryMemory();
   const recover = async (secret) => {
     const log = await SharedLog.open({ store: new MemoryEntries(memory), writer: secret, edition: 1 });

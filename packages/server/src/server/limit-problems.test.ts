@@ -10,13 +10,13 @@ import { budgetProblem, connectionProblem, waitingCallersProblem } from "./limit
 
 const GIB = 1024 ** 3;
 
-test("a disk is nearly full by its size, and a large one by what is left", () => {
+test("a small disk is nearly full by percentage, and a large disk by absolute free space", () => {
   const free = (totalBytes: number, freeBytes: number) => isNearlyFull({ totalBytes, freeBytes });
   assert.deepEqual([free(GIB, 0.2 * GIB), free(GIB, 0.09 * GIB)], [false, true]);
   assert.deepEqual([free(1_000 * GIB, 6 * GIB), free(1_000 * GIB, 4 * GIB)], [false, true]);
 });
 
-test("the disk watch knows what the data takes, and how much of it the log", async (t) => {
+test("the disk watcher reports the size of the data and the log's share of it", async (t) => {
   const directory = temporaryDirectory(t);
   mkdirSync(join(directory, "log"));
   writeFileSync(join(directory, "checkpoint.db"), "x".repeat(5_000));
@@ -27,7 +27,7 @@ test("the disk watch knows what the data takes, and how much of it the log", asy
   assert.ok((watch.use?.freeBytes ?? 0) <= (watch.use?.totalBytes ?? -1));
 });
 
-test("connections, callers and the disk budget are problems before they are used up, with the setting to change", () => {
+test("connections, waiting callers and the disk budget are reported before they run out, with the setting to change", () => {
   const use = { source: "ingress", connectionsMax: 100 };
   assert.deepEqual(connectionProblem({ ...use, connections: 89 }), []);
   assert.match(connectionProblem({ ...use, connections: 90 })[0]?.message ?? "", /ingress\.connectionsMax/);

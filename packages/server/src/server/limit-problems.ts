@@ -1,10 +1,10 @@
-/** Limits that are nearly reached, so that an operator hears of them before they refuse or remove something. */
+/** Reports limits that are nearly reached, so that an operator is warned before anything is rejected or removed. */
 
 import { shownBytes } from "@holdfast/protocol";
 
 import type { Problem } from "../admin/problems.ts";
 
-/** A limit is nearly reached from this part of it on. */
+/** The fraction of a limit at which it counts as nearly reached. */
 const NEARLY = 0.9;
 
 export type ConnectionUse = {

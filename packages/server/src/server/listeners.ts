@@ -1,4 +1,4 @@
-/** The ports of a server. They are open before its data is read and until its last request is answered. */
+/** The server's listening ports. They open before the data is loaded and stay open until the last request is answered. */
 
 import { STREAMED_PATHS } from "../admin/admin.ts";
 import type { EngineHealth } from "../engine/engine-access.ts";
@@ -10,7 +10,7 @@ import { sample, type Sample } from "../metrics/sample.ts";
 import type { Config } from "./config.ts";
 import type { ListenerTls } from "./tls-settings.ts";
 
-/** Time for answering requests under way when the server closes, ms. */
+/** How long in-flight requests may take to finish when the server closes. */
 const CLOSE_GRACE_MS = 1_000;
 
 type Source = "ingress" | "admin";
@@ -18,7 +18,7 @@ type Source = "ingress" | "admin";
 export type Listener = { readonly server: HttpServer; readonly reception: Reception };
 
 export class Listeners implements ServerState {
-  /** Set once the data is read. */
+  /** Set once the data has been loaded. */
   engine: { health(): Pick<EngineHealth, "status" | "reason" | "refusal"> } | undefined;
   readonly budget: ReceiveBudget;
   readonly #requests = new RequestMeter();
@@ -31,7 +31,7 @@ export class Listeners implements ServerState {
     this.budget = new ReceiveBudget(values["ingress.receivingBytesMax"], "ingress.receivingBytesMax");
   }
 
-  /** Requests wait until the reception of their port gets its handler. */
+  /** Opens the ports. Requests wait until a handler is installed in their port's `Reception`. */
   static async open(
     values: Config,
     tls: ListenerTls,
@@ -48,7 +48,7 @@ export class Listeners implements ServerState {
     return listeners;
   }
 
-  /** Aborts when the ports begin to close. */
+  /** Aborts when the ports start to close. */
   get closing(): AbortSignal {
     return this.#closing.signal;
   }
@@ -65,7 +65,7 @@ export class Listeners implements ServerState {
     return [...this.#open.values()];
   }
 
-  /** "" without a port for callers. */
+  /** The ingress URL, or "" if there is no ingress port. */
   get ingressUrl(): string {
     return this.#open.get("ingress")?.server.url ?? "";
   }
@@ -115,7 +115,7 @@ export class Listeners implements ServerState {
     return [sample("holdfast_ingress_connections", connections), ...this.#requests.measure()];
   }
 
-  /** Requests under way get some time. A second call does nothing. */
+  /** Closes the ports and gives in-flight requests `graceMs` to finish. A second call does nothing. */
   async close(graceMs: number = CLOSE_GRACE_MS): Promise<void> {
     this.#closing.abort();
     const open = this.all;

@@ -1,9 +1,10 @@
 /**
- * Moves the data of a server into a shared log, and back. Work that is under way goes on at the new place, and only there: the old one
- * refuses to start.
+ * Moves a server's data into a shared log, and back. In-flight work continues only at the new location, because the old
+ * location refuses to start.
  *
- * Into a shared log, only a checkpoint is copied, which has everything. Its log is empty and goes on behind it. The order matters if this
- * is interrupted: an empty log that does not begin at 1 is refused without a checkpoint, so no server begins from nothing.
+ * A move into a shared log copies only a checkpoint, which contains everything. The shared log starts empty, at the position
+ * after the checkpoint. The order of the steps matters if the move is interrupted: an empty log that does not start at
+ * position 1 is rejected without a checkpoint, so no server starts with empty data.
  */
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -27,21 +28,24 @@ import { EDITION } from "./cluster-server.ts";
 import { openEntries } from "./shared-log-system.ts";
 
 const FILE_MODE = 0o600;
-/** The copy may take all of the disk: nobody uses the data meanwhile. */
+/** Effectively unlimited. The copy may use all disk bandwidth, because nothing else uses the data in the meantime. */
 const RATE_MAX = 1024 ** 4;
-/** How often a server is asked to let go of the log, which takes a moment for each thing that it writes. */
+/** The maximum number of attempts to take over the log. An attempt fails if the leader has just written to it. */
 const TRIES = 100;
 
 export type Copied = { readonly position: number; readonly bytes: number };
 
 export type CopyOptions = {
   readonly directory: string;
-  /** Address of the shared log. */
+  /** The address of the shared log. */
   readonly url: string;
   readonly onNotice: (message: string) => void;
 };
 
-/** Fails with `DirectoryLockedError` if a server uses the directory, and with `config-invalid` if there is a log at the address. */
+/**
+ * Fails with `DirectoryLockedError` if a server is using the directory, and with `config-invalid` if a log already exists at
+ * the address.
+ */
 export async function copyToShared({ directory, url, onNotice }: CopyOptions): Promise<Copied> {
   if (!existsSync(join(directory, "log"))) throw invalid(`There is no data in ${directory}`);
   await using opened = new AsyncDisposableStack();
@@ -70,8 +74,8 @@ async function requireEmpty(entries: EntryStore): Promise<void> {
 }
 
 /**
- * Reads everything while the servers go on, then ends the shared log. From then on its servers stop, and a server can be started on the
- * directory.
+ * Reads the whole shared log while its servers keep running, and then ends the log. Its servers then stop, and a server can
+ * be started on the directory.
  */
 export async function copyToDirectory({ directory, url, onNotice }: CopyOptions): Promise<Copied> {
   await using opened = new AsyncDisposableStack();
@@ -86,7 +90,7 @@ export async function copyToDirectory({ directory, url, onNotice }: CopyOptions)
   const store = await openReplica({ place, log, files: entries.files, onNotice });
   opened.defer(() => store.close());
   const engine = await recover(log, store, opened);
-  // It may have been ended by a copy that was interrupted afterwards.
+  // An earlier copy may already have ended the log before it was interrupted.
   for (let tries = 0; !hasMoved(log); tries++) {
     for (const batch of await log.next()) engine.follow(batch);
     if (tries > TRIES)
@@ -107,7 +111,7 @@ function hasMoved({ end }: SharedLog): boolean {
   return end.kind === "moved";
 }
 
-/** An engine that only reads. */
+/** Recovers a read-only engine. */
 async function recover(
   log: PartitionLog,
   store: CheckpointStore,

@@ -1,4 +1,4 @@
-/** What the log of a server says about its handlers and its operators. */
+/** Tests what the server log reports about handlers and operators. */
 
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
@@ -56,7 +56,7 @@ async function logged(kind: string, action = ""): Promise<LogLine> {
   return find() as LogLine;
 }
 
-it("has a line for a failed attempt, with all that is needed to find it, and without its input", async () => {
+it("logs a failed attempt with everything needed to find it, but without its input", async () => {
   const sent = await post(`${server.ingressUrl}/shop/ada/pay/send`, SECRET);
   const { invocationId } = (await sent.json()) as { invocationId: string };
   const { level, message, fields } = await logged("attempt-failed");
@@ -79,14 +79,14 @@ it("has a line for a failed attempt, with all that is needed to find it, and wit
   assert.ok(!JSON.stringify(lines).includes(SECRET));
 });
 
-it("has a line for a step that its handler tries again", async () => {
+it("logs a failed step that its handler retries", async () => {
   await post(`${server.ingressUrl}/shop/ben/mail/send`, {});
   const { message, fields } = await logged("step-failed");
   assert.deepEqual([fields["step"], fields["executions"], fields["nextTryMs"]], ["send", 1, 30_000]);
   assert.match(message, /step "send" failed, execution 1: no answer; next try in 30s$/);
 });
 
-it("says what an operator did, on how many, and from where", async () => {
+it("logs an operator's action, how many invocations it affected, and the client address", async () => {
   for (const key of ["a", "b", "c"]) await post(`${server.ingressUrl}/shop/${key}/sleep/send`, {});
   const filter = { service: "shop", handler: "sleep" };
   await post(`${server.adminUrl}/invocations/bulk`, { action: "cancel", filter, dryRun: true });

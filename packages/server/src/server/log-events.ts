@@ -1,4 +1,4 @@
-/** The lines about a server's life and its operators. */
+/** Writes the log lines for server lifecycle events and operator actions. */
 
 import { formatDuration } from "@holdfast/protocol";
 
@@ -13,7 +13,7 @@ export function logStarted(
   log: ServerLog,
   facts: Recovery & {
     readonly ms: number;
-    /** Undefined in a cluster, where another server may have gone on. */
+    /** Undefined in a cluster, where another server may have continued the work. */
     readonly wasCrash?: boolean;
     readonly ingressUrl: string;
     readonly adminUrl: string;
@@ -33,12 +33,12 @@ export function logStarted(
   log.write("info", "started", message, { version, pid: process.pid, ...facts, ms });
 }
 
-/** Writes a line whenever another server leads, and when the shared log can be reached again. */
+/** Returns a listener that logs a line when the leader changes and when the shared log becomes reachable again. */
 export function roleLines(log: ServerLog): (state: MemberState) => void {
   let known = "";
   let wasTroubled = false;
   return ({ role, leader, epoch, trouble }) => {
-    // Between two leaders there is none for a moment.
+    // There is briefly no leader during a leader change.
     if (role === "starting" || leader === undefined) return;
     const isLeading = role === "leading";
     const now = `${role} ${leader.name} ${epoch}`;
@@ -64,7 +64,7 @@ export function logStopped(log: ServerLog): void {
   log.write("info", "stopped", "Stopped");
 }
 
-/** `lastedMs`: how long the problem lasted, if it is over. */
+/** Logs the start or the resolution of a problem. `lastedMs` is its duration if it has been resolved. */
 export function logProblem(log: ServerLog, problem: Problem, lastedMs: number | undefined): void {
   const { code, message, deployment, certificate } = problem;
   const fields = { code, deployment, certificate };
@@ -86,7 +86,7 @@ export function logOperator(log: ServerLog, did: OperatorAction): void {
       ? one.filter((part) => part !== undefined).join(" ")
       : `${action} of many invocations: ${done} changed, ${refused} refused, ${leftOut} left out, selected by ${filter}`;
   const isDone = outcome === "done";
-  // Anybody can be refused, as often as they like. What was done has a line each, because every id counts.
+  // Collapse rejected actions, which any client can repeat at will. Log each completed action, because every id matters.
   const group = isDone || filter !== undefined ? NO_REPEATS : `${from} ${outcome}`;
   const why = reason === undefined ? "" : `, because: ${reason}`;
   log.write("info", "operator", `${who}: ${what}${isDone ? "" : ` (${outcome})`}${why}`, did, group);

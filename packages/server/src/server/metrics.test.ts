@@ -1,4 +1,4 @@
-/** `/metrics` of a real server, and of an engine inside a program. */
+/** Tests the `/metrics` endpoint of a real server and the metrics of an embedded engine. */
 
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
@@ -55,7 +55,7 @@ async function scrape(server: RunningServer): Promise<(name: string) => number |
   return (name) => values.get(name);
 }
 
-test("what happened is counted by handler, and what there is stays known over a restart", async (t) => {
+test("events are counted per handler, and invocation counts survive a restart", async (t) => {
   const data = new TemporaryDirectory().path;
   const server = await start(t, data);
   assert.equal(await call(server, "/shop/pay"), 200);
@@ -98,7 +98,7 @@ test("what happened is counted by handler, and what there is stays known over a 
   assert.ok((value("holdfast_store_size_bytes") ?? 0) > 0);
   assert.ok((value("holdfast_disk_free_bytes") ?? 0) > 0);
   assert.ok((value("holdfast_log_append_seconds_count") ?? 0) > 0);
-  // Of these the checkpoint knows nothing, so the next process learns of them from the log.
+  // This call is not in the checkpoint, so the next process recovers it from the log.
   assert.equal(await call(server, "/shop/pay"), 200);
   await server.close();
   await holds(await start(t, data), {
@@ -109,7 +109,7 @@ test("what happened is counted by handler, and what there is stays known over a 
   });
 });
 
-test("requests that were refused are counted by their error, also those that no parser understands", async (t) => {
+test("rejected requests are counted by error code, including requests that cannot be parsed", async (t) => {
   const server = await start(t, new TemporaryDirectory().path);
   const refused = 'holdfast_ingress_refused_requests_total{error="service-not-found"}';
   assert.equal((await scrape(server))(refused), 0);
@@ -120,11 +120,11 @@ test("requests that were refused are counted by their error, also those that no 
   assert.equal(value(refused), 1);
   assert.equal(value('holdfast_ingress_refused_requests_total{error="method-not-allowed"}'), 1);
   assert.equal(value('holdfast_ingress_requests_total{status="404"}'), 1);
-  // A failure of a handler is no refusal.
+  // A handler failure is not a rejection.
   assert.equal(value('holdfast_ingress_refused_requests_total{error="invocation-failed"}'), undefined);
 });
 
-test("handlers that cannot be reached show, with the invocations that need them", async (t) => {
+test("unreachable handlers are reported along with the invocations that need them", async (t) => {
   const server = await start(t, new TemporaryDirectory().path);
   const endpoint = await serve({
     services: [service("remote", { work: async () => "done" })],
@@ -148,7 +148,7 @@ test("handlers that cannot be reached show, with the invocations that need them"
   assert.equal((await scrape(server))(reachable), 0);
 });
 
-test("a scrape neither waits for a long search nor fails with the store", async (t) => {
+test("a scrape does not wait for a slow store search and does not fail if the search fails", async (t) => {
   const server = await start(t, new TemporaryDirectory().path);
   assert.equal(await call(server, "/shop/fail/send"), 202);
   await until(async () => (await scrape(server))('holdfast_waiting_invocations{reason="retry"}') === 1);
@@ -157,13 +157,13 @@ test("a scrape neither waits for a long search nor fails with the store", async 
     const value = await scrape(server);
     assert.equal(value('holdfast_waiting_invocations{reason="retry"}'), 1);
     assert.equal(value('holdfast_oldest_waiting_seconds{reason="retry"}'), undefined);
-    // The watch over versions searches too, in another order.
+    // The version watcher also searches the store, but in a different order.
     assert.equal(mock.calls.filter((each) => each.arguments[0].order === "oldest").length, 1);
     mock.restore();
   }
 });
 
-test("a scrape needs the admin token, and gets OpenMetrics if it asks for that", async (t) => {
+test("a scrape requires the admin token and gets OpenMetrics on request", async (t) => {
   const server = await start(t, new TemporaryDirectory().path, { "admin.token": "secret" });
   const url = `${server.adminUrl}/metrics`;
   assert.equal((await fetch(url)).status, 401);
@@ -180,7 +180,7 @@ test("a scrape needs the admin token, and gets OpenMetrics if it asks for that",
   assert.match(await open.text(), /\n# EOF\n$/);
 });
 
-test("every metric is measured", async (t) => {
+test("every defined metric is reported", async (t) => {
   const server = await start(t, new TemporaryDirectory().path);
   const body = JSON.stringify({ handler: "shop/*", concurrency: 5 });
   await fetch(`${server.adminUrl}/limits/rules`, {
@@ -190,14 +190,14 @@ test("every metric is measured", async (t) => {
   });
   assert.equal(await call(server, "/shop/pay"), 200);
   const text = await (await fetch(`${server.adminUrl}/metrics`)).text();
-  // These need a shared log, a backup or an incident: `prometheus.long.test.ts` has them.
+  // These need a shared log, a backup or an incident. `prometheus.long.test.ts` covers them.
   const elsewhere = /^holdfast_(cluster_|outbox_|backup_|incident$)/;
   const expected = Object.keys(families).filter((name) => !elsewhere.test(name));
   const missing = expected.filter((name) => !text.includes(`# TYPE ${name} `));
   assert.deepEqual(missing, [], "no sample() has these names");
 });
 
-test("an engine inside a program has them too", async () => {
+test("an embedded engine also reports metrics", async () => {
   await using engine = await Holdfast.open({ dir: new TemporaryDirectory().path, services: [shop] });
   assert.equal(await engine.call(shop.pay), "paid");
   const values = readMetrics(await engine.metrics());

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { requireSafeNode } from "./node-version.ts";
 
-describe("the version of Node under the server", () => {
+describe("the server's Node version", () => {
   const rows: ReadonlyArray<readonly [version: string, refusal: RegExp | undefined]> = [
     ["20.20.2", /needs Node 24/],
     ["22.22.2", /needs Node 24/],
@@ -25,7 +25,7 @@ describe("the version of Node under the server", () => {
     });
   }
 
-  it("is accepted here, and its parser is not told to be lenient", () => {
+  it("is accepted in this environment, and the lenient HTTP parser is not enabled", () => {
     requireSafeNode(process.versions.node);
     assert.ok(!process.execArgv.some((word) => word.includes("insecure-http-parser")));
     assert.doesNotMatch(process.env["NODE_OPTIONS"] ?? "", /insecure-http-parser/);

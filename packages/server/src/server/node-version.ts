@@ -1,12 +1,12 @@
 /**
- * Versions of Node that a server must not use on a network. Everything a client sends goes through Node's HTTP parser and core,
- * and these versions have published vulnerabilities there. The packaged Node is newer.
+ * Lists the Node versions that a server must not use on a network. All client input passes through Node's HTTP parser and
+ * core, where these versions have published vulnerabilities. The packaged Node is newer.
  */
 
 import { HoldfastError } from "@holdfast/protocol";
 
 type Mended = {
-  /** First fixed version of each release line. Lines that are not listed were never affected. */
+  /** The first fixed version of each release line. Release lines that are not listed were never affected. */
   readonly since: readonly string[];
   readonly what: string;
 };
@@ -21,14 +21,14 @@ const HOLES: readonly Mended[] = [
     what: "CVE-2026-21710: a request with a header called __proto__ can end the process",
   },
 ];
-/** Oldest supported line. Older ones lack features that the server needs, and get no fixes. */
+/** The oldest supported release line. Older ones lack features that the server needs and receive no fixes. */
 const MAJOR_MIN = 24;
 
-/** Throws `runtime-unsupported` for a vulnerable or too old version, e.g. "24.13.1". */
+/** Throws `runtime-unsupported` for a version that is vulnerable or too old, such as "24.13.1". */
 export function requireSafeNode(version: string): void {
   const [major = 0] = numbersOf(version);
   if (major < MAJOR_MIN) throw unsupported(version, `it needs Node ${MAJOR_MIN} or newer`);
-  // A pre-release or custom build counts as the version in its name.
+  // A pre-release or custom build is treated as the version in its name.
   const hole = HOLES.findLast(({ since }) =>
     since.some((fixed) => numbersOf(fixed)[0] === major && isBefore(version, fixed)),
   );
@@ -41,7 +41,7 @@ function isBefore(version: string, other: string): boolean {
   return at !== -1 && (a[at] ?? 0) < (b[at] ?? 0);
 }
 
-/** Major, minor and patch. */
+/** Returns the major, minor and patch numbers. */
 function numbersOf(version: string): readonly number[] {
   return version.split("-", 1).join("").split(".").slice(0, 3).map(Number);
 }

@@ -1,4 +1,4 @@
-/** What the outbox of a server promises, on every kind of database. */
+/** Contract tests for the server's outbox. They must pass on every supported database. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 
@@ -10,7 +10,7 @@ import { openPool } from "../embedded/testing/user-pool.ts";
 import { loadConfig } from "./config.ts";
 import { startServer } from "./server.ts";
 
-/** A server whose handlers note their calls in `calls`. */
+/** Starts a server whose handlers record their calls in `calls`. */
 export async function serveOutbox(t, settings, calls = [], more = []) {
   const folder = new TemporaryDirectory();
   const note = (ctx, input) =>
@@ -67,7 +67,7 @@ export function outboxContract(kind) {
       return { url, ...served, ...outbox, called: (count) => until(() => served.calls.length >= count) };
     }
 
-    it("starts what its rows say, those of one key in their order", async (t) => {
+    it("starts the calls that its rows describe, in order for each key", async (t) => {
       const { insert, emptied, called, calls, get } = await open(t);
       for (const input of ['"ü😀"', "2", "3"])
         await insert({ handler: "cart/add", object_key: "a/b", input });
@@ -83,7 +83,7 @@ export function outboxContract(kind) {
       ])
         for (const _ of ["first", "again"]) await insert(row);
       await insert({ handler: "mail/send", input: '"later"', delay: "3d" });
-      // Its delay has passed while it waited.
+      // This row's delay elapsed while it was waiting.
       await insert({ handler: "mail/send", input: '"due"', delay: "3d", created_at: "2020-01-01 00:00:00" });
       await emptied();
       await called(3);
@@ -92,7 +92,7 @@ export function outboxContract(kind) {
       assert.match(await get("/metrics"), /^holdfast_outbox_started_total 9$/m);
     });
 
-    it("gives a call its options for the wait, and says which row it came from", async (t) => {
+    it("applies a row's queue options to the call and records which row the call came from", async (t) => {
       const { run, emptied, get } = await open(t);
       const row = "('mail/send', 'debounce=1h')";
       await run(`INSERT INTO holdfast_outbox (handler, queue) VALUES ${row}, ${row}`);
@@ -104,7 +104,7 @@ export function outboxContract(kind) {
       );
     });
 
-    it("keeps rows that cannot be started, says why, and starts them when that is mended", async (t) => {
+    it("keeps rows that cannot be started, records why, and starts them once they are fixed", async (t) => {
       const { insert, run, rows, called, calls, problem, get } = await open(t, {
         "ingress.bodyBytesMax": 100,
       });
@@ -144,7 +144,7 @@ export function outboxContract(kind) {
       assert.deepEqual(calls, [[], [], [], []]);
     });
 
-    it("keeps a conflicting row after its key has expired, until a person releases it", async (t) => {
+    it("keeps a conflicting row after its key has expired, until an operator releases it", async (t) => {
       const { run, rows, called, calls, get, problem, emptied } = await open(t, {
         "retention.idempotency": "1ms",
         "retention.interval": "100ms",
@@ -155,7 +155,7 @@ export function outboxContract(kind) {
       );
       await called(1);
       await until(async () => JSON.parse(await get("/invocations")).items.length === 0, "the key expires");
-      // The rows are counted after a pass over the rejected ones.
+      // The rows are counted after a pass over the rejected rows.
       await run(
         "INSERT INTO holdfast_outbox (handler, input, error) VALUES ('mail/send', '3', 'overloaded: full')",
       );
@@ -202,7 +202,7 @@ export function outboxContract(kind) {
       assert.deepEqual(calls.flat(), [1, 2_501, 5_001, 2]);
     });
 
-    it("two engines with logs of their own start each row once", async (t) => {
+    it("starts each row once with two engines that have separate logs", async (t) => {
       const { url, run, emptied, called, calls } = await open(t);
       await serveOutbox(t, { "outbox.url": url }, calls);
       const values = Array.from({ length: 600 }, (_, n) => `('mail/send', '${n + 1}')`);
@@ -214,7 +214,7 @@ export function outboxContract(kind) {
 
     if (kind.name === "SQLite") return;
 
-    it("takes a row that is committed after later ones, and none that is rolled back", async (t) => {
+    it("takes a row that commits after later rows, and never a row that is rolled back", async (t) => {
       const { db, run, insert, called, calls, emptied } = await open(t);
       const [slow, failing] = await Promise.all([1, 2].map(() => (db.getConnection ?? db.connect).call(db)));
       for (const [tx, input] of [
@@ -234,7 +234,7 @@ export function outboxContract(kind) {
       assert.deepEqual(calls, [[3], [1]]);
     });
 
-    it("an uncommitted repair of a rejected row holds up no other row", async (t) => {
+    it("an uncommitted repair of a rejected row does not block other rows", async (t) => {
       const { db, run, insert, rows, called, calls } = await open(t);
       await insert({ handler: "mail/send", input: "{" });
       await until(async () => (await rows())[0].error !== null);
@@ -243,7 +243,7 @@ export function outboxContract(kind) {
         run("UPDATE holdfast_outbox SET input = '1' WHERE id = 1", repair),
       );
       try {
-        // Only a retry starts this row, and the same retry reads the locked one.
+        // Only the retry pass starts this row, and the same pass reads the locked row.
         await insert({ handler: "mail/send", input: "2", delay: "soon" });
         await until(async () => (await rows())[1].error !== null);
         await run("UPDATE holdfast_outbox SET delay = NULL WHERE id = 2");
@@ -262,7 +262,7 @@ export function outboxContract(kind) {
         await called(2);
       });
 
-    it("an insert that is not committed yet holds up no batch of rows", async (t) => {
+    it("an uncommitted insert does not block any batch of rows", async (t) => {
       const { db, run, insert, called, emptied } = await open(t);
       const slow = await (db.getConnection ?? db.connect).call(db);
       await run("BEGIN", slow).then(() => insert({ handler: "mail/send" }, slow));
@@ -277,7 +277,7 @@ export function outboxContract(kind) {
       await called(644);
     });
 
-    it("says once that its database is away, without the password, and goes on when it is back", async (t) => {
+    it("reports an unreachable database once, without the password, and resumes when it is back", async (t) => {
       const { insert, called, problem, get, lines } = await open(t);
       await database.kill();
       assert.match(await until(() => problem("outbox-unreachable")), /keys and workflow runs do not expire/);

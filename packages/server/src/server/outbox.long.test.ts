@@ -12,7 +12,7 @@ import { openOutbox, outboxContract, serveOutbox } from "./outbox.contract.ts";
 
 for (const kind of [SQLITE, POSTGRES, MARIADB]) outboxContract(kind);
 
-it("only the leader takes rows, and the next one goes on", { skip: POSTGRES.skip }, async (t) => {
+it("only the leader takes rows, and the next leader continues", { skip: POSTGRES.skip }, async (t) => {
   const database = await POSTGRES.start();
   await t.test("with two servers", async (inner) => {
     const settings = { "log.url": await database.create(), "outbox.url": await database.create() };
@@ -93,7 +93,7 @@ it("starts and rejects rows on MariaDB with sql_safe_updates", { skip: MARIADB.s
   await database.stop();
 });
 
-it("checks the certificate of MariaDB", { skip: MARIADB.skip }, async (t) => {
+it("verifies the certificate of MariaDB", { skip: MARIADB.skip }, async (t) => {
   const folder = temporaryDirectory(t);
   const [ca, cert, key] = ["ca", "cert", "key"].map((name) => join(folder, name));
   const issuer = makeCertificate({ names: ["authority"] });

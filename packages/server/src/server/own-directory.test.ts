@@ -8,7 +8,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 import { loadConfig } from "./config.ts";
 import { openOwnDirectory, requireCopyOf } from "./own-directory.ts";
 
-it("the default directory is left alone if it is in use, or was copied into a shared log", async () => {
+it("the default directory is skipped if it is in use or was copied into a shared log", async () => {
   using folder = new TemporaryDirectory();
   const data = folder.file("data");
   const config = loadConfig();
@@ -32,7 +32,7 @@ it("the default directory is left alone if it is in use, or was copied into a sh
   await asked.lock.release();
 });
 
-it("a copy of one log is not used with another", () => {
+it("a copy of one shared log cannot be used with another", () => {
   using folder = new TemporaryDirectory();
   requireCopyOf("one", folder.path);
   requireCopyOf("one", folder.path);

@@ -1,6 +1,6 @@
 /**
- * The data directory of a server in a cluster. What is in it is only a copy, so a second server on the same machine may simply use another
- * one.
+ * Opens the data directory of a server in a cluster. The directory holds only a copy of the shared data, so a second server
+ * on the same machine can simply use another directory.
  */
 
 import { randomBytes } from "node:crypto";
@@ -15,7 +15,7 @@ import { lockDirectory, type DirectoryLock, NodeDisk } from "@holdfast/storage/i
 
 import type { LoadedConfig } from "./config.ts";
 
-/** Servers on one machine that need no directory of their own named. */
+/** The maximum number of servers on one machine that can start without an explicit data directory. */
 const SERVERS_MAX = 9;
 const NAME_FILE = "server-name";
 const LOG_FILE = "shared-log";
@@ -24,13 +24,13 @@ const FILE_MODE = 0o600;
 export type OwnDirectory = {
   readonly path: string;
   readonly lock: DirectoryLock;
-  /** Differs from that of every other directory. */
+  /** The server's name, which is unique to this directory. */
   readonly name: string;
 };
 
 /**
- * Fails with `DirectoryLockedError` if the directory that was asked for is in use. The default one is left alone if its data was copied into a
- * shared log.
+ * Fails with `DirectoryLockedError` if an explicitly configured directory is in use. Skips the default directory if its data
+ * was copied into a shared log.
  */
 export async function openOwnDirectory({ values, sources }: LoadedConfig): Promise<OwnDirectory> {
   for (let number = 1; ; number++) {
@@ -54,8 +54,8 @@ export async function openOwnDirectory({ values, sources }: LoadedConfig): Promi
 }
 
 /**
- * Refuses a directory with a copy of another log, which would look as if the one at this address had lost entries. It is not replaced: if the
- * database was lost, it may be the last copy.
+ * Rejects a directory that holds a copy of another log, which would make the log at this address appear to have lost
+ * entries. The copy is not replaced, because it may be the last one if the database was lost.
  */
 export function requireCopyOf(logId: string, directory: string): void {
   const path = join(directory, LOG_FILE);
@@ -66,7 +66,7 @@ export function requireCopyOf(logId: string, directory: string): void {
   throw new HoldfastError("config-invalid", {}, { message, hint });
 }
 
-/** The ending keeps two servers apart to which somebody has given the same name. */
+/** Returns the server's name. A random suffix distinguishes two servers that were given the same name. */
 function nameOf(directory: string, given: string): string {
   const path = join(directory, NAME_FILE);
   if (!existsSync(path)) writeFileSync(path, randomBytes(2).toString("hex"), { mode: FILE_MODE });

@@ -1,4 +1,4 @@
-/** Whoever stops as planned lets running steps end, and begins no other: none is executed twice. */
+/** Tests that a graceful shutdown lets running steps finish and starts no new ones, so that no step runs twice. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -14,11 +14,11 @@ import { inProcess, quickRetries, SessionWorld, settle } from "../invoker/testin
 import { loadConfig } from "./config.ts";
 import { startServer } from "./server.ts";
 
-/** Interval at which a draining engine checks its attempts. */
+/** The interval at which a draining engine checks its attempts. */
 const DRAIN_POLL_MS = 10;
 const quiet = { log: () => {} };
 
-/** Handlers whose function "slow" waits at a gate. `ran`: the functions that have begun. */
+/** Creates handlers whose "slow" step waits at a gate. `ran` lists the step functions that have started. */
 function shop() {
   const gate = new Gate();
   const ran: string[] = [];
@@ -58,8 +58,8 @@ function ended(outcome: Promise<unknown>): Promise<unknown> {
 }
 
 for (const name of ["steps", "undos"] as const) {
-  describe(`${name} under way`, () => {
-    it("are continued by the program that opens the directory next", async () => {
+  describe(`in-flight ${name}`, () => {
+    it("are resumed by the next program that opens the directory", async () => {
       using directory = new TemporaryDirectory();
       const { gate, ran, handlers, services } = shop();
       const options = { dir: directory.path, services, drainTimeout: "1m", ...quiet };
@@ -75,7 +75,7 @@ for (const name of ["steps", "undos"] as const) {
       assert.deepEqual(ran, ["slow", "next"]);
     });
 
-    it("are continued by the next process of handlers, without a failure that counts", async () => {
+    it("are resumed by the next handler process without counting as a failure", async () => {
       const { gate, ran, handlers, services } = shop();
       const options = { services, port: await freePort(), drainTimeout: "1m", ...quiet } as const;
       let endpoint = await serve(options);
@@ -123,11 +123,11 @@ for (const name of ["steps", "undos"] as const) {
   });
 }
 
-describe("an engine that closes", () => {
+describe("a closing engine", () => {
   const open = (dir: string, services: readonly Servable[], drainTimeout: string) =>
     Holdfast.open({ dir, services, drainTimeout, ...quiet });
 
-  it("keeps the result of a step beside which the handler fails, also in its last turn", async () => {
+  it("keeps the result of a step whose handler fails concurrently, even in the final tick", async () => {
     const [step, handler] = [new Gate(), new Gate()];
     const flaky = service("flaky", {
       go: async (ctx) => {
@@ -157,7 +157,7 @@ describe("an engine that closes", () => {
     assert.equal(step.arrivals, 1);
   });
 
-  it("aborts a step that outlasts drainTimeout", async () => {
+  it("aborts a step that exceeds drainTimeout", async () => {
     using directory = new TemporaryDirectory();
     const signals: AbortSignal[] = [];
     const endless = service("endless", {

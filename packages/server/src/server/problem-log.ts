@@ -1,8 +1,8 @@
-/** Tells the log when something is wrong with the server, once, and when that is over. */
+/** Logs each server problem once when it starts and once when it is resolved. */
 
 import { identityOf, type Problem } from "../admin/problems.ts";
 
-/** Time between two looks, ms. */
+/** The interval between checks. */
 const INTERVAL_MS = 1_000;
 
 type Tell = (problem: Problem, lastedMs: number | undefined) => void;
@@ -11,10 +11,10 @@ export class ProblemLog {
   readonly #find: () => readonly Problem[];
   readonly #tell: Tell;
   readonly #timer: NodeJS.Timeout;
-  /** Problems of the last look with the time of the first, by `identityOf`. */
+  /** The problems found by the last check and when each was first seen, keyed by `identityOf`. */
   readonly #known = new Map<string, { readonly problem: Problem; readonly since: number }>();
 
-  /** `tell` gets each problem when it begins, and with its duration when it is over. */
+  /** `tell` is called when a problem starts, and again with its duration when it is resolved. */
   constructor(find: () => readonly Problem[], tell: Tell) {
     this.#find = find;
     this.#tell = tell;

@@ -1,4 +1,4 @@
-/** Finds everything that is wrong with a server and around it. Health, log and metrics show what this finds. */
+/** Collects all problems of a server and its environment. The health endpoint, the log and the metrics report them. */
 
 import type { CheckpointStore } from "@holdfast/storage";
 
@@ -18,7 +18,7 @@ import { ProblemLog } from "./problem-log.ts";
 import type { ServerBackups } from "./server-backups.ts";
 import type { ListenerTls } from "./tls-settings.ts";
 
-/** Time between two looks for handlers that are away, ms. */
+/** The interval between reconnection checks for unreachable handlers. */
 const LOOK_MS = 5_000;
 
 export type WatchedParts = {
@@ -38,7 +38,7 @@ export type ProblemWatch = {
   readonly disk: () => DiskWatch["use"];
 };
 
-/** Watches until `opened` is disposed of. */
+/** Watches for problems until `opened` is disposed. */
 export async function watchProblems(
   { engine, listeners, store, tls, backups, outbox, versions, alerts, cluster }: WatchedParts,
   {
@@ -49,7 +49,7 @@ export async function watchProblems(
 ): Promise<ProblemWatch> {
   const disk = await DiskWatch.start(values.data);
   opened.defer(() => disk.close());
-  // Every part that can say what is wrong has a line here.
+  // Every component that can report problems is listed here.
   const problems = (): readonly Problem[] => [
     ...problemsOf(engine, tls.certificates),
     ...versions.problems(),

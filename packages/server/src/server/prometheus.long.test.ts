@@ -1,4 +1,4 @@
-/** Prometheus itself reads what the server measures, the alert rules, and the queries of the dashboard. */
+/** Uses a real Prometheus to verify the server's metrics, the alert rules and the dashboard queries. */
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -23,7 +23,7 @@ import { startServer } from "./server.ts";
 
 const DEPLOY = fileURLToPath(new URL("../../../../deploy/", import.meta.url));
 const TOKEN = "secret";
-/** By default, Prometheus looks at its targets five seconds after its start. */
+/** By default, Prometheus discovers its targets five seconds after startup. */
 const FINDS_AT_ONCE = "--scrape.discovery-reload-interval=100ms";
 
 const isThere = ["promtool", "prometheus"].every((tool) => spawnSync(tool, ["--version"]).status === 0);
@@ -39,7 +39,7 @@ function promtool(args: readonly string[], input = ""): void {
   assert.equal(status, 0, stdout + stderr);
 }
 
-/** The queries of all panels, as Grafana sends them if everything is selected. */
+/** Returns the queries of all panels, as Grafana sends them with "All" selected for every variable. */
 function dashboardQueries(): readonly string[] {
   const text = readFileSync(join(DEPLOY, "grafana/holdfast-dashboard.json"), "utf8");
   const { panels } = JSON.parse(text) as {
@@ -51,14 +51,14 @@ function dashboardQueries(): readonly string[] {
 }
 
 describe("Prometheus", { skip: needs }, () => {
-  it("accepts the alert rules, and they find what they are for", () => {
+  it("accepts the alert rules, and the rules fire for their intended conditions", () => {
     promtool(["check", "rules", join(DEPLOY, "prometheus/holdfast-alerts.yml")]);
     promtool(["test", "rules", join(DEPLOY, "prometheus/holdfast-alerts.test.yml")]);
   });
 
   it("scrapes a server, and has data for every metric and every panel of the dashboard", async (t) => {
     const directory = temporaryDirectory(t);
-    // Only a server that shares its log has metrics of a cluster.
+    // Only a server with a shared log has cluster metrics.
     const isShared = postgresPrograms() !== undefined;
     if (!isShared) t.diagnostic("NOT TRIED: metrics of clusters need a server: apt-get install postgresql");
     const isTried = (text: string): boolean => isShared || !text.includes("holdfast_cluster_");
@@ -72,7 +72,7 @@ describe("Prometheus", { skip: needs }, () => {
           "ingress.port": 0,
           "admin.port": 0,
           "admin.token": TOKEN,
-          // The first one is made soon after the start.
+          // The first backup is taken shortly after startup.
           "backup.to": join(directory, "backups"),
           ...(database === undefined ? {} : { "log.url": database.url() }),
         },
@@ -88,7 +88,7 @@ describe("Prometheus", { skip: needs }, () => {
       (await fetch(`${server.ingressUrl}/shop/${handler}`, { method: "POST" })).text();
     for (const handler of ["pay", "refuse", "nothing"]) await call(handler);
     const headers = { authorization: `Bearer ${TOKEN}` };
-    // A pause is an incident as soon as the server has looked.
+    // A pause becomes an incident at the server's next check.
     const pause = JSON.stringify({ handler: "shop/refuse", because: "a test" });
     const posted = {
       method: "POST",
@@ -106,7 +106,7 @@ describe("Prometheus", { skip: needs }, () => {
       authorization: { credentials: TOKEN },
       static_configs: [{ targets: [new URL(server.adminUrl).host] }],
     };
-    // JSON is YAML.
+    // JSON is valid YAML.
     const rules = [join(DEPLOY, "prometheus/holdfast-alerts.yml")];
     writeFileSync(config, JSON.stringify({ scrape_configs: [job], rule_files: rules }));
     const address = `127.0.0.1:${await freePort()}`;
@@ -119,7 +119,7 @@ describe("Prometheus", { skip: needs }, () => {
     t.after(() => prometheus.stop());
     const ask = async (path: string): Promise<unknown> => {
       const response = await fetch(`http://${address}/api/v1/${path}`).catch(() => undefined);
-      // It answers with 503 while it starts.
+      // Prometheus responds with 503 while it is starting.
       if (response === undefined || response.status === 503) return undefined;
       const answer = (await response.json()) as { readonly data?: unknown; readonly error?: string };
       assert.equal(answer.error, undefined, path);

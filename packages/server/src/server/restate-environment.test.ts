@@ -1,4 +1,4 @@
-/** What harnesses say to the server that they start, and when it listens. */
+/** Tests the variables that test harnesses pass to the server, and when the server honors them. */
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -26,7 +26,7 @@ describe("variables of Restate's test harnesses", () => {
     RESTATE_EXPERIMENTAL_ENABLE_PROTOCOL_V7: "true",
   };
 
-  it("become settings, in the forms in which they are written there", () => {
+  it("are translated to settings from Restate's value formats", () => {
     const { values, sources, warnings } = loadConfig({ environment, arguments: HEEDED });
     const expected = {
       data: "/restate-data",
@@ -51,24 +51,24 @@ describe("variables of Restate's test harnesses", () => {
     assert.deepEqual(warnings, []);
   });
 
-  it("are all in docs/test-harnesses.md, and no others", () => {
+  it("are exactly those listed in docs/test-harnesses.md", () => {
     const document = readFileSync(new URL("../../../../docs/test-harnesses.md", import.meta.url), "utf8");
     const rows = [...document.matchAll(/^\| `(RESTATE_\w+)` \|/gm)].map(([, name]) => name);
     assert.deepEqual(rows, Object.keys(environment));
   });
 
-  it("change nothing unless that is asked for", () => {
+  it("have no effect unless restate.environment is on", () => {
     assert.deepEqual(loadConfig({ environment }), loadConfig());
     loadConfig({ environment: { RESTATE_ADMIN__BIND_ADDRESS: "nonsense" } });
   });
 
-  it("may say that the newest protocol is not to be spoken", () => {
+  it("can disable the newest protocol version", () => {
     const without = { RESTATE_EXPERIMENTAL_ENABLE_PROTOCOL_V7: "false" };
     const { values } = loadConfig({ environment: without, arguments: HEEDED });
     assert.equal(values["restate.protocolVersionMax"], 6);
   });
 
-  it("are overridden by everything that is said in words of our own", () => {
+  it("are overridden by any Holdfast setting", () => {
     const both = {
       RESTATE_BASE_DIR: "/of-restate",
       RESTATE_INGRESS__BIND_ADDRESS: "0.0.0.0:1",
@@ -82,7 +82,7 @@ describe("variables of Restate's test harnesses", () => {
     );
   });
 
-  it("are named if this server has no equivalent", () => {
+  it("are listed in a warning if this server has no equivalent", () => {
     const others = { RESTATE_LOG_FILTER: "info", RESTATE_CLUSTER_NAME: "test", RUST_LOG: "warn" };
     const { warnings } = loadConfig({ environment: others, arguments: HEEDED });
     assert.equal(warnings.length, 1);
@@ -98,7 +98,7 @@ describe("variables of Restate's test harnesses", () => {
     ["RESTATE_EXPERIMENTAL_ENABLE_PROTOCOL_V7", "perhaps"],
     ["RESTATE_WORKER__INVOKER__INACTIVITY_TIMEOUT", "soon"],
   ] as const) {
-    it(`are refused by their names when they cannot be read: ${name}=${value}`, () => {
+    it(`are rejected by name if they are invalid: ${name}=${value}`, () => {
       assert.throws(() => loadConfig({ environment: { [name]: value }, arguments: HEEDED }), {
         code: "config-invalid",
         message: new RegExp(name),

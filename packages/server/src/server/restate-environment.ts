@@ -1,12 +1,13 @@
 /**
- * Environment variables with which the test harnesses of Restate's SDKs configure the server, if they have an equivalent here.
- * Only used with `restate.environment`, because elsewhere they are meant for Restate's server.
+ * Translates the environment variables that the test harnesses of Restate's SDKs use to configure a server, where Holdfast
+ * has an equivalent. They are read only if `restate.environment` is on, because otherwise they are meant for Restate's
+ * server.
  */
 
 import type { SettingKey } from "./settings.ts";
 
 type Values = ReadonlyArray<readonly [key: SettingKey, text: string]>;
-/** Setting that takes the value unchanged, or a function that translates it. */
+/** Either the setting that takes the value unchanged, or a function that translates the value. */
 type Translation = SettingKey | ((text: string) => Values);
 
 const PREFIX = "RESTATE_";
@@ -30,7 +31,7 @@ const TRANSLATIONS = new Map<string, Translation>([
 
 export type RestateEnvironment = {
   readonly found: ReadonlyArray<readonly [name: string, key: SettingKey, text: string]>;
-  /** Names of variables without an equivalent. */
+  /** The names of the variables that have no equivalent. */
   readonly passedOver: readonly string[];
 };
 
@@ -49,7 +50,10 @@ export function readRestateEnvironment(
   return { found, passedOver };
 }
 
-/** Splits "0.0.0.0:8080" or "[::]:8080". Any other text becomes the port, whose check refuses it. */
+/**
+ * Splits "0.0.0.0:8080" or "[::]:8080" into host and port. Any other string is passed as the port, whose validation rejects
+ * it.
+ */
 function bindAddress(host: SettingKey, port: SettingKey): (text: string) => Values {
   return (text) => {
     const [, ipv6, name, digits] = /^(?:\[([^\]]+)\]|([^:]+)):(\d+)$/.exec(text) ?? [];

@@ -1,4 +1,4 @@
-/** What starts a server, and what it is to the program that has started it. */
+/** The options for starting a server, and the handle that the starting program receives. */
 
 import type { Servable } from "@holdfast/protocol";
 
@@ -15,49 +15,52 @@ export type ServerOptions = {
   readonly config: LoadedConfig;
   /** Handlers to run in the server's own process. */
   readonly services?: readonly Servable[];
-  /** For a program that replaces code at its address, as `holdfast dev` does: these invocations wait if the code does not fit them. */
+  /**
+   * For programs that replace code in place, as `holdfast dev` does. It identifies the invocations that were created under
+   * earlier code. These wait for compatible code if the current code is incompatible.
+   */
   readonly hadOtherCode?: HadOtherCode;
-  /** Called when the log has the reason. Default: exit with status 70. */
+  /** Called after the engine's failure has been logged. The default is to exit with status 70. */
   readonly onFailed?: (reason: Error) => void;
-  /** Receives the server's log. Default: `onWarning`, or else stderr, in the form that `logging.format` says. */
+  /** Receives the server log. Defaults to `onWarning` if that is set, and otherwise to stderr in the `logging.format` format. */
   readonly onLog?: (line: LogLine) => void;
-  /** Receives the warnings and errors of the log as text, if there is no `onLog`. */
+  /** Receives the log's warnings and errors as strings, unless `onLog` is set. */
   readonly onWarning?: (message: string) => void;
 };
 
 export type ClusterPart = {
-  /** Of this server. */
+  /** The name of this server. */
   readonly name: string;
   readonly isLeading: boolean;
-  /** Name of the one that leads. Undefined while none does, as far as this one knows. */
+  /** The name of the leader. Undefined while this server knows of no leader. */
   readonly leader: string | undefined;
 };
 
 export type RunningServer = {
   readonly ingressUrl: string;
   readonly adminUrl: string;
-  /** Its data directory. In a cluster it may be another one than the setting says, because that was in use. */
+  /** The data directory. In a cluster, it can differ from the configured one if that was in use. */
   readonly data: string;
-  /** Its present part among the servers that share a log. Undefined if it shares its log with none. */
+  /** The server's current role among the servers that share a log. Undefined if the log is not shared. */
   readonly cluster: ClusterPart | undefined;
-  /** Sends requests to the admin API from this process, whatever their address. */
+  /** Sends in-process requests to the admin API, regardless of the host in their URL. */
   readonly adminFetch: typeof fetch;
-  /** In a cluster, that of this server, which may only follow. */
+  /** In a cluster, this is the local engine, which may only be a follower. */
   readonly engine: Engine;
-  /** Stops listening, lets running steps end and what was accepted become durable, and lets go of the directory. */
+  /** Stops listening, lets running steps finish, waits until accepted work is durable, and releases the directory. */
   close(): Promise<void>;
 };
 
-/** `running`: everything that is open. */
+/** Shuts down a server. `running` holds all of its open resources. */
 export async function closeServer(log: ServerLog, running: AsyncDisposableStack): Promise<void> {
   logStopping(log);
-  // Without its ports, nothing else does, and the process would end before the last records are durable.
+  // Once the ports are closed, nothing keeps the process alive, and it would exit before the last records are durable.
   const letProcessEnd = keepProcessAlive();
   await running.disposeAsync().finally(letProcessEnd);
   logStopped(log);
 }
 
-/** What was checked before anything was opened. */
+/** The results of the validation that runs before anything is opened. */
 export type Prepared = {
   readonly config: LoadedConfig;
   readonly log: ServerLog;

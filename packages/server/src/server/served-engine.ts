@@ -1,4 +1,4 @@
-/** What a server puts in front of its engine: both APIs, queries, backups, and the watch over problems. */
+/** The components that a server adds around its engine: both APIs, queries, backups and problem monitoring. */
 
 import { HOUR, withShownAddresses } from "@holdfast/protocol";
 import type { ConfigEntryInfo, VersionInfo } from "@holdfast/protocol";
@@ -51,7 +51,7 @@ type OperatedParts = Omit<ServedParts, "authenticate"> & {
 
 export type Handlers = { readonly ingress: HttpHandler; readonly admin: HttpHandler };
 
-/** Everything is closed with `opened`. */
+/** Creates the ingress and admin handlers. All resources are closed with `opened`. */
 export async function serveEngine(
   engine: Engine,
   parts: ServedParts,
@@ -76,7 +76,10 @@ export async function serveEngine(
   return { ingress, admin };
 }
 
-/** The admin API with what it needs. `shows` tells the settings that it lists. Everything is closed with `opened`. */
+/**
+ * Creates the admin API and its dependencies. `shows` selects the settings that it lists. All resources are closed with
+ * `opened`.
+ */
 export async function serveOperators(
   engine: Engine,
   { config, store, listeners, tls, log, processMeter, outbox, versions, cluster }: OperatedParts,
@@ -154,14 +157,14 @@ async function outboxOf(engine: Engine, values: Config): Promise<Outbox | undefi
   return await Outbox.open(engine, systemClock, { url, table, intervalMs, limits });
 }
 
-/** What fails is tried again an hour later: the disk may be full. */
+/** Runs a task now and every hour. A failure, for example on a full disk, is ignored until the next run. */
 function startHourly(run: () => Promise<void>): NodeJS.Timeout {
   const tryIt = (): void => void run().catch(() => undefined);
   tryIt();
   return setInterval(tryIt, HOUR).unref();
 }
 
-/** Who may send requests, before it is known who it is. */
+/** Returns the host and origin rules that apply before a client is authenticated. */
 export function accessRules(values: Config): { readonly ingress: AccessRules; readonly admin: AccessRules } {
   const host = values["ingress.host"];
   return {

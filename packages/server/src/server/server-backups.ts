@@ -1,4 +1,4 @@
-/** The backups of a server: for its admin API, and on a schedule. */
+/** Creates a server's backups, both for the admin API and on a schedule. */
 
 import { HoldfastError } from "@holdfast/protocol";
 import type { PackedBackup } from "@holdfast/storage/backup";
@@ -19,7 +19,7 @@ export class ServerBackups {
   readonly #closing = new AbortController();
   #isMaking = false;
 
-  /** Throws `config-invalid` if the place for scheduled backups cannot be used. */
+  /** Throws `config-invalid` if the destination for scheduled backups is invalid. */
   constructor(engine: BackedUp, values: Config, clock: Clock) {
     this.#engine = engine;
     this.#values = values;
@@ -37,12 +37,12 @@ export class ServerBackups {
     });
   }
 
-  /** Refuses while another one is under way: its reader may have stopped reading, and nothing would come of waiting. */
+  /** Creates a backup. Rejects while another is in progress, because its reader may have stalled and waiting would not help. */
   async make(): Promise<PackedBackup> {
     if (this.#isMaking) throw new HoldfastError("backup-unavailable", { reason: "another one is under way" });
     this.#isMaking = true;
     try {
-      // A key that is kept elsewhere is not part of the data directory.
+      // A key that is stored elsewhere is not part of the data directory, so it is not backed up.
       const keyPath =
         this.#values["identity.keyFile"] === "" ? identityKeyPath(this.#values.data) : undefined;
       const backup = await backUp(this.#engine, { keyPath, rateMax: this.#values["backup.rateMax"] });
@@ -57,7 +57,7 @@ export class ServerBackups {
     }
   }
 
-  /** Undefined if none are made on a schedule. */
+  /** The state of scheduled backups. Undefined if they are not configured. */
   get state(): BackupState | undefined {
     return this.#scheduled?.state;
   }

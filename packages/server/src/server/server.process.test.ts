@@ -1,4 +1,4 @@
-/** What is left behind when a start fails, and what becomes of work when a directory changes hands. */
+/** Tests cleanup after a failed startup, and what happens to in-flight work when another process takes over a directory. */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -24,7 +24,7 @@ function configOf(directory: string, settings: Record<string, unknown> = {}): Lo
   return loadConfig({ arguments: { data: directory, "ingress.port": 0, "admin.port": 0, ...settings } });
 }
 
-test("a server whose port is taken lets go of the directory, and of the engine with it", async (t) => {
+test("a server whose port is in use releases the directory and closes the engine", async (t) => {
   const directory = temporaryDirectory(t);
   const other = createServer().listen(0, "127.0.0.1");
   await once(other, "listening");
@@ -44,7 +44,7 @@ test("a server whose port is taken lets go of the directory, and of the engine w
   );
 });
 
-/** Handlers of an SDK that does not know the names which the engine keeps for itself. */
+/** Simulates handlers from an SDK that does not know the engine's reserved names. */
 function endpointNamed(name: string): Servable {
   return {
     [endpointOf]: (_definitions, host) => {
@@ -58,14 +58,14 @@ function endpointNamed(name: string): Servable {
   };
 }
 
-test("an embedded engine that cannot start lets go of its directory", async (t) => {
+test("an embedded engine that fails to start releases its directory", async (t) => {
   const dir = temporaryDirectory(t);
   await assert.rejects(Holdfast.open({ dir, services: [endpointNamed("openapi")] }), /"openapi"/);
   const engine = await Holdfast.open({ dir, services: [napper] });
   await engine.close();
 });
 
-test("what an embedded engine left in flight waits for it while a server has the directory, and is not paused", async (t) => {
+test("an embedded engine's in-flight invocations wait without being paused while a server uses the directory", async (t) => {
   const dir = temporaryDirectory(t);
   const before = await Holdfast.open({ dir, services: [napper] });
   const { invocationId } = await before.send(napper.nap);

@@ -1,4 +1,4 @@
-/** A running server: an engine with its ingress and admin API. */
+/** Starts a server, which consists of an engine with its ingress and admin API. */
 
 import { HoldfastError } from "@holdfast/protocol";
 import { openDataDirectory } from "@holdfast/storage/data-directory";
@@ -28,12 +28,12 @@ import { openTls } from "./tls-settings.ts";
 import { spanExporterOf } from "./tracing-settings.ts";
 
 /**
- * Starts a server on its data directory. Fails when the directory is in use or damaged, when an address is taken, when the
- * admin API would be open to the network without a token, and on a Node with known holes.
+ * Starts a server on its data directory. Fails if the directory is in use or damaged, if an address is in use, if the admin
+ * API would be exposed to the network without a token, or if the Node version has known vulnerabilities.
  */
 export async function startServer(options: ServerOptions): Promise<RunningServer> {
   const { "log.url": log, "outbox.url": url, "outbox.table": table } = options.config.values;
-  // Now, because a follower would notice a wrong address only when it has to take over.
+  // Check this now, because a follower would otherwise notice an invalid address only when it has to take over.
   if (url !== "") await checkOutbox({ url, table });
   return await (log === "" ? startAlone(options) : startInCluster(options, prepare(options)));
 }
@@ -42,12 +42,12 @@ async function startAlone(options: ServerOptions): Promise<RunningServer> {
   const begun = performance.now();
   const { config, log, authenticate } = prepare(options);
   const { values } = config;
-  // What is open is closed in reverse order: when the server closes, and when a later part cannot be started.
+  // Resources are closed in reverse order, both on shutdown and if a later component fails to start.
   await using opened = new AsyncDisposableStack();
   opened.defer(() => log.close());
   const tls = await openTls(values, opened);
   const spans = spanExporterOf(values, systemClock, log.warn);
-  // Closed last, so that releasing the directory does not wait for a collector of traces.
+  // Closed last, so that releasing the directory does not wait for a trace collector.
   opened.defer(() => spans?.close());
   const directory = await openDataDirectory(values.data, {
     segmentBytes: values["log.segmentBytes"],
@@ -82,7 +82,7 @@ async function startAlone(options: ServerOptions): Promise<RunningServer> {
   );
   ingress.reception.open(handlers.ingress);
   admin.reception.open(handlers.admin);
-  // Before the engine, so that requests under way are answered.
+  // Close the listeners before the engine, so that in-flight requests get a response.
   opened.defer(() => listeners.close());
   const running = opened.move();
   const where = { ingressUrl: ingress.server.url, adminUrl: admin.server.url };
@@ -103,7 +103,7 @@ async function startAlone(options: ServerOptions): Promise<RunningServer> {
   };
 }
 
-/** Checks what can be checked before anything is opened. */
+/** Runs every check that is possible before anything is opened. */
 function prepare(options: ServerOptions): Prepared {
   const { config, warning } = fitConnections(options.config, openFilesMax());
   const { values } = config;
@@ -126,7 +126,7 @@ function sinkOf({ onLog, onWarning, config }: ServerOptions): (line: LogLine) =>
   };
 }
 
-/** A client of the admin API can register code and read every journal. */
+/** Rejects an unauthenticated admin API on a network address, because its clients can register code and read every journal. */
 export function checkOpenAdmin(
   values: Config,
   onWarning: (message: string) => void,

@@ -1,7 +1,7 @@
 /**
- * Every setting of the server, in one table: its key, its default, what it means, and which error a violated limit gives.
- * `config.ts` reads values for it, `docs/configuration.md` and `GET /limits` are made from it. An engine inside a program has the
- * same defaults, so those of the engine are taken from there.
+ * Defines every server setting in one table: its key, its default, its meaning and the error for exceeding it. `config.ts`
+ * reads the values, and `docs/configuration.md` and `GET /limits` are generated from the table. An embedded engine has the
+ * same defaults, so the defaults of engine settings are imported from the engine.
  */
 
 import { defaultFoldSettings as fold } from "@holdfast/engine";
@@ -24,7 +24,7 @@ export type SettingUnit = "bytes" | "ms" | "count";
 
 type Common = {
   readonly meaning: string;
-  /** Not shown by any API. */
+  /** True if no API may show the value. */
   readonly isSecret?: boolean;
 };
 
@@ -34,14 +34,14 @@ export type NumberSetting = Common & {
   readonly unit: SettingUnit;
   readonly min: number;
   readonly max: number;
-  /** A limit on what others send: the error that names it. Other numbers tune. */
+  /** Set for a limit on external input: the error that is returned when it is exceeded. Other numbers are tuning parameters. */
   readonly code?: ErrorCode;
 };
 export type TextSetting = Common & { readonly type: "text"; readonly default: string };
 export type ListSetting = Common & {
   readonly type: "list";
   readonly default: readonly string[];
-  /** What each item is, if it is written in more than one way: see `written-names.ts`. */
+  /** The kind of each item, if items can be written in more than one way. See `written-names.ts`. */
   readonly of?: "host" | "origin";
 };
 export type ChoiceSetting = Common & {
@@ -84,7 +84,7 @@ function count(defaultValue: number, meaning: string, code?: ErrorCode): NumberS
   return { type: "number", unit: "count", default: defaultValue, meaning, ...range, ...(code && { code }) };
 }
 
-/** A limit with a least value below which nothing would work. */
+/** Defines a limit with a minimum below which nothing would work. */
 function limit(unit: "bytes" | "ms", defaultValue: number, meaning: string, code: ErrorCode): NumberSetting {
   const [min, max] = unit === "ms" ? [100, HOUR] : [128 * MIB, 64 * GIB];
   return { type: "number", unit, default: defaultValue, meaning, min, max, code };
@@ -149,7 +149,7 @@ export const settings = {
       "traceparent",
       "tracestate",
       "x-*",
-      // Who sends webhooks signs them, and the handler is who can tell.
+      // Webhook senders sign their requests, and only the handler can verify the signature.
       "*-signature",
       "webhook-*",
       "svix-*",
@@ -473,7 +473,7 @@ export const settings = {
 
 export type SettingKey = keyof typeof settings;
 
-/** The environment variable of a setting: "ingress.bodyBytesMax" is HOLDFAST_INGRESS_BODY_BYTES_MAX. */
+/** Returns a setting's environment variable. For example, "ingress.bodyBytesMax" is HOLDFAST_INGRESS_BODY_BYTES_MAX. */
 export function environmentName(key: string): string {
   return `HOLDFAST_${key
     .replace(/([a-z])([A-Z])/g, "$1_$2")
