@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { AdminHarness } from "./testing/admin-harness.ts";
 
-it("rejects a user's value with an integer that it would round", async (t) => {
+it("rejects a user value that contains an integer that parsing would round", async (t) => {
   const harness = await AdminHarness.start();
   t.after(() => harness.close());
   const id = await harness.invoke({ service: "Greeter", handler: "echo" });

@@ -1,4 +1,7 @@
-/** Limits on scopes as operators set them, over a whole server: who runs, who waits, and what is left after a restart. */
+/**
+ * Tests operator-defined scope limits on a whole server: which invocations run, which wait, and what persists after a
+ * restart.
+ */
 
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
@@ -11,7 +14,7 @@ import { assertProblem, send, type Answer } from "../ingress/testing/ingress-har
 import { loadConfig } from "../server/config.ts";
 import { startServer, type RunningServer } from "../server/server.ts";
 
-/** Those that run, and how each is ended. */
+/** The running invocations, each with a function that finishes it. */
 const running = new Map<string, () => void>();
 
 const work = service("work", {
@@ -19,7 +22,8 @@ const work = service("work", {
     ctx.run("hold", async ({ signal }) => {
       await new Promise<void>((resolve) => {
         running.set(name, resolve);
-        // Until a step has ended, the same step is not executed again after a restart in this process.
+        // Finish on abort, because after a restart in this process, a step does not run again until its earlier execution
+        // has finished.
         signal.addEventListener("abort", () => resolve());
       });
       running.delete(name);
@@ -70,7 +74,7 @@ async function statuses(scope: string): Promise<readonly string[]> {
   return items.map(({ status }: { readonly status: string }) => status).toReversed();
 }
 
-/** In the order in which they began. */
+/** Waits until exactly these invocations are running. */
 async function untilRunning(...names: readonly string[]): Promise<void> {
   await until(() => names.length === running.size && names.every((name) => running.has(name)));
 }
@@ -80,10 +84,10 @@ describe("limits on scopes", () => {
     for (const { pattern } of await listed()) await admin("DELETE", `/limits/rules?pattern=${pattern}`);
   });
 
-  describe("under a rule of two", () => {
+  describe("with a concurrency limit of two", () => {
     const names = ["1", "2", "3", "4"];
 
-    it("two of four run, and the others say what they wait for", async () => {
+    it("two of four run, and the others report what they are waiting for", async () => {
       await setRule({ pattern: "s", concurrency: 2, description: "small machine" });
       const [, , third = ""] = await hold("s", names, "a/b");
       await untilRunning("1", "2");
@@ -128,7 +132,7 @@ describe("limits on scopes", () => {
       });
     }
 
-    it("two run after a restart too, whether or not a checkpoint was written", async () => {
+    it("two still run after a restart, whether or not a checkpoint was written", async () => {
       await setRule({ pattern: "*", concurrency: 2 });
       await hold("r", names);
       await untilRunning("1", "2");
@@ -147,7 +151,7 @@ describe("limits on scopes", () => {
   });
 
   describe("rules", () => {
-    it("are known by their pattern without blanks and without a slash at its end", async () => {
+    it("are identified by their pattern, ignoring whitespace and a trailing slash", async () => {
       await setRule({ pattern: " a/b/ ", concurrency: 1 });
       assert.equal((await setRule({ pattern: "a/b" })).concurrency, undefined);
       assert.deepEqual(
@@ -156,7 +160,7 @@ describe("limits on scopes", () => {
       );
     });
 
-    it("may be changed on the condition that nobody else has", async () => {
+    it("can be changed conditionally on their version", async () => {
       const { version } = await setRule({ pattern: "a", concurrency: 1, expectedVersion: 0 });
       const late = await admin("PUT", "/limits/rules", { pattern: "a", concurrency: 9, expectedVersion: 0 });
       assertProblem(late, 409, "limit-rule-conflict", "admin");
@@ -186,13 +190,13 @@ describe("limits on scopes", () => {
       ["a misspelt field", { pattern: "a", concurency: 1 }, 400, "request-invalid"],
     ];
     for (const [what, rule, status, error] of refused) {
-      it(`are refused with ${what}`, async () => {
+      it(`are rejected with ${what}`, async () => {
         assertProblem(await admin("PUT", "/limits/rules", rule), status, error, "admin");
         assert.deepEqual(await listed(), []);
       });
     }
 
-    it("that are not there cannot be removed", async () => {
+    it("cannot be removed if they do not exist", async () => {
       assertProblem(
         await admin("DELETE", "/limits/rules?pattern=nobody"),
         404,
@@ -203,7 +207,7 @@ describe("limits on scopes", () => {
       assertProblem(await admin("DELETE", "/limits/rules"), 400, "request-invalid", "admin");
     });
 
-    it("are as many as can be written with each change of one, and no more", async () => {
+    it("are limited to the maximum number that one change can write", async () => {
       const all = Array.from({ length: LIMIT_RULES_MAX }, (_, index) => ({ pattern: `s${index}` }));
       assert.equal((await admin("PUT", "/limits/rules", all)).json.length, LIMIT_RULES_MAX);
       assertProblem(

@@ -1,4 +1,7 @@
-/** `/limits/rules`: how many invocations run at once, how fast they start, and pauses. What both forms of the API need is here too. */
+/**
+ * The `/limits/rules` routes, which manage concurrency limits, rate limits and pauses. This file also has the code that both
+ * forms of the API share.
+ */
 
 import { setImmediate } from "node:timers/promises";
 
@@ -40,7 +43,7 @@ import { jsonOf, queryCount, readQuery, type AdminAnswer, type AdminExchange } f
 
 const PAUSES_SHOWN = 20;
 const VERSION_MAX = Number.MAX_SAFE_INTEGER;
-/** Buckets that are looked at in one turn. */
+/** The number of buckets examined per event-loop tick. */
 const BUCKETS_PER_TURN = 10_000;
 
 type Use = { lanes: number; running: number; waiting: number };
@@ -57,7 +60,7 @@ export async function listLimitRules(exchange: AdminExchange): Promise<AdminAnsw
   return { body: { items } };
 }
 
-/** `requireRule` checks these. */
+/** Accepts any value. `requireRule` validates these fields. */
 const anything: Field<unknown> = (value) => value;
 
 export async function putLimitRule(exchange: AdminExchange): Promise<AdminAnswer> {
@@ -91,7 +94,7 @@ export async function putLimitRule(exchange: AdminExchange): Promise<AdminAnswer
   return { body: ruleInfo(rule, newRuleWarning(exchange.engine.tables, name)) };
 }
 
-/** The pattern is in the query, because "." and ".." are valid scopes but no valid path segments. */
+/** The pattern is in the query string, because "." and ".." are valid scopes but not valid path segments. */
 export async function deleteLimitRule(exchange: AdminExchange): Promise<AdminAnswer> {
   const given = readQuery(exchange, "pattern", "expectedVersion");
   const change = {
@@ -118,11 +121,11 @@ export async function pauseLimitRule(exchange: AdminExchange): Promise<AdminAnsw
   return { body: ruleInfo(await pauseRule(exchange.engine, name, pause)) };
 }
 
-/** A pause of a misspelt name would stop nothing. */
+/** Rejects unknown names, because pausing a misspelled name would stop nothing. */
 function requireServed(tables: Tables, name: string): void {
   const mismatch = mismatchOf(tables, name);
   if (mismatch === undefined) return;
-  if (mismatch.kind === "no service") return void findService(tables, mismatch.name); // It throws, with a hint.
+  if (mismatch.kind === "no service") return void findService(tables, mismatch.name); // This throws an error with a hint.
   const { name: served, kind } = mismatch.service.manifest;
   if (mismatch.kind === "no keys")
     throw invalid(`"${served}" is a plain service, and has no keys`, { field: "pattern" });
@@ -142,7 +145,7 @@ export async function resumeLimitRule(exchange: AdminExchange): Promise<AdminAns
   return { body: (rule === undefined ? {} : { rule: ruleInfo(rule) }) satisfies ResumeResponse };
 }
 
-/** A rule that was read has both. */
+/** Accepts both fields if they agree, because a rule returned by the API has both. */
 function nameIn(given: {
   readonly pattern?: string | undefined;
   readonly handler?: string | undefined;
@@ -161,7 +164,7 @@ export const description: Field<string> = (value, path) => {
   throw invalid(`"${path}" has more than ${DESCRIPTION_CHARACTERS_MAX} characters`, { field: path });
 };
 
-/** For `/health`, which has no field for them while there are none. `prefix`: of their patterns. */
+/** Returns the pauses for `/health`, which omits the field if there are none. `prefix` filters by pattern. */
 export function pausesIn({ limits }: Tables, prefix = ""): { readonly pauses?: readonly LimitRuleInfo[] } {
   if (!limits.hasPauses) return {};
   const paused = [...limits.rules.values()].filter(
@@ -186,12 +189,12 @@ function ruleInfo(rule: LimitRule, warning?: string): LimitRuleInfo {
   };
 }
 
-/** By pattern, what runs and waits in the buckets that each rule holds for. */
+/** Counts the running and waiting invocations in the buckets that each rule applies to, by pattern. */
 async function usesOf(tables: Tables): Promise<ReadonlyMap<string, Use>> {
   const uses = new Map<string, Use>();
   if (tables.limitRules.size === 0) return uses;
   for (const top of [ROOT_BUCKET, HANDLERS_BUCKET]) {
-    const end = `${top}0`; // "0" is next to "/": behind the keys of all buckets.
+    const end = `${top}0`; // "0" follows "/", so this sorts after all bucket keys.
     for (let from: string | undefined = `${top}/`; from !== undefined;) {
       const page = tables.buckets.scan(from, end, BUCKETS_PER_TURN);
       for (const [bucket, row] of page) addUse(uses, tables, bucket, row);
@@ -203,7 +206,8 @@ async function usesOf(tables: Tables): Promise<ReadonlyMap<string, Use>> {
 }
 
 function addUse(uses: Map<string, Use>, tables: Tables, bucket: string, row: Readonly<BucketRow>): void {
-  // Behind a claim, invocations wait in the queue of their handler for a rule of their scope. The claim itself is counted there.
+  // Invocations queued after a claim are in their handler's queue, but are waiting for a rule of their scope. The claim
+  // itself is already counted in the scope.
   const parked = row.isParked ? scopeBucketFor(bucket) : undefined;
   const limits = ["concurrency", "rate"] as const;
   for (const rule of new Set(limits.map((limit) => ruleFor(tables.limitRules, parked ?? bucket, limit)))) {
@@ -217,7 +221,10 @@ function addUse(uses: Map<string, Use>, tables: Tables, bucket: string, row: Rea
   }
 }
 
-/** Number of the scopes that take turns in the bucket of a handler, or in those of a service's handlers. */
+/**
+ * Returns the number of scopes that are scheduled round-robin in a handler's bucket, or in the buckets of a service's
+ * handlers.
+ */
 function scopesIn(tables: Tables, bucket: string, { turns }: Readonly<BucketRow>): number {
   const isOfService = bucket.lastIndexOf("/") === HANDLERS_BUCKET.length;
   const scopes = isOfService

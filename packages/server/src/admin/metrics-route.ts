@@ -1,4 +1,4 @@
-/** `GET /metrics`, for Prometheus and programs like it. */
+/** `GET /metrics`, for Prometheus and compatible scrapers. */
 
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { sendBytes } from "../http/response.ts";

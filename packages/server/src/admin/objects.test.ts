@@ -1,4 +1,4 @@
-/** Who holds a key, why it is not done, and who waits for it. */
+/** Tests the views of a key's holder, why the holder has not completed, and the invocations waiting for it. */
 
 import assert from "node:assert/strict";
 import { after, before, describe, it, test } from "node:test";
@@ -24,7 +24,7 @@ const cart = object("cart", {
   close: async (ctx) => ctx.call(cart.pay, "ada"),
 });
 
-test("a chain leads from the key over its holder to the step that fails", async () => {
+test("a blocking chain leads from the key through its holder to the failing step", async () => {
   await using engine = await createTestEngine({ services: [bank, cart], log: () => {} });
   const { invocationId: holder } = await engine.send(cart.pay, "ada");
   const { invocationId: next } = await engine.send(cart.pay, "ada");
@@ -65,7 +65,7 @@ describe("objects over HTTP", () => {
   const objects = async (query = ""): Promise<ObjectList> => (await harness.get(`/objects${query}`)).json;
   const queueOf = async (path: string): Promise<KeyQueue> => (await harness.get(path)).json;
 
-  it("lists the longest queues first, of the memory and of the store, in every scope", async () => {
+  it("lists the longest queues first, from memory and the store, in every scope", async () => {
     for (const [key, scope, count] of [
       ["a", undefined, 1],
       ["ab", undefined, 3],
@@ -97,7 +97,7 @@ describe("objects over HTTP", () => {
     assertProblem(await harness.get("/objects?service=Contour"), 404, "service-not-found", "admin");
   });
 
-  it("shows the queue of a key in its order, also behind gaps", async () => {
+  it("shows the queue of a key in order, skipping gaps", async () => {
     const ids: string[] = [];
     for (let each = 0; each < 5; each++) ids.push(await add("line"));
     await harness.send("POST", `/invocations/${ids[2]}/cancel`, {});
@@ -112,7 +112,7 @@ describe("objects over HTTP", () => {
     assert.deepEqual(free, { service: "Counter", key: "nobody", queued: 0, queue: [], version: 0 });
   });
 
-  it("shows a deadlock as a circle", async () => {
+  it("shows a deadlock as a cycle", async () => {
     const handlers = [{ name: "run", kind: "exclusive" as const }];
     await harness.engine.propose({
       kind: "register-deployment",

@@ -1,4 +1,4 @@
-/** Keys of objects over all services, and the queue of one key: who holds it, and who waits. */
+/** Lists object keys across all services, and shows the queue of one key with its holder and waiters. */
 
 import {
   inboxKey,
@@ -21,23 +21,23 @@ import { keyInfo, requireAddress, requireState } from "./state.ts";
 
 const SHOWN_DEFAULT = 100;
 const SHOWN_MAX = 1_000;
-/** Rows that are read before the next pause. */
+/** The number of rows to read between pauses. */
 const STEP_ROWS = 20;
-/** No service has a name that begins with a character before this one. Queues of limits do. */
+/** No service name starts with a character before this one. The keys of limit queues do. */
 const FIRST_NAME = "\u0002";
 const LAST_KEY = "\uffff\uffff";
 
-/** Without its row, which has all its state. */
+/** Omits the object's row, which contains all of its state. */
 type Found = readonly [name: ObjectName, info: ObjectInfo];
 type IsWanted = (name: ObjectName) => boolean;
 
-/** Those with the longest queues first, then others in the order of their names. */
+/** Lists the objects with the longest queues first, followed by the others in name order. */
 export async function listObjects(exchange: AdminExchange): Promise<AdminAnswer> {
   const { engine } = exchange;
   const { service, prefix = "", limit } = readQuery(exchange, "service", "prefix", "limit");
   const most = Math.max(1, queryCount(limit, "limit", SHOWN_DEFAULT, SHOWN_MAX));
   if (service !== undefined) requireState(exchange, service);
-  // Every run of a workflow has a key of its own, and most have neither state nor a queue.
+  // Omit workflows by default. Every workflow run has its own key, and most have neither state nor a queue.
   const services =
     service === undefined
       ? [...engine.tables.services.values()].flatMap(({ manifest: { name, kind } }) =>
@@ -84,7 +84,7 @@ export async function getQueue(exchange: AdminExchange): Promise<AdminAnswer> {
   return { body };
 }
 
-/** In their order. Cancelled ones have left gaps. */
+/** Returns the first queued invocations in order, skipping the gaps left by cancelled ones. */
 export async function firstInQueue(
   engine: EngineAccess,
   object: string,
@@ -102,12 +102,12 @@ export async function firstInQueue(
   return rows;
 }
 
-/** Of all services. */
+/** Returns the objects with the longest queues across all services. */
 export async function longestQueuesOf(engine: EngineAccess, most: number): Promise<readonly ObjectInfo[]> {
   return (await longestQueues(engine, () => true, most)).map(([, info]) => info);
 }
 
-/** Reads one row for each key with a queue, not the queues: those may be long. */
+/** Reads one row for each key that has a queue. It does not read the queues, which may be long. */
 async function longestQueues(
   engine: EngineAccess,
   isWanted: IsWanted,
@@ -138,24 +138,24 @@ async function longestQueues(
   return found;
 }
 
-/** The keys of the objects that had a queue at the last checkpoint. */
+/** Yields the keys of the objects that had a queue at the last checkpoint. */
 export async function* storedQueues(engine: EngineAccess): AsyncGenerator<string, void, void> {
   for (let from = FIRST_NAME; ;) {
     await engine.pause();
     const [first] = engine.store.scan("inbox", from, LAST_KEY, 1);
     if (first === undefined) return;
     yield objectOfEntry(first[0]);
-    // Behind all places of this queue, which are digits.
+    // Skip past all positions in this queue. Positions are digits, which sort before ":".
     from = `${objectOfEntry(first[0])}\u0000:`;
   }
 }
 
-/** The key of an object, from that of a place in its queue. */
+/** Extracts the object key from the key of a queue entry. */
 function objectOfEntry(entry: string): string {
   return entry.slice(0, entry.lastIndexOf("\u0000"));
 }
 
-/** The first keys of a service that begin so: those without a scope, then those of each scope. */
+/** Returns the first keys of a service that have this prefix: unscoped keys first, then the keys of each scope. */
 async function firstKeys(
   engine: EngineAccess,
   service: string,

@@ -1,35 +1,38 @@
-/** What operators did, for the server's log: every change, every order for many invocations with its end, and every refusal. */
+/**
+ * Describes operator actions for the server's log: every change, every bulk action and its result, and every rejected
+ * request.
+ */
 
 import { HoldfastError, type AuditEntry, type BulkProgress } from "@holdfast/protocol";
 
 import type { Operator } from "./operators.ts";
 
 export type OperatorAction = Partial<Pick<AuditEntry, keyof Operator>> & {
-  /** E.g. "cancel"; of a request that was refused "POST /invocations/inv_1…/cancel". */
+  /** The action, e.g. "cancel". For a rejected request, its method and path, e.g. "POST /invocations/inv_1…/cancel". */
   readonly action: string;
   readonly target?: string;
   readonly detail?: string;
   readonly invocationId?: string;
-  /** "done", or the code of the error. */
+  /** "done", or the error code. */
   readonly outcome: string;
-  /** For an action on many: what they were selected by, and how many were changed, refused and left out. */
+  /** For a bulk action, its filter, and the number of invocations that were changed, rejected and left out. */
   readonly filter?: string;
   readonly done?: number;
   readonly refused?: number;
   readonly leftOut?: number;
 };
 
-/** False for requests that only read: a query and a check are posted as well. */
+/** Returns false for read-only requests. Queries and checks use POST but change nothing. */
 export function mayChange(method: string, path: readonly string[]): boolean {
   return method !== "GET" && path.at(-1) !== "query" && path[0] !== "check" && path[0] !== "journals";
 }
 
-/** The server's log has no payloads. */
+/** Omits the value, because the server's log must not contain payloads. */
 export function changeAction({ id: _id, at: _at, value: _value, ...did }: AuditEntry): OperatorAction {
   return did;
 }
 
-/** `operator`: absent if the token was refused. */
+/** `operator` has no identity if the token was rejected. */
 export function refusedAction(
   operator: Partial<Operator>,
   method: string,

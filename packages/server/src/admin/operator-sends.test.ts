@@ -1,4 +1,4 @@
-/** Operators start invocations, decide what others wait for, and lead calls back to an earlier version. */
+/** Tests that operators can start invocations, settle pending decisions, and route calls back to an earlier version. */
 
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
@@ -24,7 +24,7 @@ after(() => harness.close());
 const authorized = { headers: { authorization: "Bearer secret", "x-own": "1" } };
 const send = (path: string, input?: unknown) => harness.send("POST", path, input, authorized);
 
-it("a send is checked as on the ingress, also reaches private handlers, and stores no header", async () => {
+it("a send is validated as on the ingress, can reach private handlers, and stores no headers", async () => {
   const sent = await send("/services/Greeter/handlers/hidden/send", { name: "ada" });
   assert.deepEqual([sent.status, sent.json.status], [202, "Accepted"]);
   const { json } = await harness.get(`/invocations/${sent.json.invocationId}`, authorized);
@@ -41,7 +41,7 @@ it("a send is checked as on the ingress, also reaches private handlers, and stor
   assertProblem(await send(`${run}&idempotencyKey=x`), 400, "idempotency-key-not-allowed", "admin");
 });
 
-it("a send has a key, a delay and an idempotency key in any writing", async () => {
+it("a send accepts a key, a delay and an idempotency key, including non-ASCII characters", async () => {
   const query = new URLSearchParams({ key: "a/b שלום", delay: "3d", idempotencyKey: "ключ" });
   const path = `/services/Counter/handlers/add/send?${query}`;
   const first = await send(path);
@@ -61,7 +61,7 @@ const release = workflow("release", { promises: { approval: Approval, later: z.s
 );
 const ask = service("ask", { person: async (ctx) => ctx.awakeable().promise });
 
-it("a decision has its schema, and says until when it is open", async () => {
+it("a decision includes its schema and its deadline", async () => {
   await using engine = await createTestEngine({ services: [release, ask], log: () => {} });
   const decisions = async (id: string): Promise<readonly DecisionInfo[]> => {
     await engine.settle();
@@ -78,7 +78,7 @@ it("a decision has its schema, and says until when it is open", async () => {
   assert.match((await decisions(asking))[0]?.awakeable ?? "", /^sign_1/);
 });
 
-it("an earlier deployment gets new calls again, and one that cannot be reached does not", async () => {
+it("an earlier deployment can receive new calls again, unless it is unreachable", async () => {
   const register = (url: string, rest: object = {}) => send("/deployments", { url, ...rest });
   const [older, newer] = ["http://localhost:7101", "http://localhost:7102"];
   const handlers = ["a", "b"].map((name) => ({ name, kind: "plain" as const }));
@@ -99,7 +99,7 @@ it("an earlier deployment gets new calls again, and one that cannot be reached d
   assert.notEqual(harness.engine.tables.service("Shop")?.deployment, id);
 });
 
-it("a deployment moves to an address where the same handlers are served", async () => {
+it("a deployment can move to an address that serves the same handlers", async () => {
   const [present, there, other] = [7201, 7202, 7203].map((port) => `http://localhost:${port}`) as [
     string,
     string,

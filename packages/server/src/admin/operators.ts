@@ -1,4 +1,4 @@
-/** Finds out who sends a request to the admin API, by its token if the server has any, and why. */
+/** Identifies the sender of an admin API request by its token, if the server has tokens, and reads the stated reason. */
 
 import { hash } from "node:crypto";
 
@@ -18,9 +18,9 @@ import { invalid } from "../http/json-request.ts";
 import { readTokenLine, tokenMatching, type StaticToken } from "../ingress/auth/static-tokens.ts";
 
 export type Operator = Identity & {
-  /** Address of the client. Absent for the server's own process. */
+  /** The client's address. Absent for requests from the server's own process. */
   readonly from?: string;
-  /** Why the change was made, as far as the client says so. */
+  /** The reason for the change, if the client gave one. */
   readonly reason?: string;
 };
 
@@ -30,7 +30,7 @@ const KEY = "admin.tokens";
 const FORM = `NAME:ROLE=SHA256`;
 const BEARER = /^Bearer /i;
 
-/** `lines`: "name:role=sha256 in hex" each. Throws `config-invalid`. */
+/** Each line has the form "name:role=sha256", with the hash in hex. Throws `config-invalid`. */
 export function readAdminTokens(lines: readonly string[]): readonly AdminToken[] {
   return lines.map((line) => {
     const { name: both, digest } = readTokenLine(line, KEY, FORM);
@@ -43,7 +43,7 @@ export function readAdminTokens(lines: readonly string[]): readonly AdminToken[]
   });
 }
 
-/** `token`: the value of `admin.token`, which has no name. Without any token, everybody is an admin. */
+/** `token` is the value of `admin.token`, which has no name. If no tokens are configured, every client is an admin. */
 export function identifier(
   token: string | undefined,
   named: readonly AdminToken[],
@@ -65,7 +65,7 @@ export function addressOf({ socket, forwarded }: HttpRequest): Pick<Operator, "f
   return from === undefined ? {} : { from };
 }
 
-/** Throws `request-invalid` for a reason that cannot be kept. */
+/** Throws `request-invalid` for a reason that cannot be stored. */
 export function reasonOf({ headers }: HttpRequest): Pick<Operator, "reason"> {
   const given = headers[REASON_HEADER];
   if (given === undefined) return {};

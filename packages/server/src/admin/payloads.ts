@@ -1,6 +1,6 @@
 /**
- * Leaves payloads out of answers to viewers: inputs, results, state, headers, and what programs attach to failures. Names, keys, sizes and
- * messages of errors stay.
+ * Removes payloads from responses to viewers: inputs, results, state, headers, and data attached to failures. Names, keys,
+ * sizes and error messages are kept.
  */
 
 import {
@@ -14,7 +14,7 @@ import {
 type WithPayload = {
   readonly value?: ValuePreview;
   readonly failure?: FailureInfo;
-  /** Small payloads could be guessed by it. */
+  /** Hidden too, because small payloads could be guessed from their hash. */
   readonly inputHash?: number;
 };
 
@@ -22,7 +22,7 @@ export function seesPayloads({ role }: Identity): boolean {
   return roleCovers(role, "operator");
 }
 
-/** An invocation in a list, an entry of a journal, or a promise. */
+/** Hides the payloads of a listed invocation, a journal entry or a promise, unless the operator may see them. */
 export function shownTo<Info extends WithPayload>(operator: Identity, info: Info): Info {
   if (seesPayloads(operator)) return info;
   const { value, failure, inputHash: _hash, ...rest } = info;
@@ -39,7 +39,7 @@ export function detailTo(operator: Identity, detail: InvocationDetail): Invocati
   return { ...rest, journal: detail.journal.map((entry) => shownTo(operator, entry)) };
 }
 
-/** A value of a state, which is shown as JSON. */
+/** Returns the JSON placeholder for a hidden state value. */
 export function hiddenValue(value: Uint8Array): unknown {
   return { $hidden: value.length };
 }

@@ -18,17 +18,17 @@ async function statusNow(): Promise<string> {
   return (await harness.get("/health")).json.status;
 }
 
-describe("problems of a server", () => {
+describe("server problems", () => {
   beforeEach(() => {
     harness.engine.healthNow = {};
   });
 
-  it("are none while everything is in order", async () => {
+  it("are empty for a healthy server", async () => {
     assert.deepEqual(problemsOf(harness.engine), []);
     assert.equal(await statusNow(), "ok");
   });
 
-  it("are handlers that an invocation needs and that cannot be reached", async () => {
+  it("include an unreachable deployment that an invocation needs", async () => {
     harness.engine.healthNow = { deploymentsUnreachable: [DEPLOYMENT] };
     assert.deepEqual(problemsOf(harness.engine), []);
     const id = await harness.invoke({ service: "Greeter", handler: "hang" });
@@ -39,13 +39,13 @@ describe("problems of a server", () => {
       problem.message,
       /^The handlers at http\S+ \(.*Greeter.*\) .* reached; 1 invocation needs them\. Start their process, or change its address$/,
     );
-    // An orchestrator that restarted the server would only interrupt its other work.
+    // The status stays "ok", because an orchestrator that restarted the server would only interrupt its other work.
     assert.equal(await statusNow(), "ok");
     await harness.engine.propose({ kind: "kill", id });
     assert.deepEqual(problemsOf(harness.engine), []);
   });
 
-  it("are a clock that is ahead, and a time given by a person is of their clock", async () => {
+  it("include a clock that is ahead, and operator-supplied times are adjusted for it", async () => {
     harness.engine.healthNow = { clockAheadMs: 10 * DAY_MS };
     assert.match(problemsOf(harness.engine)[0].message, /clock is 10d ahead/);
     const startAt = harness.engine.time + DAY_MS;
@@ -59,7 +59,7 @@ describe("problems of a server", () => {
   });
 });
 
-describe("problems of a certificate", () => {
+describe("certificate problems", () => {
   beforeEach(() => {
     harness.engine.healthNow = {};
   });
@@ -72,29 +72,29 @@ describe("problems of a certificate", () => {
     return certificateProblems({ files, current, failure }, now).map(({ code }) => code);
   };
 
-  it("are its end within two weeks, and what is already over", () => {
+  it("include a certificate that has expired or expires within two weeks", () => {
     assert.deepEqual(found([-76, 14.1]), []);
     assert.deepEqual(found([-76, 13.9]), ["certificate-ends"]);
     assert.deepEqual(found([-90, -1]), ["certificate-ends"]);
   });
 
-  it("are, if it is only for some days, the end of its last quarter", () => {
+  it("include a short-lived certificate only in the last quarter of its lifetime", () => {
     assert.deepEqual(found([-4, 2]), []);
     assert.deepEqual(found([-5, 1]), ["certificate-ends"]);
   });
 
-  it("are a beginning that is yet to come, and files that cannot be used", () => {
+  it("include a certificate that is not yet valid, and unusable files", () => {
     assert.deepEqual(found([1, 90]), ["certificate-not-yet-valid"]);
     assert.deepEqual(found([-1, 89], "its key is missing"), ["certificate-invalid"]);
   });
 });
 
-describe("the log of problems", () => {
+describe("the problem log", () => {
   beforeEach(() => {
     harness.engine.healthNow = {};
   });
 
-  it("has each one once, and its end", () => {
+  it("logs each problem once, and logs when it is resolved", () => {
     const told: string[] = [];
     const down = { code: "deployment-unavailable", message: "1 waits", deployment: "dp_1" };
     let problems = [down];
@@ -112,7 +112,7 @@ describe("the log of problems", () => {
     assert.deepEqual(told, ["1 waits", "Over: 2 wait"]);
   });
 
-  it("says when a slow disk has become a full one", () => {
+  it("logs when a slow disk becomes a full disk", () => {
     const told: string[] = [];
     let message = "The disk is slow";
     const log = new ProblemLog(

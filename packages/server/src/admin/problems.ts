@@ -1,4 +1,4 @@
-/** Finds what is wrong with a running server, for `/health` and for its log. */
+/** Detects problems with a running server, for `/health` and for the log. */
 
 import { IN_PROCESS_SCHEME, type DeploymentRow } from "@holdfast/engine";
 import { formatDuration, type HealthInfo } from "@holdfast/protocol";
@@ -10,11 +10,14 @@ import { sample, type Sample } from "../metrics/sample.ts";
 
 export type Problem = HealthInfo["problems"][number];
 
-/** From here on people notice that the engine's time is not theirs. */
+/** The offset at which users start to notice that the engine's clock differs from theirs. */
 const CLOCK_AHEAD_MS_MIN = 60_000;
 const SERVICES_SHOWN = 5;
 const CERTIFICATE_ENDS_MS_MAX = 14 * 86_400_000;
-/** Certificates for a few days are renewed when a third of their time is left. What is later than this is late. */
+/**
+ * Short-lived certificates are renewed with a third of their lifetime left. With less than this fraction left, the renewal
+ * is overdue.
+ */
 const CERTIFICATE_ENDS_SHARE_MAX = 1 / 4;
 
 export function problemsOf(
@@ -26,7 +29,7 @@ export function problemsOf(
     status === "ok" || reason === undefined ? [] : [{ code: status, message: reason }];
   for (const id of deploymentsUnreachable) {
     const row = engine.tables.deployments.get(id);
-    // Without live invocations an unreachable deployment is no problem: it may be an old version that was switched off.
+    // An unreachable deployment without in-flight invocations is not a problem. It may be an old version that was shut down.
     if (row !== undefined && row.live > 0) problems.push(unreachable(row, deploymentRefusals?.get(id)));
   }
   if (clockAheadMs >= CLOCK_AHEAD_MS_MIN) problems.push(clockAhead(clockAheadMs));
@@ -34,7 +37,10 @@ export function problemsOf(
   return problems;
 }
 
-/** Tells problems apart. Most messages hold numbers that change while the problem is the same; that of "degraded" is the reason. */
+/**
+ * Returns a key that identifies a problem. Most messages are excluded, because they contain changing numbers. The message of
+ * "degraded" is included, because it is the reason.
+ */
 export function identityOf({
   code,
   message,
@@ -45,15 +51,15 @@ export function identityOf({
   return `${code} ${deployment} ${certificate} ${code === "degraded" ? message : receiver}`;
 }
 
-/** The number of problems with each code. */
+/** Returns the number of problems with each code. */
 export function measureProblems(problems: readonly Problem[]): Sample[] {
-  // Always there, so that a server without problems can be told from one that is not asked.
+  // Always include one sample, so that a server without problems can be distinguished from one that is not being scraped.
   const counts = new Map([["degraded", 0]]);
   for (const { code } of problems) counts.set(code, (counts.get(code) ?? 0) + 1);
   return [...counts].map(([code, count]) => sample("holdfast_problems", count, code));
 }
 
-/** `now`: time of this machine, because clients compare with theirs. */
+/** `now` is the machine's time rather than the engine's, because clients compare with their own clocks. */
 export function certificateProblems(
   { files, current, failure }: Pick<RenewedCertificate, "files" | "current" | "failure">,
   now: number,

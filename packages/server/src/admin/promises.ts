@@ -1,4 +1,4 @@
-/** Routes of `/services/{service}/promises`: durable promises of one workflow. */
+/** The `/services/{service}/promises` routes, for the durable promises of one workflow. */
 
 import {
   declaredPromises,
@@ -33,7 +33,7 @@ export function listPromises(exchange: AdminExchange): AdminAnswer {
   const workflow = workflowOf(exchange);
   requireRun(findService(tables, workflow.service));
   const object = tables.objects.get(objectKeyOf(workflow));
-  // A misspelt key must be an error here. A single promise can be "pending" for any key.
+  // A misspelled key must be an error here. A single promise, in contrast, can be "pending" for any key.
   if (object === undefined) throw new HoldfastError("workflow-not-found", { ...workflow });
   const names = new Set([
     ...(declaredPromises(tables, workflow) ?? new Map<string, unknown>()).keys(),
@@ -65,7 +65,7 @@ export function completePromise(exchange: AdminExchange): undefined {
   settlePromise(context, exchange.req, exchange.res, { address, certain, verb }, exchange.body);
 }
 
-/** `isBrief`: the answer is large already. */
+/** `isBrief` shortens the value, because the response is already large. */
 function promiseInfo(tables: Tables, address: PromiseAddress, isBrief = false): PromiseInfo {
   const row = tables.objects.get(objectKeyOf(address))?.promises.get(address.name);
   const result = row?.result;

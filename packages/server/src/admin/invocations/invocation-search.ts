@@ -1,6 +1,6 @@
 /**
- * Lists invocations in any order of the store: the rows of the newest checkpoint, combined with all changes since. A row in memory
- * replaces the stored one, even if it was deleted.
+ * Lists invocations in any order that the store supports, by merging the rows of the latest checkpoint with all changes
+ * since. A row in memory overrides the stored row, including when it marks a deletion.
  */
 
 import {
@@ -64,27 +64,31 @@ export type ReadFilter = Omit<InvocationFilter, ReadAsNumber> & {
 };
 type ReadAsNumber = "createdAfter" | "createdBefore" | "longerThan" | "shorterThan";
 
-/** A filter with what its reasons depend on, if it is about reasons. */
+/** A filter, plus the context needed to compute reasons if the filter uses them. */
 export type Wanted = ReadFilter & Partial<ReasonContext>;
 
-/** What a page has of an invocation. It must not refer to the row, which may have megabytes. */
+/** Converts an invocation to its page items. The items must not reference the row, which may be megabytes in size. */
 export type Show<Item> = (context: WaitContext, row: Readonly<Invocation>) => readonly Item[];
 
 const IDS_MAX = 1_000;
-/** Most stored rows to read for one page, because many may have changed since the checkpoint, and no longer match. */
+/**
+ * The maximum number of stored rows to read for one page. Many rows may have changed since the checkpoint and no longer
+ * match.
+ */
 const ROWS_SEEN_MAX = 5_000;
-/** Number of stored rows that `eachMatch` reads at a time. */
+/** The number of stored rows that `eachMatch` reads at a time. */
 const MATCHES_PAGE = 1_000;
-/** Rows to read before the next pause. */
+/** The number of rows to read between pauses. */
 const STEP_ROWS = 20;
 
-/** Readers for filter values in JSON. */
+/** Parsers for filter values in JSON. */
 const READERS: Readonly<Record<FilterKind, Field<unknown>>> = {
   text,
   texts: list(text),
   tags: (value, path) => {
     const tags = [...record(text)(value, path)];
-    // Without any it would be a condition that selects everything. An invocation has those of its handler, and those of operators.
+    // An empty set of tags would match everything. The limit is doubled, because an invocation has both handler tags and
+    // operator tags.
     if (tags.length === 0 || tags.length > 2 * TAGS_MAX)
       throw invalid(`"${path}" must have from 1 to ${2 * TAGS_MAX} tags`, { field: path });
     return Object.fromEntries(tags.map(([name, wanted]) => [tagName(name, path), wanted]));
@@ -136,7 +140,7 @@ export function readFilter(value: unknown, path: string): ReadFilter {
   return filter;
 }
 
-/** What to list, and how many rows of it. */
+/** Specifies what to list, and the page size. */
 export type PageRequest = {
   readonly filter: ReadFilter;
   /** Default: newest first. */
@@ -150,7 +154,7 @@ type Search = Required<Omit<PageRequest, "cursor" | "filter">> & {
   readonly after: InvocationPlace | undefined;
 };
 
-/** With the context that its reasons need, or that the caller needs. */
+/** Adds the reason context to the filter if the filter or the caller needs it. */
 export async function withReasons(
   engine: EngineAccess,
   filter: Wanted,
@@ -162,11 +166,13 @@ export async function withReasons(
 }
 
 /**
- * Returns a page of at most `limit` rows after `cursor`. It may be short or empty, and still have a next one. Use `eachMatch` to get all matches.
+ * Returns a page of at most `limit` rows after `cursor`. A page may be short or empty and still have a next page. Use
+ * `eachMatch` to get all matches.
  *
- * Records are applied during the search. The place of an invocation in an order by time never changes, so none is twice in the list.
- * None that matches all the time is missing, because the memory is read first: what leaves it meanwhile is in the store by then. In an
- * order by status, reason or deployment, an invocation can move to another page between two requests.
+ * Records are applied during the search. An invocation's position in a time-based order never changes, so no invocation is
+ * listed twice. An invocation that matches throughout is never missed, because memory is read first, and a row that leaves
+ * memory in the meantime is in the store by then. When ordering by status, reason or deployment, an invocation can move to
+ * another page between two requests.
  */
 export async function findPage<Item>(
   engine: EngineAccess,
@@ -184,7 +190,7 @@ export async function findPage<Item>(
       : [await rowsWithIds(engine, search, filter.ids)];
   const rows = new Map(found.flatMap((each) => each.rows.map((row) => [row.place.id, row])));
   const merged = [...rows.values()].toSorted((a, b) => comparePlaces(order, a.place, b.place));
-  // If one of the two lists was cut, the merged list is complete only up to that point.
+  // If either list was truncated, the merged list is complete only up to that point.
   const [end] = found.flatMap((each) => each.end ?? []).toSorted((a, b) => comparePlaces(order, a, b));
   const complete =
     end === undefined ? merged : merged.filter(({ place }) => comparePlaces(order, place, end) <= 0);
@@ -209,12 +215,12 @@ export async function findPage<Item>(
   return { items, ...(next === undefined ? {} : { nextCursor: encodeCursor(order, next) }) };
 }
 
-/** A matching invocation, as it was when it was found. */
+/** A matching invocation, as of the time it was found. */
 export type Match = { readonly id: string; readonly columns: InvocationColumns };
 
 /**
- * Yields all matches once, in no particular order, in portions. For bulk actions and counts. Reads the rows in memory only once, while
- * `findPage` reads them for each page. Leaves out invocations that start meanwhile.
+ * Yields every match once, in batches and in no particular order. It is used for bulk actions and counts. It reads the rows
+ * in memory only once, whereas `findPage` reads them for each page. Invocations created during the scan are omitted.
  */
 export async function* eachMatch(
   engine: EngineAccess,
@@ -244,7 +250,7 @@ export async function* eachMatch(
     for (const [index, { id, columns }] of hits.entries()) {
       if (index % STEP_ROWS === 0 || needsRow(wanted)) await engine.pause();
       if (seen.has(id)) continue;
-      // If it has changed since, the newer row is in memory.
+      // If the invocation has changed since the checkpoint, the newer row is in memory.
       const row = needsRow(wanted) ? invocations.get(id) : invocations.peek(id);
       if (
         row === undefined
@@ -257,7 +263,7 @@ export async function* eachMatch(
   }
 }
 
-/** Order of lists: newest first. */
+/** A comparator for the default list order, newest first. */
 export function newestMatchFirst(a: Match, b: Match): number {
   return compare("newest", a, b);
 }
@@ -266,14 +272,14 @@ type Placed = { readonly place: InvocationPlace; readonly status: string };
 
 type Rows = {
   readonly rows: readonly Placed[];
-  /** Last place that was checked, if there may be more after it. */
+  /** The last position that was checked, if there may be more rows after it. */
   readonly end: InvocationPlace | undefined;
 };
 
 type Look = {
-  /** Called for each row in memory, also for deleted ones. */
+  /** Called for each row in memory, including deleted rows. */
   readonly see?: (id: string) => void;
-  /** Called for those that match. */
+  /** Called for each matching row. */
   readonly add: (id: string, columns: InvocationColumns) => void;
 };
 
@@ -283,7 +289,7 @@ async function lookInMemory(engine: EngineAccess, filter: Wanted, { see, add }: 
   await engine.pause();
   const steps = invocations.inSteps((id, columns) => {
     see?.(id);
-    // Rows at rest are encoded, and there are many. Decode only those that have to be.
+    // Rows at rest are encoded, and there are many of them. Decode a row only if necessary.
     if (columns !== undefined && !isByRow) {
       if (matchesColumns(filter, id, columns)) add(id, columns);
       return;
@@ -329,7 +335,7 @@ async function storedRows(engine: EngineAccess, { filter, order, limit, after }:
       if (place === undefined) continue;
       end = place;
       const row = await matchingRow(engine, filter, id);
-      // One that has changed since the checkpoint may stand elsewhere. It was found in memory.
+      // A row that has changed since the checkpoint may sort elsewhere. The scan of memory has already found it.
       if (row !== undefined && place.sortValue === placeOf(order, id, presentColumns(filter, row))?.sortValue)
         rows.push({ place, status: row.status });
     }
@@ -366,7 +372,10 @@ async function matchesAmong(
   return found;
 }
 
-/** The row as it is now, unless it no longer matches or exists. Pauses for each, because one can hold megabytes. */
+/**
+ * Returns the current row, unless it no longer matches or exists. Pauses for each row, because a row can be megabytes in
+ * size.
+ */
 export async function matchingRow(
   engine: EngineAccess,
   filter: Wanted,
@@ -400,7 +409,7 @@ function storeQuery(
     ...query,
     ...(after === undefined ? {} : { after }),
     ...(texts.length === 0 ? {} : { containing: texts }),
-    // Of one that has succeeded, no failure is left.
+    // An invocation that succeeded retains no failure.
     ...(failureContains === undefined ? {} : { exceptResult: "success" }),
     order,
     limit,
@@ -413,7 +422,10 @@ type Condition<Name extends FilterName> = (
   tables: Tables,
 ) => boolean;
 
-/** Conditions that need the whole row, which then contains their texts. The others are the store's, and `ids`. */
+/**
+ * Conditions that need the whole row. A matching row contains their strings, which lets the store prefilter. The store
+ * evaluates all other conditions, except `ids`.
+ */
 const ON_ROW: {
   readonly [Name in Exclude<FilterName, keyof InvocationConditions | "ids">]: Condition<Name>;
 } = {
@@ -441,7 +453,7 @@ function matchesColumns(filter: Wanted, id: string, columns: InvocationColumns):
   return isFailing && (filter.ids?.includes(id) ?? true) && meets(filter, id, columns);
 }
 
-/** True if the filter has conditions that need the whole row. */
+/** Returns true if the filter has conditions that need the whole row. */
 export function needsRow(filter: ReadFilter): boolean {
   return Object.keys(ON_ROW).some((name) => filter[name as FilterName] !== undefined);
 }
@@ -451,7 +463,7 @@ function failureText(row: Readonly<Invocation>): string {
   return result?.kind === "failure" ? result.failure.message : (newestFailure(row)?.message ?? "");
 }
 
-/** A text in an order by texts, otherwise a number. */
+/** The sort value is a string when sorting by a string field, and a number otherwise. */
 function readSortValue(value: unknown): number | string {
   return typeof value === "string" ? value : count(value, "cursor");
 }

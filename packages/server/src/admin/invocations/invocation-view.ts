@@ -1,4 +1,4 @@
-/** Converts invocations to the form of the admin API. */
+/** Converts invocations to their admin API representation. */
 
 import {
   newestFailure,
@@ -23,12 +23,12 @@ import { reasonFor, waitingFor, type WaitContext } from "../../engine/waiting-fo
 import { JournalFacts } from "./journal-facts.ts";
 import { journalPage, PAGE_ENTRIES_MAX } from "./journal-page.ts";
 
-/** How much is shown of each text, and how many waits. */
+/** The maximum length of each string, and the maximum number of waits shown. */
 type Extent = { readonly lengthMax: number; readonly waitsMax: number };
 const LISTED: Extent = { lengthMax: LISTED_LENGTH_MAX, waitsMax: 100 };
 const DETAILED: Extent = { lengthMax: DETAILED_LENGTH_MAX, waitsMax: 1_000 };
 
-/** Asks the running handlers what they wait for. */
+/** Builds the wait context, which includes asking running handlers what they are waiting for. */
 export async function waitContextOf(
   engine: EngineAccess,
   rows: ReadonlyArray<{ readonly id: string; readonly status: string }>,
@@ -84,7 +84,7 @@ export function summaryOf(
   };
 }
 
-/** Everything is as of the call, although a long journal is read between other work. */
+/** Returns a snapshot as of the call, even though a long journal is read in steps between other work. */
 export async function detailOf(
   engine: EngineAccess,
   context: WaitContext,
@@ -157,7 +157,7 @@ function eventInfo(event: EngineEvent): InvocationEvent {
   };
 }
 
-/** An optional time field. 0 means none. */
+/** Builds an optional time field. A time of 0 omits the field. */
 function at<Name extends string>(name: Name, time: number): Partial<Record<Name, string>> {
   return time === 0 ? {} : ({ [name]: iso(time) } as Record<Name, string>);
 }

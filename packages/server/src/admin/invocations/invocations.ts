@@ -1,4 +1,4 @@
-/** `/invocations`: lists, and one with its journal. */
+/** The `/invocations` routes: lists, and single invocations with their journals. */
 
 import {
   HoldfastError,
@@ -70,7 +70,7 @@ export async function getInvocation(exchange: AdminExchange): Promise<AdminAnswe
   const blocked = await blockedBy(engine, requireInvocation(engine, id));
   const holders = await slotHolders(engine, requireInvocation(engine, id));
   const context = await waitContextOf(engine, [requireInvocation(engine, id)]);
-  // Read again, because it may have changed meanwhile.
+  // Read the row again, because it may have changed in the meantime.
   const row = requireInvocation(engine, id);
   const decisions = openDecisions(context, row);
   const body: InvocationDetail = {
@@ -106,7 +106,7 @@ export async function getJournal(exchange: AdminExchange): Promise<AdminAnswer> 
   return { body };
 }
 
-/** The whole value or failure of one entry, of which a page has the beginning. No entry is larger than a message of a handler. */
+/** Returns the full value or failure of one entry, which a journal page truncates. No entry is larger than a handler message. */
 export function getPayload(exchange: AdminExchange): AdminAnswer | undefined {
   const { engine, res } = exchange;
   readQuery(exchange);

@@ -1,4 +1,4 @@
-/** What the details of an invocation say about its whole journal, of which they show only the beginning. */
+/** Collects facts about an invocation's whole journal for the detail view, which shows only the first entries. */
 
 import type { JournalEntry } from "@holdfast/engine";
 import { isCommandType, MessageType, type FailureInfo, type InvocationDetail } from "@holdfast/protocol";
@@ -11,9 +11,9 @@ const CALLEES_MAX = 10_000;
 type Callee = InvocationDetail["callees"][number];
 
 export class JournalFacts {
-  /** Places in the journal of the commands that failures are about, by their places among the commands. */
+  /** Maps the index of each command that a failure refers to, to its position in the journal. */
   readonly #related = new Map<number, number | undefined>();
-  /** By the completion that has the id of the callee. */
+  /** Calls, keyed by the id of the completion that carries the callee's id. */
   readonly #calls = new Map<number, Omit<Callee, "id">>();
   readonly #callees: Callee[] = [];
   #headers: InvocationDetail["headers"];
@@ -21,7 +21,7 @@ export class JournalFacts {
   #commands = 0;
   #length = 0;
 
-  /** `failures`: those that `placed` will be asked for. */
+  /** `failures` are the failures that will be passed to `placed`. */
   constructor(failures: ReadonlyArray<FailureInfo | undefined>) {
     for (const failure of failures)
       if (failure?.relatedEntry !== undefined) this.#related.set(failure.relatedEntry.index, undefined);
@@ -63,7 +63,7 @@ export class JournalFacts {
     };
   }
 
-  /** The failure with the entry that it is about. */
+  /** Adds the journal position of the related entry to a failure. */
   placed(failure: FailureInfo): FailureInfo {
     const { relatedEntry } = failure;
     if (relatedEntry === undefined || this.#length === 0) return failure;

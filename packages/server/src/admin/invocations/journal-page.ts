@@ -1,4 +1,7 @@
-/** Reads journals for operators, a part at a time and between other work: one may have a million entries, or a gigabyte. */
+/**
+ * Reads journals for operators in parts, between other work, because a journal may have a million entries or a gigabyte of
+ * data.
+ */
 
 import type { Invocation, JournalEntry } from "@holdfast/engine";
 import type { JournalEntryInfo } from "@holdfast/protocol";
@@ -8,7 +11,7 @@ import type { EngineAccess } from "../../engine/engine-access.ts";
 import { JournalView } from "./journal-view.ts";
 
 export const PAGE_ENTRIES_MAX = 1_000;
-/** Entries and bytes that are read before the next pause. */
+/** The number of entries and bytes to read between pauses. */
 const STEP_ENTRIES = 500;
 const STEP_BYTES = 256 * 1024;
 
@@ -21,7 +24,7 @@ export type JournalRequest = {
   readonly see?: See;
 };
 
-/** Up to `limit` entries of the journal as it is now; fewer if they are large. */
+/** Returns up to `limit` entries of the current journal, or fewer if they are large. */
 export async function journalPage(
   engine: EngineAccess,
   row: Readonly<Invocation>,
@@ -40,7 +43,7 @@ export async function journalPage(
     else return see !== undefined;
     return true;
   });
-  // Backwards, because most completions follow their commands closely.
+  // Walk backward, because most completions closely follow their commands.
   await walk.over(from - 1, -1, (entry, index) => {
     view.seeEarlier(entry, index);
     return true;
@@ -51,7 +54,10 @@ export async function journalPage(
 class JournalWalk {
   readonly #engine: EngineAccess;
   readonly #id: string;
-  /** Good for the first part only: after a pause a checkpoint may have moved its entries, or retention removed them. */
+  /**
+   * Valid only for the first part. After a pause, a checkpoint may have moved the entries, or retention may have removed
+   * them.
+   */
   #row: Readonly<Invocation> | undefined;
 
   constructor(engine: EngineAccess, row: Readonly<Invocation>) {
@@ -60,7 +66,7 @@ class JournalWalk {
     this.#row = row;
   }
 
-  /** In either direction, without the entry at `to`. Ends early if `see` returns false, or the journal is removed. */
+  /** Walks in either direction, excluding the entry at `to`. Stops early if `see` returns false or the journal is removed. */
   async over(from: number, to: number, see: (entry: JournalEntry, index: number) => boolean): Promise<void> {
     const { tables } = this.#engine;
     const step = Math.sign(to - from);

@@ -41,7 +41,7 @@ type Step = {
   result: Placed | undefined;
 };
 
-/** `entries`: the whole journal. */
+/** `entries` must be the whole journal. */
 export function journalView(
   row: Readonly<Invocation>,
   entries: readonly JournalEntry[],
@@ -51,17 +51,17 @@ export function journalView(
   return view.entries();
 }
 
-/** Some entries in a row. What completes them, and what they complete, may be anywhere in the journal. */
+/** A view of consecutive entries. Their completions, and the commands that they complete, may be anywhere in the journal. */
 export class JournalView {
   readonly #row: Readonly<Invocation>;
   readonly #views: Entry[] = [];
-  /** Commands by the ids of the completions that they still lack. */
+  /** Commands, keyed by the ids of their missing completions. */
   readonly #waiting = new Map<number, Entry>();
-  /** Completions of commands before the first entry. */
+  /** Completions whose commands precede the first entry. */
   readonly #orphans = new Map<number, Entry>();
   readonly #steps = new Map<Entry, Step>();
   readonly #keys: StepKeys | undefined;
-  /** The newest result of a step among these entries, and among those before them. */
+  /** The latest step result among these entries, and among the entries before them. */
   #lastResult: Placed | undefined;
   #resultBefore: Placed | undefined;
   #commandsBefore = 0;
@@ -76,7 +76,7 @@ export class JournalView {
     return this.#waiting.size > 0;
   }
 
-  /** Call in the order of the journal. */
+  /** Call in journal order. */
   add(entry: JournalEntry, index: number): JournalEntryInfo {
     const view: Entry = {
       index,
@@ -104,12 +104,12 @@ export class JournalView {
     return view;
   }
 
-  /** Call for every entry before the first, backwards, after `add`. */
+  /** Call for every entry before the first one, in reverse order, after all calls to `add`. */
   seeEarlier(entry: JournalEntry, index: number): void {
     if (entry.type === MessageType.RunCompletion) this.#resultBefore ??= { entry, index };
     if (!isCommandType(entry.type)) return;
     this.#commandsBefore += 1;
-    // A key that a restart has kept belongs to the n-th step of a name.
+    // A key that a restart has kept belongs to the n-th step with a given name.
     const countsNames = entry.type === MessageType.Run && this.#row.inherited !== undefined;
     if (this.#orphans.size === 0 && !countsNames) return;
     const command = decodeEntry(entry) as Command | undefined;
@@ -123,7 +123,7 @@ export class JournalView {
     }
   }
 
-  /** Call for entries behind the last, while it `lacksCompletions`. */
+  /** Call for the entries after the last one, while `lacksCompletions` is true. */
   seeLater(entry: JournalEntry, index: number): void {
     const message = isCommandType(entry.type) ? undefined : decodeEntry(entry);
     if (message !== undefined && "completionId" in message)
@@ -166,7 +166,7 @@ export class JournalView {
     else view.detail = completes(command.index, command.name);
   }
 
-  /** Returns the command, if it is one of these entries. */
+  /** Marks the matching command as completed and returns it, if it is one of these entries. */
   #complete({ completionId, result }: Completion, placed: Placed): Entry | undefined {
     const command = this.#waiting.get(completionId);
     if (command === undefined) return undefined;
@@ -187,7 +187,7 @@ export function decodeEntry(entry: JournalEntry): JournalMessage | undefined {
   try {
     return decodeJournalMessage(entry.type, entry.body);
   } catch {
-    return undefined; // Shown as undecodable. One bad entry must not hide the others.
+    return undefined; // The entry is shown as undecodable. One bad entry must not hide the others.
   }
 }
 
@@ -271,7 +271,7 @@ type Meeting = Extract<
   }
 >;
 
-/** Describes commands that concern other invocations. */
+/** Describes commands that involve other invocations. */
 function describeMeeting(message: Meeting): Shown {
   switch (message.type) {
     case MessageType.GetPromise:

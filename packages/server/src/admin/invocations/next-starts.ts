@@ -1,4 +1,7 @@
-/** Lists delayed invocations by their start, the soonest first. The table of timers is in that order, so the store needs no index for it. */
+/**
+ * Lists delayed invocations by start time, soonest first. The timer table is in that order, so the store needs no extra
+ * index.
+ */
 
 import type { Invocation } from "@holdfast/engine";
 import type { InvocationSummary, Page } from "@holdfast/protocol";
@@ -9,7 +12,10 @@ import { matchingRow, withReasons, type PageRequest } from "./invocation-search.
 import { summaryOf, waitContextOf } from "./invocation-view.ts";
 
 const TIMERS_PER_TURN = 200;
-/** Most timers and invocations that are read for one page. It may then be short or empty, and still have a next one. */
+/**
+ * The maximum number of timers and invocations read for one page. A page may therefore be short or empty and still have a
+ * next page.
+ */
 const TIMERS_SEEN_MAX = 200_000;
 const ROWS_SEEN_MAX = 5_000;
 /** A cursor is the key of the last timer. */

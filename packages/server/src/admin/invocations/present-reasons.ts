@@ -1,4 +1,7 @@
-/** What the reasons of invocations depend on beside their rows: reachable deployments, and what running handlers report to wait for. */
+/**
+ * The inputs to an invocation's reason other than its row: the reachable deployments, and the waits that running handlers
+ * report.
+ */
 
 import {
   columnsOf,
@@ -25,7 +28,7 @@ export async function reasonContextOf(engine: EngineAccess): Promise<ReasonConte
   return { reachable, awaited };
 }
 
-/** The columns of an invocation. Without a context, the reason is the one that the store has. */
+/** Returns the columns of an invocation. Without a context, the reason is the stored one. */
 export function presentColumns(
   { reachable, awaited }: { readonly [Part in keyof ReasonContext]?: ReasonContext[Part] | undefined },
   row: Readonly<Invocation>,

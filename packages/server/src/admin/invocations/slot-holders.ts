@@ -1,4 +1,7 @@
-/** Finds who holds the slots of a limit. The tables only count them, so it looks among the invocations that run or retry. */
+/**
+ * Finds the invocations that hold the slots of a limit. The tables only count them, so this searches the invocations that
+ * are running or backing off.
+ */
 
 import { limitWaitOf, slotsOf, type Invocation } from "@holdfast/engine";
 import type { InvocationSummary } from "@holdfast/protocol";
@@ -10,7 +13,10 @@ import { summaryOf, waitContextOf } from "./invocation-view.ts";
 const HOLDERS_MAX = 10;
 const ROWS_SEEN_MAX = 1_000;
 
-/** Those that began first come first. Empty unless the invocation waits because all slots of a rule are taken. */
+/**
+ * Returns the holders, earliest start first. The list is empty unless the invocation is waiting because all slots of a rule
+ * are in use.
+ */
 export async function slotHolders(
   engine: EngineAccess,
   row: Readonly<Invocation>,

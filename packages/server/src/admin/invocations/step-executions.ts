@@ -1,9 +1,9 @@
 /**
- * The idempotency key of each step, and how often it was executed.
+ * Computes the idempotency key of each step, and how many times it was executed.
  *
- * No record says that an execution begins, because a step does not wait for the disk. So executions are known by their ends: a
- * result, a failure that the step's own policy has retried, or one that has ended the attempt. An attempt that ended in any other
- * way may have begun one more.
+ * The start of an execution is not recorded, because a step does not wait for the disk. Executions are therefore counted by
+ * how they ended: with a result, with a failure that the step's own policy retried, or with a failure that ended the
+ * attempt. An attempt that ended in any other way may have started one more execution.
  */
 
 import { EVENTS_MAX, failuresIn, keptKeysOf, type Invocation, type JournalEntry } from "@holdfast/engine";
@@ -14,20 +14,20 @@ export type Placed = { readonly entry: JournalEntry; readonly index: number };
 
 export type ExecutedStep = {
   readonly command: RunCommand;
-  /** Number of its command. */
+  /** The index of the step's command. */
   readonly commandIndex: number;
   readonly issued: Placed;
-  /** The last result of a step before its command. The step cannot have begun before that was recorded. */
+  /** The last step result before this step's command. The step cannot have started before that result was recorded. */
   readonly after: Placed | undefined;
   readonly result: Placed | undefined;
 };
 
 type Executions = Pick<JournalEntryInfo, "executions" | "executionsUnknown">;
 
-/** Codes of attempts that never reached the handler. */
+/** The error codes of attempts that never reached the handler. */
 const UNREACHED: ReadonlySet<string> = new Set(["deployment-unavailable", "deployment-not-found"]);
 
-/** Undefined for Restate's SDKs, which give their steps no keys. */
+/** Returns undefined for Restate's SDKs, whose steps have no keys. */
 export function stepKeysOf(row: Readonly<Invocation>): StepKeys | undefined {
   if (row.restateVersion > 0) return undefined;
   return new StepKeys(row.id, keptKeysOf(row) ?? { bases: [], steps: [] });
@@ -35,7 +35,7 @@ export function stepKeysOf(row: Readonly<Invocation>): StepKeys | undefined {
 
 export function executionsOf(row: Readonly<Invocation>, step: ExecutedStep): Executions {
   const { command, commandIndex, issued, after, result } = step;
-  // What a restart has copied is of attempt 0.
+  // Entries that a restart copied have attempt 0.
   if (result?.entry.attempt === 0) return { executions: 0 };
   const from = after?.index ?? 0;
   const events = row.events.filter(({ kind, afterEntry }) => kind === "attempt-failed" && afterEntry > from);
@@ -43,7 +43,7 @@ export function executionsOf(row: Readonly<Invocation>, step: ExecutedStep): Exe
   for (const { code, relatedCommandIndex, afterEntry, count } of events) {
     const isBeforeResult = result === undefined || afterEntry <= result.index;
     if (code === "handler-error" && relatedCommandIndex === commandIndex && isBeforeResult) own += count;
-    // An event that was repeated has the place of its last time only.
+    // A repeated event has only the position of its last occurrence.
     else if (!UNREACHED.has(code) && (isBeforeResult || count > 1)) others += count;
   }
   const byHandler = result === undefined ? undefined : failuresIn(result.entry.cause);
