@@ -1,4 +1,4 @@
-/** Queries when the engine cannot be asked, and who may ask. */
+/** Tests queries when the store is unavailable, and query authorization. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -11,7 +11,7 @@ import { AdminHarness } from "./testing/admin-harness.ts";
 const MIB = 1024 * 1024;
 const limits = { timeMs: 50, rowsMax: 10, resultBytesMax: MIB, memoryBytesMax: 256 * MIB };
 
-/** An admin API whose store is said to be in a file that is not there. */
+/** Starts an admin API whose store path points to a missing file. */
 async function withoutStore(t, options = {}): Promise<AdminHarness> {
   const queries = new QueryHost({ limits, runningMax: 1, waitingMax: 1, ...options });
   const harness = await AdminHarness.start({ queries });
@@ -21,14 +21,14 @@ async function withoutStore(t, options = {}): Promise<AdminHarness> {
   return harness;
 }
 
-test("an engine that keeps its data in memory says that it has no queries", async (t) => {
+test("an in-memory engine reports that queries are unavailable", async (t) => {
   const harness = await AdminHarness.start();
   t.after(() => harness.close());
   const answer = await harness.send("POST", "/query", { query: "SELECT 1" });
   assertProblem(answer, 503, "query-unavailable", "admin");
 });
 
-test("a query whose store cannot be written is refused when its time is over, with the reason", async (t) => {
+test("a query times out with the reason if the store cannot be written", async (t) => {
   const harness = await withoutStore(t);
   harness.engine.checkpoint = () => new Promise(() => undefined);
   const answer = await harness.send("POST", "/query", { query: "SELECT 1" });
@@ -36,20 +36,20 @@ test("a query whose store cannot be written is refused when its time is over, wi
   assert.match(answer.json.message, /could not be brought up to date within 50 ms/);
 });
 
-test("a store that cannot be opened fails the query and nothing else", async (t) => {
+test("a store that cannot be opened fails only the query", async (t) => {
   const harness = await withoutStore(t, { limits: { ...limits, timeMs: 60_000 } });
   assertProblem(await harness.send("POST", "/query", { query: "SELECT 1" }), 500, "query-failed", "admin");
   assert.equal((await harness.get("/health")).status, 200);
 });
 
-test("a program that cannot be started fails the query and nothing else", async (t) => {
+test("a query process that cannot be started fails only the query", async (t) => {
   const program = { file: "/nowhere/node", args: [] };
   const harness = await withoutStore(t, { program });
   const answer = await harness.send("POST", "/query", { query: "SELECT 1" });
   assertProblem(answer, 500, "query-failed", "admin");
 });
 
-test("who may ask is who may use the admin API, in the ways that are asked of every request", async (t) => {
+test("queries are subject to the same access checks as every other admin request", async (t) => {
   const harness = await QueryHarness.start(t, [], { "admin.token": "secret" });
   const body = { query: "SELECT 1" };
   const authorized = { authorization: "Bearer secret" };
@@ -64,7 +64,7 @@ test("who may ask is who may use the admin API, in the ways that are asked of ev
   assert.equal((await fetch(`${harness.server.adminUrl}/query`, { headers: authorized })).status, 405);
 });
 
-test("what the server closes for ends too", async (t) => {
+test("a running query ends when the server closes", async (t) => {
   const harness = await QueryHarness.start(t, [], { "query.timeLimit": "1h" });
   const endless = "WITH RECURSIVE n(x) AS (SELECT 1 UNION ALL SELECT x FROM n) SELECT count(*) FROM n";
   const asked = harness.post({ query: endless }).then(

@@ -17,7 +17,7 @@ import { exactJsonOf, readQuery, type AdminExchange } from "./exchange.ts";
 import { seesPayloads } from "./payloads.ts";
 
 const JSON_TYPE = "application/json";
-/** Format with one list per row and the names of the columns, for `holdfast sql`. */
+/** A format with the column names and one array per row, for `holdfast sql`. */
 const TABLE_TYPE = "application/vnd.holdfast.table+json";
 
 const CONTENT_TYPES: Readonly<Record<QueryFormat, string>> = {
@@ -32,7 +32,7 @@ export async function answerQuery(exchange: AdminExchange): Promise<undefined> {
   const given = readFields(exactJsonOf(exchange), { query: text, parameters: list(parameter) });
   const sql = required(given.query, "query");
   const parameters = given.parameters ?? [];
-  // Check the size before the query waits, because it takes up memory meanwhile.
+  // Check the size before the query is queued, because it takes up memory while it waits.
   checkLength(sql, parameters);
   const { queries } = settings;
   const path = engine.store.filePath;
@@ -68,7 +68,7 @@ async function freshStore(engine: EngineAccess, timeMs: number): Promise<void> {
   }
 }
 
-/** Like Restate's server: JSON if the header is exactly that, otherwise Arrow. */
+/** Matches Restate's server: JSON if the Accept header is exactly the JSON type, and otherwise Arrow. */
 function formatOf(accept: string | undefined): QueryFormat {
   if (accept === JSON_TYPE) return "json";
   return accept === TABLE_TYPE ? "table" : "arrow";

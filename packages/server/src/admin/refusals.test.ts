@@ -11,7 +11,7 @@ import {
 import { AdminHarness } from "./testing/admin-harness.ts";
 
 let harness: AdminHarness;
-/** Completed, running, queued behind the running one, and scheduled. */
+/** The ids of four invocations: completed, running, queued after the running one, and scheduled. */
 const ids: Record<string, string> = {};
 const UNKNOWN = `inv_1${"0".repeat(33)}`;
 
@@ -44,7 +44,7 @@ function withIds(path: string): string {
   return path.replace(/\{(\w+)\}/, (_, name: string) => ids[name] ?? UNKNOWN);
 }
 
-describe("admin refuses what operators get wrong, in one format", () => {
+describe("the admin API rejects invalid requests in one format", () => {
   const text = (body: string, type = "application/json"): HarnessRequest => ({
     body,
     headers: { "content-type": type },
@@ -252,7 +252,7 @@ describe("admin refuses what operators get wrong, in one format", () => {
     }
   }
 
-  it("says what was probably meant", async () => {
+  it("suggests the closest valid name", async () => {
     const field = await harness.send("POST", "/deployments", { urll: "http://h" });
     assert.match(field.json.message, /"urll" is not a field here; did you mean "url"\?/);
     const action = await harness.send("PATCH", `/invocations/${ids["running"]}/cancle`);
@@ -262,8 +262,8 @@ describe("admin refuses what operators get wrong, in one format", () => {
   });
 });
 
-describe("admin with a token", () => {
-  it("answers nobody without it", async () => {
+describe("the admin API with a token", () => {
+  it("rejects every request without the token", async () => {
     const other = await AdminHarness.start({ token: "s3cret" });
     assertProblem(await other.get("/version"), 401, "unauthorized", "admin");
     for (const authorization of ["Bearer wrong", "Basic s3cret", "Bearer ", "s3cret"]) {

@@ -1,6 +1,7 @@
 /**
- * Finds why a failed invocation gave up. The journal has the failures, but not what the handler made of them. If it did more after one,
- * that may have been a second card, which makes up for it, or a refund, which takes an earlier step back. Only a person can tell.
+ * Determines why an invocation failed. The journal contains the failures, but not how the handler interpreted them. If the
+ * handler did more work after a failure, that work may have compensated for it (charging a second card) or reversed an
+ * earlier step (a refund). Only an operator can tell which.
  */
 import { CANCEL_SIGNAL, MessageType, TICKET_USED } from "@holdfast/protocol";
 
@@ -16,14 +17,20 @@ import {
 
 export type Cause = {
   readonly kind: "stopped" | "cancelled" | "failed" | "threw";
-  /** The failures that ended it, in the order of their commands. */
+  /** The failures that ended the invocation, in command order. */
   readonly failed: readonly Step[];
-  /** From this position on the handler knew that it would not succeed. Infinity if the journal does not tell. */
+  /**
+   * The journal position from which the handler knew that it would not succeed, or Infinity if the journal does not show
+   * this.
+   */
   readonly since: number;
   readonly reason: string;
 };
 
-/** A step or handler whose name begins or ends with one of these words only tells of what has happened. docs/identities.md lists them. */
+/**
+ * A step or handler whose name starts or ends with one of these words is assumed only to report what happened.
+ * docs/identities.md lists them.
+ */
 export const REPORT_WORDS = [
   "alert",
   "audit",
@@ -41,8 +48,8 @@ export const REPORT_WORDS = [
 const CANCELLED = 409;
 
 /**
- * `work`: the commands without the undo steps at the end. `takesAll`: a person has said that nothing made up for a failure or took
- * something back. Throws UnsafeRestart.
+ * `work` is the commands without the trailing undo steps. `takesAll` means that an operator has confirmed that no later work
+ * compensated for a failure or reversed a step. Throws UnsafeRestart.
  */
 export function causeOf(history: History, work: readonly Step[], takesAll: boolean): Cause {
   const { row, steps, isEndedByHandler, cancels, cancelled } = history;
@@ -70,7 +77,7 @@ export function causeOf(history: History, work: readonly Step[], takesAll: boole
     failures.some(({ issuedAt, doneAt }) => issuedAt > cancelledAt && doneAt > lastDeedAt);
   if (cancels.length > 0 && !failedLater) {
     requireLast(cancelledAt, "the cancel");
-    // What it had called was cancelled with it.
+    // The calls that were in flight were cancelled with it.
     const failed = failures.filter(({ issuedAt, doneAt }) => issuedAt < cancelledAt && doneAt > cancelledAt);
     return {
       kind: "cancelled",
@@ -99,7 +106,7 @@ export function causeOf(history: History, work: readonly Step[], takesAll: boole
   return { kind: "failed", failed, since, reason: `${nameOf(first)}${others} failed` };
 }
 
-/** The failures after which the handler did nothing more. If alternatives were refused one after the other, all of them. */
+/** Returns the failures after which the handler did no more work. If consecutive alternatives failed, returns all of them. */
 function lastFailures(
   effects: readonly Step[],
   failures: readonly Step[],
@@ -116,7 +123,7 @@ function lastFailures(
   return failures.filter((step) => fatal.has(step));
 }
 
-/** True for reports, and for the cancels with which a handler ends what it has begun. */
+/** Returns true for reports, and for the cancellations with which a handler stops work that it started. */
 function onlyTells({ command }: Step): boolean {
   if (command.type === MessageType.SendSignal) return command.index === CANCEL_SIGNAL;
   if (command.type !== MessageType.Run && !("handler" in command)) return false;

@@ -1,6 +1,7 @@
 /**
- * Refuses an edited input where the old idempotency keys would not keep work from being done twice: a step or callee that has another
- * name now does not get them, and they do not cover state, transactions, or what was undone. All functions throw UnsafeRestart.
+ * Rejects an edited input if the old idempotency keys would not prevent duplicate work. A step or callee whose name changes
+ * does not get its old key, and the keys do not cover state, transactions, or undone work. All functions throw
+ * UnsafeRestart.
  */
 import type { Invocation, Tables } from "@holdfast/engine";
 
@@ -21,8 +22,8 @@ import { withoutUndo } from "./taken-back.ts";
 import { refuseSecondCommit } from "./transactions.ts";
 
 /**
- * `repeated`: the steps and calls that are issued again and keep their keys. `isMadeGood`: it has failed, and the restart is to do it in
- * its place.
+ * `repeated` is the steps and calls that are reissued and keep their keys. `isMadeGood` returns true for a step that failed
+ * and that the restart replaces.
  */
 export function refuseRenamed(
   tables: Tables,
@@ -53,8 +54,9 @@ function hasDoneNothing(tables: Tables, callee: Readonly<Invocation>, isMadeGood
 }
 
 /**
- * For a callee whose work stands, and which runs a second time if `call` has another input now. Whether it has, only the handler knows.
- * So what would cost money is refused in any case, and what might hold up a harmless restart only if the call has an old value.
+ * Checks a callee whose work is still in effect, and which runs a second time if `call` now has a different input. Only the
+ * handler knows whether the input differs. Cases that could duplicate effects are therefore always rejected. Cases that
+ * might block a harmless restart are rejected only if the call contains an edited value.
  */
 export function refuseSecondRun(tables: Tables, edit: InputEdit, call: Step, history: History): void {
   const { row, steps } = history;

@@ -6,13 +6,13 @@ import { StepExhaustedError, TerminalError } from "@holdfast/sdk";
 
 import { wasRefused, type Step } from "./history.ts";
 
-/** As earlier SDKs recorded it: with the error's name, and no mark of earlier executions. */
+/** Builds a failed step as older SDKs recorded it, with the error name and no marker for earlier executions. */
 function failedWith({ name, message }: Error): Step {
   const failure: Step["failure"] = { code: 500, message, metadata: [["holdfast.name", name]] };
   return { command: { type: MessageType.Run, completionId: 1 }, failure, isLate: false } as Step;
 }
 
-test("a step that used up its attempts under an earlier SDK has an unknown outcome", () => {
+test("a step that exhausted its attempts under an older SDK has an unknown outcome", () => {
   assert.equal(wasRefused(failedWith(new StepExhaustedError("no answer"))), false);
   assert.equal(wasRefused(failedWith(new TerminalError("declined"))), true);
 });

@@ -1,4 +1,4 @@
-/** Reads the journal of a completed invocation as its commands, each with what came of it. */
+/** Reads the journal of a completed invocation as a list of commands, each with its outcome. */
 import { keptKeysOf, restartOf, type Invocation, type JournalEntry, type Tables } from "@holdfast/engine";
 import {
   CANCEL_SIGNAL,
@@ -11,41 +11,41 @@ import {
   type Failure,
 } from "@holdfast/protocol";
 
-/** Positions are those of entries in the journal. */
+/** A command and its outcome. Positions are indexes of journal entries. */
 export type Step = {
-  /** Number of the command; the input is 0. */
+  /** The index of the command. The input has index 0. */
   readonly index: number;
   readonly command: Command;
   readonly body: Uint8Array;
   readonly at: number;
-  /** Lies between two positions: the handler issued it without knowing of the entries behind that. */
+  /** A point between two positions. The handler issued the command without having seen the entries after that point. */
   readonly issuedAt: number;
-  /** Position of its result; Infinity without one. */
+  /** The position of the result, or Infinity if there is none. */
   doneAt: number;
   failure: Failure | undefined;
-  /** The value that a read of state got. */
+  /** The value that a state read returned. */
   value: Uint8Array | undefined;
   callee: string | undefined;
-  /** Attempt that recorded it, and whether its result came in a later one. */
+  /** The attempt that recorded the command, and whether the result arrived in a later attempt. */
   readonly attempt: number;
   isLate: boolean;
-  /** For `ctx.run`: its idempotency key, and how many steps with its name came before it. */
+  /** For `ctx.run`, its idempotency key, and the number of earlier steps with the same name. */
   readonly key: string;
   readonly occurrence: number;
 };
 
 export type History = {
   readonly row: Readonly<Invocation>;
-  /** All commands but the output. */
+  /** All commands except the output. */
   readonly steps: readonly Step[];
-  /** False if it was killed, or its retry policy gave up. */
+  /** False if the invocation was killed, or its retries were exhausted. */
   readonly isEndedByHandler: boolean;
   readonly cancels: readonly number[];
-  /** Positions of the signals and awakeables that others have sent. */
+  /** The positions of the signals and awakeable results that other parties sent. */
   readonly signals: readonly number[];
-  /** Number of `ctx.run` by name. */
+  /** The number of `ctx.run` calls, by name. */
   readonly counts: ReadonlyMap<string, number>;
-  /** The commands with which the handler has cancelled other invocations, by their ids. */
+  /** The commands with which the handler cancelled other invocations, by invocation id. */
   readonly cancelled: ReadonlyMap<string, Step>;
 };
 
@@ -97,7 +97,7 @@ export function readHistory(tables: Tables, row: Readonly<Invocation>): History 
       resultAt.set(message.completionId, at);
       if (result.kind === "invocation-id") step.callee = result.id;
       else step.doneAt = at;
-      // What a restart has copied is of attempt 0.
+      // Entries that a restart copied have attempt 0.
       step.isLate = entry.attempt > Math.max(1, step.attempt);
       if (result.kind === "failure") step.failure = result.failure;
       if (result.kind === "value") step.value = result.value;
@@ -108,7 +108,7 @@ export function readHistory(tables: Tables, row: Readonly<Invocation>): History 
   return { row, steps, isEndedByHandler, cancels, signals, counts, cancelled };
 }
 
-/** Commands that change nothing outside of the handler and its state. */
+/** Commands that change nothing outside the handler and its state. */
 const HARMLESS: ReadonlySet<number> = new Set([
   MessageType.Input,
   MessageType.Sleep,
@@ -139,8 +139,9 @@ export function hasSucceeded({ doneAt, failure }: Step): boolean {
 }
 
 /**
- * True if the only execution of a step ended with a TerminalError: its function has said that it did nothing. After any other failure
- * the work may have been done, if only by an earlier execution. Restate's SDKs do not tell these apart.
+ * Returns true if the step's only execution threw a TerminalError, by which the function declared that it had no effect.
+ * After any other failure the work may have been done, possibly by an earlier execution. Restate's SDKs do not distinguish
+ * these cases.
  */
 export function wasRefused({ command, failure, isLate }: Step): boolean {
   const metadata = new Map(failure?.metadata);
@@ -153,7 +154,7 @@ export function wasRefused({ command, failure, isLate }: Step): boolean {
   );
 }
 
-/** The invocation that does the work of this one now: its newest restart, or itself. */
+/** Returns the invocation that now does this invocation's work: its newest restart, or the invocation itself. */
 export function newestOf(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
   let newest = row;
   for (;;) {
@@ -167,7 +168,7 @@ export function failureOf({ result }: Readonly<Invocation>): Failure | undefined
   return result?.kind === "failure" ? result.failure : undefined;
 }
 
-/** A command as people know it: "step `migrate`". */
+/** Returns a human-readable name for a command, e.g. "step `migrate`". */
 export function nameOf({ command, index }: Step): string {
   switch (command.type) {
     case MessageType.Run:
@@ -182,10 +183,10 @@ export function nameOf({ command, index }: Step): string {
   }
 }
 
-/** A restart from the failed step could do something twice, or leave something out. */
+/** Thrown when a restart from the failed step could repeat or skip work. */
 export class UnsafeRestart extends Error {
   override readonly name = "UnsafeRestart";
-  /** It would not be refused from all failed steps. */
+  /** True if a restart from all failed steps would be accepted, so an operator can decide. */
   readonly isForPerson: boolean;
 
   constructor(reason: string, isForPerson = false) {

@@ -1,6 +1,6 @@
 /**
- * Works out which idempotency keys and callees a restart takes over. Commands that it keeps are known by their place. Those that it
- * issues again are recognized: a step by its name, a call by its handler, and by its input or its order.
+ * Determines which idempotency keys and callees a restart inherits. Kept commands are identified by position. Reissued
+ * commands are matched: a step by its name, and a call by its handler and by its input or its order.
  */
 import {
   fingerprintOf,
@@ -39,28 +39,34 @@ import { StateCheck } from "./state-check.ts";
 import { withoutUndo } from "./taken-back.ts";
 import { refuseSecondCommit } from "./transactions.ts";
 
-/** Most keys and callees that one invocation inherits. They are stored in its row, and sent with each attempt. */
+/**
+ * The maximum number of keys and callees that one invocation inherits. They are stored in its row, and sent with each
+ * attempt.
+ */
 const INHERITED_MAX = 10_000;
-/** Longest chain of failed calls that is followed. */
+/** The maximum depth to which a chain of failed calls is followed. */
 export const DEPTH_MAX = 100;
 
 const NOTHING: Inheritance = { keys: { bases: [], steps: [] }, calls: [] };
 
-/** Where the restart begins. `before`: index of the first command that it does not keep. */
+/** The point at which the restart begins. `before` is the index of the first command that it does not keep. */
 type Cut = {
   readonly before: number;
-  /** "" for a callee that is created when its call is issued again. */
+  /** The id of the new invocation, or "" for a callee that is created when its call is reissued. */
   readonly newId: string;
   readonly depth: number;
-  /** Counts keys and calls, those of callees too. */
+  /** Counts the inherited keys and calls, including those of callees. */
   readonly budget: { used: number };
-  /** Also the steps that follow get the keys that they would have had. */
+  /** If true, later steps also get the keys that they would have had in the original invocation. */
   readonly isSeamless?: boolean;
-  /** Of the input of the outermost invocation. Any call below it may have another input then. */
+  /** The edit to the input of the outermost invocation. With an edit, any nested call may have a different input. */
   readonly edit: InputEdit | undefined;
 };
 
-/** For a restart from the failed step: only what was refused or taken back gets a new key. Throws UnsafeRestart. */
+/**
+ * Computes the inheritance for a restart from the failed step. Only steps that failed without effect or were undone get a
+ * new key. Throws UnsafeRestart.
+ */
 export function inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): Inheritance {
   const { history, cause, work, takenBack, takesAll } = diagnosis;
   const failed = new Set(cause.failed);
@@ -82,7 +88,7 @@ export function inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): I
     );
     return { inherited: inheritanceOf(tables, found, below(cut)) };
   });
-  // A step may have begun whose command had not reached the journal when the handler was stopped.
+  // A step may have started although its command had not reached the journal when the handler was stopped.
   const isSeamless = cause.kind === "stopped" && cut.before === work.length;
   const keys = keysOf(history, { ...cut, isSeamless }, isNew, repeated);
   spend(cut, keys.steps.length + calls.length);
@@ -95,8 +101,8 @@ export function inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): I
 }
 
 /**
- * For a callee that repeats one whose work stands: the same steps in the same order get the same keys. With an edited input it may take
- * another way, so its steps are known by their names.
+ * Computes the inheritance for a callee that repeats one whose work is still in effect. The same steps in the same order get
+ * the same keys. With an edited input the callee may take a different path, so its steps are matched by name.
  */
 function sameWorkAs(tables: Tables, call: Step, row: Readonly<Invocation>, cut: Cut): Inheritance {
   const { bases = [], steps = [] } = keptKeysOf(row) ?? {};
@@ -109,7 +115,7 @@ function sameWorkAs(tables: Tables, call: Step, row: Readonly<Invocation>, cut: 
     refuseSecondRun(tables, cut.edit, call, history);
     refuseMixedUp(cut, work, () => true);
     refuseRenamed(tables, cut.edit, effects, () => false);
-    // Only their places tell the keys of steps that are still to come, or whose journal is gone.
+    // The keys of future steps, and of steps whose journal is gone, can be derived only from their positions.
     const isSeamless = row.status !== "completed" || row.journalLength === 0;
     keys = keysOf(history, { ...inner, isSeamless }, () => false, effects);
   }
@@ -123,7 +129,7 @@ function sameWorkAs(tables: Tables, call: Step, row: Readonly<Invocation>, cut: 
   return { keys, calls, seedId: row.seedId };
 }
 
-/** The cut of a callee that is created when its call is issued again. */
+/** Returns the cut for a callee that is created when its call is reissued. */
 function below({ depth, budget, edit }: Cut): Cut {
   if (depth >= DEPTH_MAX) throw new UnsafeRestart(`its calls are nested deeper than ${DEPTH_MAX}`);
   return { before: 1, newId: "", depth: depth + 1, budget, edit };
@@ -136,8 +142,9 @@ function spend({ budget }: Cut, count: number): void {
 }
 
 /**
- * For a restart from a command that a person has chosen: all that follows is done once more. Only steps whose outcome is unknown keep
- * their keys, also in callees. Undefined if there is nothing to take over.
+ * Computes the inheritance for a restart from a command that an operator chose. Everything after that command runs again.
+ * Only steps whose outcome is unknown keep their keys, including steps in callees. Returns undefined if there is nothing to
+ * inherit.
  */
 export function unknownOutcomesOf(tables: Tables, history: History, cut: Cut): Inheritance | undefined {
   const { work, undone } = withoutUndo(history.steps);
@@ -164,7 +171,7 @@ export function unknownOutcomesOf(tables: Tables, history: History, cut: Cut): I
   return keys.bases.length + keys.steps.length + calls.length === 0 ? undefined : { keys, calls };
 }
 
-/** `repeated`: the steps behind the cut that keep their keys. */
+/** `repeated` is the steps after the cut that keep their keys. */
 function keysOf(
   history: History,
   cut: Cut,
@@ -196,8 +203,8 @@ function basesUpTo(bases: KeptKeys["bases"], lastId: number): KeptKeys["bases"] 
 }
 
 /**
- * Workflows and calls with an idempotency key are left out: their keys lead to the same invocation anyway. A callee that is gone is
- * repeated with the keys that it had.
+ * Workflows and calls with an idempotency key are omitted, because their keys already resolve to the same invocation. A
+ * callee that has been deleted is repeated with its original keys.
  */
 function callsOf(
   tables: Tables,
@@ -226,8 +233,9 @@ function callsOf(
 }
 
 /**
- * Steps with the same name, and calls of the same handler, are told apart by their order. That is another one if the handler takes
- * another way after a failure, or if they follow results that come in another order.
+ * Returns a predicate that is true if a command can be identified by its order. Steps with the same name, and calls to the
+ * same handler, are distinguished by order. The order can change if the handler takes a different path after a failure, or
+ * if the commands depend on results that arrive in a different order.
  */
 function orderedIn({ cause, work }: Diagnosis): (step: Step) => boolean {
   const raced = new Set<string>();
@@ -243,7 +251,10 @@ function orderedIn({ cause, work }: Diagnosis): (step: Step) => boolean {
     namesakes.get(nameOf(step))?.length === 1 || (step.issuedAt < cause.since && !raced.has(nameOf(step)));
 }
 
-/** Refuses where one step would get the key of another, or a call whose input may hold the time or an edit could not be recognized. */
+/**
+ * Rejects the restart if one step could get another step's key, or if a call could not be matched because its input may
+ * contain the time or an edit.
+ */
 function refuseAmbiguous(
   tail: readonly Step[],
   repeated: ReadonlySet<Step>,

@@ -1,4 +1,4 @@
-/** The edited input of a restart: what it is, what differs from the old one, and which recorded commands that concerns. */
+/** The edited input of a restart: its new value, how it differs from the old input, and which recorded commands that affects. */
 import { isDeepStrictEqual } from "node:util";
 
 import type { Invocation, Tables } from "@holdfast/engine";
@@ -22,25 +22,31 @@ const CHANGES_SHOWN = 20;
 const VALUE_LENGTH_MAX = 100;
 
 type Json = Readonly<Record<string, unknown>>;
-/** `field`: its name in the object that holds it. */
+/** `field` is the value's property name in the object that contains it. */
 type Value = { readonly field: string | undefined; readonly value: unknown };
-/** The innermost list around a value. `moved`: its texts and numbers that may only have other places now. */
+/** The innermost list that contains a value. `moved` is the list's strings and numbers that may only have changed position. */
 type List = { readonly path: readonly string[]; readonly moved: ReadonlySet<string> };
 
 export class InputEdit {
   /** The encoded Input command. */
   readonly command: Uint8Array;
-  /** The first ones. */
+  /** The first changes, up to `CHANGES_SHOWN`. */
   readonly changes: InputChange[] = [];
-  /** The old values that have changed, and the objects and lists that held them. */
+  /** The old values that have changed, and the objects and lists that contained them. */
   readonly #outdated: Value[] = [];
-  /** The old texts and numbers that have changed, by their words. */
+  /** The old strings and numbers that have changed, keyed by their words. */
   readonly #gone = new Map<string, string>();
   #wordsMax = 0;
-  /** Path of a list or object in which items have other places now, or of a list in which one may be switched on or off. */
+  /**
+   * The path of a list or object whose items have changed position, or of a list in which an item may be enabled or
+   * disabled.
+   */
   #shifted: string | undefined;
 
-  /** Undefined if the request has no edit, or one that changes nothing. Throws if the handler's schema is certain to refuse it. */
+  /**
+   * Returns undefined if the request has no edit, or if the edit changes nothing. Throws if the handler's schema is certain
+   * to reject the new input.
+   */
   static of(
     tables: Tables,
     row: Readonly<Invocation>,
@@ -62,7 +68,7 @@ export class InputEdit {
       .get(deployment ?? "")
       ?.manifest.services.find(({ name }) => name === service)
       ?.handlers.find(({ name }) => name === handler)?.certain?.input;
-    // What replaces an encrypted input may be encrypted too, and then only the handler can judge it.
+    // The replacement for an encrypted input may also be encrypted, in which case only the handler can validate it.
     if (!(Array.isArray(before) && Array.isArray(after)))
       checkEncoded(value, { what: { service, handler }, certain });
     return new InputEdit(encodeMessage({ ...old, value }), before, after);
@@ -103,7 +109,10 @@ export class InputEdit {
     }
   }
 
-  /** The old value that is a part of a step's name, or of the key, idempotency key or scope of a call. In a restart it is another one. */
+  /**
+   * Returns the edited old value, if any, that is part of a step's name, or of a call's key, idempotency key or scope. That
+   * name would differ in the restart.
+   */
   oldValueInNameOf({ command }: Step): string | undefined {
     const names =
       "parameter" in command
@@ -121,8 +130,9 @@ export class InputEdit {
   }
 
   /**
-   * True if the command holds an old value, so that the handler would issue another one now. This misses what the handler computes from
-   * the value: the replay then finds the difference, and pauses before it executes anything.
+   * Returns true if the command contains an edited old value, so the handler would now issue a different command. This
+   * misses values that the handler derives from the old one. The replay then detects the difference, and pauses before it
+   * executes anything.
    */
   isPassedOnBy(step: Step): boolean {
     const { command, index } = step;
@@ -133,7 +143,7 @@ export class InputEdit {
     const bytes = "parameter" in holder ? holder.parameter : "value" in holder ? holder.value : undefined;
     const values =
       bytes instanceof Uint8Array ? [...valuesIn({ field: undefined, value: parsed(bytes) })] : [];
-    // A number or a flag is too common to be recognized under another name.
+    // A number or a boolean is too common to be matched under a different field name.
     const isSame = (old: Value, { field, value }: Value): boolean =>
       isDeepStrictEqual(old.value, value) &&
       (field === undefined ||
@@ -145,8 +155,9 @@ export class InputEdit {
   }
 
   /**
-   * Steps with one name are told apart by their order. If items of a list have other places now, one would get the result or the key of
-   * another. `steps`: all of the run. `isTakenOver`: the restart keeps its result or its key.
+   * Returns the reason why steps could be confused, if any. Steps with the same name are distinguished by order, so if list
+   * items have changed position, one step would get another's result or key. `steps` is all steps of the invocation.
+   * `isTakenOver` returns true if the restart keeps a step's result or key.
    */
   whyMixedUp(steps: readonly Step[], isTakenOver: (step: Step) => boolean): string | undefined {
     if (this.#shifted === undefined) return undefined;
@@ -158,7 +169,7 @@ export class InputEdit {
   }
 }
 
-/** The request was parsed as doubles, so a 64-bit id in it may be that of another account by now. */
+/** Numbers in the request were parsed as doubles, so a 64-bit id may have been rounded to the id of another account. */
 function refuseRounded(edit: unknown): void {
   for (const { field, value } of valuesIn({ field: undefined, value: edit })) {
     if (Number.isInteger(value) && !Number.isSafeInteger(value))
@@ -168,7 +179,10 @@ function refuseRounded(edit: unknown): void {
   }
 }
 
-/** Items may be changed in their places, added at the end, or taken from it. */
+/**
+ * Returns true if items have changed position. Changing items in place, appending items and removing them from the end do
+ * not count.
+ */
 function hasShifted(before: readonly unknown[], after: readonly unknown[]): boolean {
   const [old, now] = [before.map((item) => JSON.stringify(item)), after.map((item) => JSON.stringify(item))];
   const known = new Set(old);
@@ -181,7 +195,7 @@ function movedIn(before: readonly unknown[], after: readonly unknown[]): Readonl
   return new Set(hasShifted(before, after) ? scalarsIn(after) : []);
 }
 
-/** Texts and numbers at any depth, as they would stand in a name. */
+/** Yields the strings and numbers at any depth, as they would appear in a name. */
 function* scalarsIn(whole: unknown): Generator<string> {
   for (const { value } of valuesIn({ field: undefined, value: whole })) {
     if (typeof value === "string") yield value;
@@ -193,7 +207,7 @@ function wordsOf(text: string): readonly string[] {
   return text.toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? [];
 }
 
-/** JSON Merge Patch (RFC 7396): objects are merged, null removes a field, and anything else takes the place of the old value. */
+/** Applies a JSON Merge Patch (RFC 7396). Objects are merged, null removes a field, and any other value replaces the old one. */
 function merged(target: unknown, patch: unknown): unknown {
   if (!isObject(patch)) return patch;
   const fields = new Map(Object.entries(isObject(target) ? target : {}));
@@ -206,7 +220,10 @@ function merged(target: unknown, patch: unknown): unknown {
 
 const exact = JSON as typeof JSON & { rawJSON(text: string): unknown; isRawJSON(value: unknown): boolean };
 
-/** Undefined if it is no JSON. A number that a double would change, such as a 64-bit id, keeps its text. */
+/**
+ * Returns undefined if the bytes are not JSON. A number that a double cannot represent, such as a 64-bit id, keeps its
+ * source text.
+ */
 function parsed(bytes: Uint8Array): unknown {
   const keep = (_: string, value: unknown, { source = "" }: { source?: string } = {}): unknown =>
     typeof value === "number" && String(value) !== source ? exact.rawJSON(source) : value;

@@ -1,20 +1,23 @@
-/** Says which invocations a restart of many leaves out. */
+/** Determines which invocations a bulk restart leaves out. */
 import type { Invocation, Tables } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
 import { failureOf, newestOf, readHistory } from "./history.ts";
 
-/** The outcomes that the engine gives to what it ends without asking the handler. */
+/** The failure messages that the engine sets when it ends an invocation without involving the handler. */
 const STOPPED: ReadonlySet<string> = new Set(["cancelled", "killed"]);
 const CONFLICT = 409;
 
-/** True if it was cancelled or killed itself. Unlike for `endedByRequest`, a handler that throws on the cancel of its callee was not. */
+/**
+ * Returns true if the invocation itself was cancelled or killed. Unlike `endedByRequest`, this excludes a handler that threw
+ * because its callee was cancelled.
+ */
 function wasStopped(row: Readonly<Invocation>): boolean {
   const failure = failureOf(row);
   return row.cancelledInAttempt > 0 || (failure?.code === CONFLICT && STOPPED.has(failure.message));
 }
 
-/** Why a restart would carry out something that was called off; undefined if it would not. */
+/** Returns the reason if a restart would perform work that was cancelled or killed, and otherwise undefined. */
 export function whyCalledOff(tables: Tables, row: Readonly<Invocation>): string | undefined {
   const seen = new Set([row]);
   for (const each of seen) {
@@ -33,7 +36,10 @@ export function whyCalledOff(tables: Tables, row: Readonly<Invocation>): string 
   return undefined;
 }
 
-/** Tells sends from calls. A restart from the failed step sends nothing again, so a failed send needs a restart of its own. */
+/**
+ * Distinguishes sends from calls. A restart from the failed step does not repeat sends, so a failed send needs its own
+ * restart.
+ */
 export class Sends {
   readonly #tables: Tables;
   readonly #bySender = new Map<string, ReadonlySet<string>>();

@@ -1,4 +1,4 @@
-/** Tells what a restart would keep, and what it would do again. */
+/** Describes what a restart would keep, and what it would run again. */
 import type { Invocation, RestartRecord, Tables } from "@holdfast/engine";
 import {
   MessageType,
@@ -15,7 +15,7 @@ import { undoneBy } from "./taken-back.ts";
 
 const SHOWN_MAX = 100;
 
-/** Commands that people recognize as a part of the work. */
+/** The command types that users recognize as part of the work. */
 const SHOWN: ReadonlySet<string> = new Set([
   "Run",
   "Call",
@@ -39,9 +39,9 @@ export function planOf(tables: Tables, row: Readonly<Invocation>, record: Restar
   for (const entry of journal) {
     const { commandIndex, type } = entry;
     if (commandIndex === undefined || !SHOWN.has(type)) continue;
-    // The undo steps of the old run are not a part of the work.
+    // The undo steps of the old invocation are not part of the work.
     if (commandIndex > fromCommand && type === "Run" && undoneBy(entry.name) !== undefined) continue;
-    // What is kept without a result is executed or waited for again.
+    // A command that is kept without its result is executed or awaited again.
     const isKept =
       commandIndex <= fromCommand && entry.completed !== false && !dropped.has(entry.completedBy ?? -1);
     const step = stepOf(journal, { ...entry, commandIndex });
@@ -57,7 +57,10 @@ export function planOf(tables: Tables, row: Readonly<Invocation>, record: Restar
   };
 }
 
-/** Numbers of the steps that get their old idempotency keys, if the handler comes to them in the same order. */
+/**
+ * Returns the indexes of the steps that get their old idempotency keys, provided that the handler reaches them in the same
+ * order.
+ */
 function withSameKeys(
   tables: Tables,
   row: Readonly<Invocation>,
@@ -72,7 +75,7 @@ function withSameKeys(
   return new Set(same.map(({ index }) => index));
 }
 
-/** Adds up the plans of many restarts, by the names of their steps. */
+/** Aggregates the plans of many restarts by step name. */
 export class StepTally {
   readonly #steps = new Map<string, { -readonly [Name in keyof RestartStepCount]: RestartStepCount[Name] }>();
 
@@ -85,7 +88,7 @@ export class StepTally {
     for (const { type, name: own, detail, fate, sameKey } of all.toSorted(
       (a, b) => a.commandIndex - b.commandIndex,
     )) {
-      // The detail of a wait has its time.
+      // Use the detail only for calls, because the detail of a wait contains its time.
       const name = own ?? (type === "Call" || type === "OneWayCall" ? detail : undefined) ?? type;
       const counted = this.#steps.get(name) ?? { name, kept: 0, again: 0, sameKey: 0 };
       if (this.#steps.size < SHOWN_MAX) this.#steps.set(name, counted);

@@ -1,4 +1,4 @@
-/** Works out the records of a restart from what an operator asks for. */
+/** Builds the records of a restart from an operator's request. */
 
 import type { Invocation } from "@holdfast/engine";
 import { HoldfastError, type InvocationActionResponse } from "@holdfast/protocol";
@@ -21,7 +21,8 @@ export function prepareRestart(
   const { fromCommand = 0 } = request;
   const deployment = deploymentFor(engine.tables, given, request.deployment ?? "latest");
   const row = typeof fromCommand === "number" ? given : toContinue(engine, given, request);
-  // Without a failure or a journal there is no failed step. The fold says why it cannot be restarted at all.
+  // Without a failure or a journal there is no failed step. The state machine reports why the invocation cannot be
+  // restarted.
   if (row.status !== "completed" || row.journalLength === 0)
     return restartFrom(engine, row, { deployment, fromCommand: 0, edit: undefined });
   const edit = InputEdit.of(engine.tables, row, request, deployment);
@@ -60,7 +61,10 @@ function commandNamed({ tables }: EngineAccess, row: Readonly<Invocation>, name:
   });
 }
 
-/** The answer if an earlier restart is doing the work, or has done it. Throws if that lacks the edit, which would be lost. */
+/**
+ * Returns the response if an earlier restart is doing the work or has done it. Throws if that restart lacks the requested
+ * edit, which would otherwise be lost.
+ */
 export function restartedBefore(
   engine: EngineAccess,
   row: Readonly<Invocation>,
@@ -82,7 +86,10 @@ export function restartedBefore(
   return { id: row.id, action: "restart", outcome: "unchanged", newInvocationId: newest.id, reason };
 }
 
-/** What a restart from the failed step applies to: asking twice must not do the rest of the work twice. */
+/**
+ * Returns the invocation that a restart from the failed step applies to. A repeated request must not run the remaining work
+ * twice.
+ */
 function toContinue(
   { tables }: EngineAccess,
   row: Readonly<Invocation>,

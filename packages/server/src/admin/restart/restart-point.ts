@@ -1,7 +1,7 @@
 /**
- * Finds how much of a failed invocation's journal its restart can keep: every command that the handler issued before it learned
- * something that no longer holds. Commands among these that failed or were undone are kept without their results, so what ran beside
- * them is not repeated.
+ * Determines how much of a failed invocation's journal its restart can keep. It keeps every command that the handler issued
+ * before it received a result that is no longer valid. Kept commands that failed or were undone lose their results, so they
+ * run again while the commands that ran concurrently with them do not.
  */
 import { canWaitAgain, objectKeyOf, type Invocation, type Tables } from "@holdfast/engine";
 import { FIRST_AWAKEABLE_SIGNAL, formatAwakeableId, MessageType } from "@holdfast/protocol";
@@ -21,24 +21,24 @@ import { StateCheck } from "./state-check.ts";
 import { withoutUndo } from "./taken-back.ts";
 import { transactionsIn } from "./transactions.ts";
 
-/** What has become of the commands of a failed invocation. */
+/** The analysis of a failed invocation's commands. */
 export type Diagnosis = {
   readonly history: History;
   readonly cause: Cause;
   /** The commands before the undo steps. */
   readonly work: readonly Step[];
-  /** Steps and calls whose effects were taken back. */
+  /** Steps and calls whose effects were reversed. */
   readonly takenBack: ReadonlySet<Step>;
-  /** All failures are to be repeated, whatever the handler did after them. */
+  /** True if all failed steps should be retried, regardless of what the handler did after them. */
   readonly takesAll: boolean;
 };
 
 export type RestartPoint = {
-  /** Index of the first command that is not kept. */
+  /** The index of the first command that is not kept. */
   readonly before: number;
-  /** Positions of the results and signals that are left out. */
+  /** The positions of the results and signals that are dropped. */
   readonly dropped: readonly number[];
-  /** Kept calls whose callees have failed, and go on from their own failed steps. */
+  /** Kept calls whose callees failed, and which are restarted from their own failed steps. */
   readonly calls: readonly Step[];
   readonly reason: string;
 };
@@ -56,7 +56,7 @@ export function diagnose(history: History, takesAll: boolean): Diagnosis {
   return { history, cause, work, takenBack, takesAll };
 }
 
-/** With an edited input, a failed call is made again, so that its callee gets what the handler passes on now. */
+/** With an edited input, a failed call is reissued, so that its callee receives the input that the handler now passes. */
 export function restartPointOf(
   tables: Tables,
   diagnosis: Diagnosis,
@@ -97,7 +97,7 @@ export function restartPointOf(
     before = step.index;
     limit = step === first ? "" : `, and ${nameOf(step)} ${why}`;
   }
-  // What the handler did when it had given up does not come again, unless it went on with its work.
+  // Commands that the handler issued after giving up are not repeated, unless it had continued with its work.
   state.requireRepeatable(
     ({ index, issuedAt }) => index >= before && (diagnosis.takesAll || issuedAt < cause.since),
   );
@@ -112,8 +112,9 @@ export function restartPointOf(
 }
 
 /**
- * The signals that the restart does not get: those behind its last command, and those that may answer a step that was undone. Throws if
- * a step that is not executed with a new key may have asked for one of them, because then nothing would ask again.
+ * Returns the signals that the restart does not receive: those after its last kept command, and those that may be responses
+ * to an undone step. Throws if one of them may have been requested by a step that does not run again with a new key, because
+ * nothing would request it again.
  */
 function staleSignals({ history, work, takenBack }: Diagnosis, before: number): readonly number[] {
   const from = [...takenBack].reduce(
@@ -130,7 +131,10 @@ function staleSignals({ history, work, takenBack }: Diagnosis, before: number): 
   );
 }
 
-/** A handler that gives up by itself has as a rule judged the last thing that it learned. If that came from one step, it asks again. */
+/**
+ * Returns the step whose result probably made the handler throw, so that the restart runs it again. A handler that throws on
+ * its own has usually acted on the last result that it received. This applies only if that result came from a single step.
+ */
 function judgedStep({ history: { signals }, cause, work }: Diagnosis): Step | undefined {
   const last = work.findLast(hasEffect);
   if (cause.kind !== "threw" || last?.command.type !== MessageType.Run || !hasSucceeded(last))
@@ -142,7 +146,7 @@ function judgedStep({ history: { signals }, cause, work }: Diagnosis): Step | un
   return isAlone && signals.every((at) => at < last.doneAt) ? last : undefined;
 }
 
-/** True for a call that has failed with its callee, or that had no result when its callee failed. */
+/** Returns true for a call that failed because its callee did, or that had no result yet when its callee failed. */
 function hasFailedCallee(tables: Tables, { cancelled }: History, step: Step, isAgain: boolean): boolean {
   const { command, callee = "", doneAt, failure } = step;
   const row = tables.invocations.get(callee);
@@ -152,7 +156,7 @@ function hasFailedCallee(tables: Tables, { cancelled }: History, step: Step, isA
   return isAgain && ended.message === failure?.message;
 }
 
-/** True if a command needs a new result, and can only get one by being issued again. */
+/** Returns true if a command needs a new result, and can get one only by being reissued. */
 function isLost(
   tables: Tables,
   caller: Readonly<Invocation>,
@@ -167,7 +171,7 @@ function isLost(
   if (row === undefined) return false;
   if (!calls.has(step)) return again.has(step);
   const isDeadlock = failureOf(row)?.metadata?.some(([, value]) => value === "deadlock") === true;
-  // A callee that is restarted now would run while its caller still waits for the lock of its key.
+  // A callee that is restarted now would run while its caller is still waiting for the lock on its key.
   const isQueued =
     caller.target.kind === "exclusive" &&
     tables.objects.get(objectKeyOf(caller.target))?.holder !== undefined;
@@ -175,17 +179,23 @@ function isLost(
   return isDeadlock || row.journalLength === 0 || (isQueued && !isNamed);
 }
 
-/** Characters that the index takes at the end of an awakeable's id. */
+/** The number of characters that the index occupies at the end of an awakeable id. */
 const INDEX_LENGTH = 6;
 const IDS = /inv_1[0-9A-Za-z]{33}|sign_1[\w-]{32}/g;
 
-/** The ids that are other ones in a restart: its own, those of its awakeables, and those of callees that are restarted with it. */
+/**
+ * Returns the ids that change in a restart: the invocation's own id, its awakeable ids, and the ids of callees that are
+ * restarted with it.
+ */
 export function idsOf({ id }: Readonly<Invocation>, calls: Iterable<Step> = []): ReadonlySet<string> {
   const awakeables = formatAwakeableId(id, FIRST_AWAKEABLE_SIGNAL).slice(0, -INDEX_LENGTH);
   return new Set([id, awakeables, ...[...calls].map(({ callee = "" }) => callee)]);
 }
 
-/** A replay would not match this command, because it would have the other id. */
+/**
+ * Returns the first command that contains one of these ids. A replay would not match that command, because it would contain
+ * the new id.
+ */
 export function firstWithId(steps: readonly Step[], ids: ReadonlySet<string>): Step | undefined {
   return steps.find(({ index, body }) => {
     const text = Buffer.from(body.buffer, body.byteOffset, body.byteLength).toString("latin1");

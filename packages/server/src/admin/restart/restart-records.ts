@@ -1,4 +1,7 @@
-/** Makes the records of a restart: that of the invocation, and before it those of the callees that go on with it. */
+/**
+ * Builds the records of a restart: the invocation's own record, preceded by the records of the callees that are restarted
+ * with it.
+ */
 import { refuseUnseeded, type Inheritance, type Invocation, type RestartRecord } from "@holdfast/engine";
 import { HoldfastError, MessageType, type InputChange, type Result } from "@holdfast/protocol";
 
@@ -10,9 +13,9 @@ import { diagnose, firstWithId, idsOf, restartPointOf, type Diagnosis } from "./
 
 export type Restart = {
   readonly record: RestartRecord;
-  /** To be proposed first, in this order. */
+  /** The records to propose first, in this order. */
   readonly callees: readonly RestartRecord[];
-  /** Why it begins where it does. */
+  /** The reason for the restart point. */
   readonly reason?: string;
   readonly changes?: readonly InputChange[];
 };
@@ -28,7 +31,10 @@ function fromInput(engine: Engine, { id, target }: Readonly<Invocation>, deploym
   return { kind: "restart", id, newId, fromCommand: 0, deployment };
 }
 
-/** A restart that keeps the journal up to a command that a person has chosen, perhaps with another result for it. */
+/**
+ * Builds a restart that keeps the journal up to a command that an operator chose, optionally with a different result for
+ * that command.
+ */
 export function restartFrom(
   engine: Engine,
   row: Readonly<Invocation>,
@@ -45,7 +51,7 @@ export function restartFrom(
     fromCommand,
     ...(result === undefined ? {} : { result }),
   };
-  // The fold says why such an invocation cannot be restarted.
+  // The state machine reports why such an invocation cannot be restarted.
   if (row.status !== "completed" || row.journalLength === 0) return { record, callees: [] };
   const history = readHistory(tables, row);
   const kept = history.steps.slice(0, fromCommand + 1);
@@ -74,7 +80,7 @@ export function restartFrom(
   return { record: { ...record, carryOver: { dropped: [], callees: [], inherited } }, callees: [] };
 }
 
-/** A restart that does what is missing. `row` has ended with a failure, and its journal is kept. */
+/** Builds a restart that performs the remaining work. `row` must have failed, and must still have its journal. */
 export function restartFromFailure(
   engine: Engine,
   row: Readonly<Invocation>,
@@ -92,7 +98,7 @@ export function restartFromFailure(
   }
 }
 
-/** `restarted` collects the records of callees by their ids, the innermost first. */
+/** `restarted` collects the records of callees by id, innermost first. */
 function continuationOf(
   engine: Engine,
   row: Readonly<Invocation>,
@@ -143,12 +149,12 @@ function continuationOf(
 }
 
 /**
- * True if all that the invocation did was refused or undone, from its first command on. Then it begins anew, with new random numbers
- * too: a key that the handler makes of them is a new one.
+ * Returns true if everything that the invocation did, from its first command on, failed without effect or was undone. The
+ * restart then starts from scratch with new random numbers, so a key that the handler derives from them is also new.
  */
 function hasLeftNothing({ history, cause, work, takenBack }: Diagnosis): boolean {
   const [, first] = work;
-  // Its input was refused, or it gave up before it did anything.
+  // Its input was rejected, or it threw before doing anything.
   if (first === undefined && cause.kind === "threw") return history.row.inherited === undefined;
   if (first?.command.type !== MessageType.Run || !hasEffect(first)) return false;
   if (

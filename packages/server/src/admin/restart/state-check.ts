@@ -1,6 +1,6 @@
 /**
- * A restart replays the state that the old invocation read, and writes again what it wrote behind the kept commands. This finds where
- * that would give other values than the handler expects.
+ * A restart replays the state that the old invocation read, and repeats the writes that followed the kept commands. This
+ * class detects where that would produce values that the handler does not expect.
  */
 import { objectKeyOf, type Tables } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
@@ -9,7 +9,7 @@ import { UnsafeRestart, type History, type Step } from "./history.ts";
 
 export class StateCheck {
   readonly #state: ReadonlyMap<string, Uint8Array> | undefined;
-  /** Reads and writes by the name of their entry, in order. */
+  /** The reads and writes of each state entry, by name and in order. */
   readonly #uses = new Map<string, Step[]>();
 
   constructor(tables: Tables, { row, steps }: History) {
@@ -25,8 +25,8 @@ export class StateCheck {
   }
 
   /**
-   * The first command that has to be issued again: the read of an entry that others have changed since, or the write that the handler
-   * took back from position `since` on.
+   * Returns the first command that must be reissued. This is either a read of an entry that other invocations have since
+   * changed, or a write that the handler reversed after position `since`.
    */
   firstOutdated(since: number): Step | undefined {
     const found = [...this.#uses].map(([name, uses]) => {
@@ -41,7 +41,7 @@ export class StateCheck {
     return found.filter((step) => step !== undefined).toSorted((a, b) => a.index - b.index)[0];
   }
 
-  /** Throws if the commands that are issued again would count something twice, or overwrite what others have written since. */
+  /** Throws if the reissued commands would count something twice, or overwrite later writes by other invocations. */
   requireRepeatable(isRepeated: (step: Step) => boolean): void {
     for (const [name, uses] of this.#uses) {
       const repeated = uses.filter(isRepeated);

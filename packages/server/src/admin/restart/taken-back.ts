@@ -1,9 +1,9 @@
-/** Finds the steps that a failed invocation has undone: these have to be done again, with new keys. */
+/** Finds the steps that a failed invocation has undone. They must run again, with new keys. */
 import { isUndoName, MessageType, UNDO_PREFIX } from "@holdfast/protocol";
 
 import { hasSucceeded, wasRefused, type Step } from "./history.ts";
 
-/** Name of the step that a step with this name undoes. */
+/** Given the name of an undo step, returns the name of the step that it undoes. */
 export function undoneBy(name = ""): string | undefined {
   return isUndoName(name) ? name.slice(UNDO_PREFIX.length) : undefined;
 }
@@ -12,11 +12,11 @@ export type Undone = {
   /** The commands before the undo steps. */
   readonly work: readonly Step[];
   readonly undone: ReadonlySet<Step>;
-  /** An undo step that may or may not have had its effect. */
+  /** An undo step that may or may not have taken effect. */
   readonly unsure: Step | undefined;
 };
 
-/** Takes the undo steps from the end. The SDK runs them after the handler, last step first, as steps named "undo NAME". */
+/** Splits off the trailing undo steps. The SDK runs them after the handler, in reverse order, as steps named "undo NAME". */
 export function withoutUndo(steps: readonly Step[]): Undone {
   const isUndo = ({ command }: Step): boolean =>
     command.type === MessageType.Run && undoneBy(command.name) !== undefined;
@@ -37,7 +37,7 @@ export function withoutUndo(steps: readonly Step[]): Undone {
   return { work, undone, unsure };
 }
 
-/** The SDK undoes no step that has failed, unless it timed out. */
+/** The SDK does not undo a failed step, unless it timed out. */
 function isUndoable(step: Step | undefined, name: string | undefined): boolean {
   if (step === undefined || (step.command.name ?? "") !== name || step.command.type !== MessageType.Run)
     return false;

@@ -6,7 +6,7 @@ import { MessageType, TICKET_PREFIX } from "@holdfast/protocol";
 import type { Step } from "./history.ts";
 import { transactionsIn } from "./transactions.ts";
 
-test("of two transactions with one name, the first to go on has the ticket that came first", () => {
+test("of two transactions with the same name, the first to continue has the ticket that arrived first", () => {
   const step = (name: string, doneAt: number) =>
     ({ command: { type: MessageType.Run, name }, doneAt }) as Step;
   const [slow, quick] = [step(`${TICKET_PREFIX}pay`, 5), step(`${TICKET_PREFIX}pay`, 3)];

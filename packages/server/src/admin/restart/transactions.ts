@@ -1,19 +1,19 @@
 /**
- * Keeps a restart from committing a transaction twice. Other steps are executed again with their old keys, but a transaction has no
- * key: the database knows it by a ticket, which is deleted when the engine has the result.
+ * Prevents a restart from committing a transaction twice. Other steps run again with their old keys, but a transaction has
+ * no key. The database identifies it by a ticket, which is deleted once the engine has the result.
  */
 import { MessageType, TICKET_PREFIX } from "@holdfast/protocol";
 
 import { hasSucceeded, nameOf, UnsafeRestart, type Step } from "./history.ts";
 
-/** The steps that are transactions, each with the step that made its ticket. */
+/** Maps each transaction step to the step that issued its ticket. */
 export function transactionsIn(steps: readonly Step[]): ReadonlyMap<Step, Step> {
   const found = new Map<Step, Step>();
   const unused = new Map<string, Step[]>();
   for (const step of steps) {
     if (step.command.type !== MessageType.Run) continue;
     const { name = "" } = step.command;
-    // Transactions of one name that run side by side go on in the order in which they get their tickets.
+    // Concurrent transactions with the same name continue in the order in which they receive their tickets.
     const ticket = unused
       .get(TICKET_PREFIX + name)
       ?.sort((a, b) => a.doneAt - b.doneAt)
@@ -27,7 +27,10 @@ export function transactionsIn(steps: readonly Step[]): ReadonlyMap<Step, Step> 
   return found;
 }
 
-/** `repeated`: what the restart executes again although it was not undone. `before`: the first command that it does not keep. */
+/**
+ * `repeated` is the steps that the restart runs again although they were not undone. `before` is the first command that it
+ * does not keep.
+ */
 export function refuseSecondCommit(work: readonly Step[], repeated: readonly Step[], before: number): void {
   const transactions = transactionsIn(work);
   for (const step of repeated) {
@@ -36,7 +39,7 @@ export function refuseSecondCommit(work: readonly Step[], repeated: readonly Ste
     const isUnknown =
       step.doneAt === Infinity ||
       step.failure?.metadata?.some(([key]) => key === "holdfast.may-have-happened") === true;
-    // With its old ticket it finds out what happened.
+    // A transaction that keeps its old ticket can determine its earlier outcome.
     if (hasSucceeded(step) || (isUnknown && ticket.index >= before))
       throw new UnsafeRestart(`the transaction of ${nameOf(step)} could be committed a second time`);
   }

@@ -1,4 +1,7 @@
-/** The OpenAPI document of Restate's admin API: valid, of all routes and no other, and true of what they take and answer. */
+/**
+ * The OpenAPI document for Restate's admin API must be valid, list exactly the served routes, and match their requests and
+ * responses.
+ */
 
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
@@ -40,7 +43,7 @@ before(async () => {
 });
 after(() => harness.close());
 
-/** Nothing but what is described: also where that is only described. */
+/** Makes a schema reject undescribed properties, even where the document allows them. */
 function strict(schema: unknown): unknown {
   if (Array.isArray(schema)) return schema.map(strict);
   if (typeof schema !== "object" || schema === null) return schema;
@@ -54,7 +57,7 @@ function operationOf(id: string): Operation {
   return found.operation;
 }
 
-/** The answer is one that the operation describes, to the last field. */
+/** Asserts that the response matches the operation's description in every field. */
 function assertDescribed(id: string, answer: Answer): void {
   const { responses } = operationOf(id);
   const response = responses[String(answer.status)] ?? responses[`${String(answer.status)[0]}XX`];
@@ -73,7 +76,7 @@ function assertDescribed(id: string, answer: Answer): void {
 
 describe("the document", () => {
   for (const prefix of ["", "/v2", "/v3", "/v4", "/v5"]) {
-    it(`is valid OpenAPI under ${prefix}/openapi, and says where its paths are`, async () => {
+    it(`is valid OpenAPI under ${prefix}/openapi, and declares its base path`, async () => {
       const { status, json } = await harness.get(`${prefix}/openapi`);
       assert.equal(status, 200);
       const { valid, errors } = await new DocumentValidator().validate(json);
@@ -82,14 +85,14 @@ describe("the document", () => {
     });
   }
 
-  it("describes every route, and no other", () => {
+  it("describes exactly the served routes", () => {
     const described = operations.map(({ method, path }) => `${method} ${path}`);
-    // Answered by the route of ours under each version.
+    // Holdfast's own route serves this path under each version.
     assert.ok(adminRoutes.peek("POST", ["v5", "query"]));
     assert.deepEqual(described.toSorted(), [...restateRoutes.operations, "POST /query"].toSorted());
   });
 
-  it("has a name for each operation, and every parameter of its path", () => {
+  it("has a unique name for each operation, and declares every path parameter", () => {
     assert.equal(new Set(operations.map(({ operation }) => operation.operationId)).size, operations.length);
     for (const { path, operation } of operations) {
       const inPath = (operation.parameters ?? []).filter((parameter) => parameter.in === "path");
@@ -98,7 +101,7 @@ describe("the document", () => {
     }
   });
 
-  it("of each service is valid as well", async () => {
+  it("of each service is also valid", async () => {
     const { services } = (await harness.get("/v4/services")).json;
     assert.ok(services.length > 2);
     for (const { name } of services) {
@@ -108,7 +111,7 @@ describe("the document", () => {
     }
   });
 
-  it("asks for a token where there is one", async () => {
+  it("requires a token if the server has one", async () => {
     const guarded = await AdminHarness.start({ token: TOKEN });
     const headers = { authorization: `Bearer ${TOKEN}` };
     const { json } = await guarded.get("/v3/openapi", { headers });
@@ -119,7 +122,7 @@ describe("the document", () => {
   });
 });
 
-describe("what routes answer is what the document says", () => {
+describe("responses match the document", () => {
   const rows: ReadonlyArray<readonly [id: string, request: string, body?: unknown]> = [
     ["health", "GET /health"],
     ["version", "GET /version"],
@@ -168,7 +171,7 @@ describe("what routes answer is what the document says", () => {
     });
   }
 
-  it("what is not offered is 501", async () => {
+  it("unsupported operations return 501", async () => {
     const refused = operations.filter(({ operation }) => "501" in operation.responses);
     assert.ok(refused.length > 5);
     for (const { method, path, operation } of refused) {
@@ -180,8 +183,8 @@ describe("what routes answer is what the document says", () => {
   });
 });
 
-describe("what the document says of bodies is what routes read", () => {
-  /** No field of any request can be this. */
+describe("documented request bodies match what the routes read", () => {
+  /** A value that is invalid for every request field. */
   const NEVER = [[]];
   const required: Readonly<Record<string, object>> = {
     create_deployment: { uri: "http://localhost:1" },
@@ -192,7 +195,7 @@ describe("what the document says of bodies is what routes read", () => {
     delete_rules: { pattern: "a" },
   };
 
-  it("each field is looked at", async () => {
+  it("each field is validated", async () => {
     const { deployments } = (await harness.get("/v4/deployments")).json;
     let fields = 0;
     for (const { method, path, operation } of operations) {

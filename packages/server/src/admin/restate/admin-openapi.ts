@@ -1,4 +1,4 @@
-/** Generates the OpenAPI document of Restate's admin API, as it is served here, from the table of routes. */
+/** Generates the OpenAPI document for this server's implementation of Restate's admin API, from the route table. */
 
 import { documentedPath } from "../../http/router.ts";
 import { ARROW_STREAM_TYPE } from "../../query/arrow/arrow-stream.ts";
@@ -6,22 +6,22 @@ import type { ApiVersion } from "./exchange.ts";
 import { CHANGES } from "./invocation-changes.ts";
 import { SCHEMAS, type Schema, type SchemaName } from "./openapi-schemas.ts";
 
-/** Parameters and responses of a route. All errors have the same form. */
+/** The parameters and responses of a route. All errors have the same form. */
 export type RouteDescription = {
-  /** Name of the operation. */
+  /** The name of the operation. */
   readonly id: string;
   readonly tag: string;
   readonly summary: string;
   readonly query?: ReadonlyArray<keyof typeof QUERY_PARAMETERS>;
   readonly body?: SchemaName | "bytes";
-  /** Schema of the response by status; null for an empty one. Without entries, the route only refuses. */
+  /** The response schema by status, or null for an empty response. If there are no entries, the route rejects every request. */
   readonly answers: Readonly<Record<number, Answer>>;
 };
 
 type Answer = SchemaName | "document" | "bytes" | "table" | null;
 
 export type DescribedRoute = {
-  /** Methods such as "GET DELETE". */
+  /** The HTTP methods, such as "GET DELETE". */
   readonly methods: string;
   readonly pattern: string;
   readonly about: RouteDescription;
@@ -47,7 +47,7 @@ const QUERY_PARAMETERS = {
   from: { description: "The last entry of the journal to keep.", schema: { type: "integer", minimum: 0 } },
 } as const satisfies Record<string, { name?: string; description: string; schema: Schema }>;
 
-/** Schemas of path parameters. All others accept any text. */
+/** The schemas of path parameters. All other path parameters accept any string. */
 const PATH_PARAMETERS: Readonly<Record<string, Schema>> = {
   change: { schema: { enum: CHANGES } },
   direction: { schema: { enum: ["encode", "decode"] } },

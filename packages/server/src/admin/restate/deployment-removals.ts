@@ -12,9 +12,9 @@ import type { RestateAnswer, RestateExchange } from "./exchange.ts";
 import { messageOf } from "./refusal.ts";
 import { known } from "./request.ts";
 
-/** Of one request. */
+/** The maximum number of deployments in one request. */
 const REMOVED_MAX = 1_000;
-/** Proposed at a time, so that others are served in between. */
+/** The number of removals proposed at a time, so that other requests are served in between. */
 const SLICE = 50;
 
 const readRemoval = known({ deployment_ids: list(text), force: boolean });

@@ -1,5 +1,5 @@
 /**
- * `PATCH /deployments/{id}`: changes the address and headers of a deployment. For invocations that are pinned to it and cannot
+ * `PATCH /deployments/{id}`: changes the address and headers of a deployment. It is meant for pinned invocations that cannot
  * continue at the old address. New code needs a new deployment.
  */
 
@@ -33,7 +33,7 @@ export async function updateDeployment(exchange: RestateExchange): Promise<Resta
   return { body: { ...restateDeployment(shown), services: servicesOf(tables, shown) } };
 }
 
-/** Returns the deployment as it is then, or would be. */
+/** Returns the updated deployment or, in a dry run, the deployment as it would be. */
 export async function changeDeployment(
   { engine, deployments }: Pick<AdminExchange, "engine" | "deployments">,
   idOrPrefix: string,
@@ -51,7 +51,7 @@ export async function changeDeployment(
       });
       refuseOtherProtocol(row, found);
       if (!isOverwriting) refuseLostHandlers(row, found);
-      // The services stay as registered, but the wire follows from the endpoint's answer.
+      // The services stay as registered, but the protocol is taken from the endpoint's response.
       const manifest = isOverwriting ? found : { ...found, services: row.manifest.services };
       return async () => {
         if (isOverwriting) refuseChangedTypes(tables, found);
@@ -65,7 +65,7 @@ export async function changeDeployment(
 }
 
 export type DeploymentUpdate = {
-  /** Undefined, here and below: unchanged. */
+  /** In this and the following fields, undefined means unchanged. */
   readonly url: string | undefined;
   readonly headers: Readonly<Record<string, string>> | undefined;
   readonly http11Only: boolean;
@@ -92,7 +92,7 @@ function requireMovable(tables: Tables, id: string): Readonly<DeploymentRow> {
   return row;
 }
 
-/** Refuses another protocol, because existing journals were written with the old one. */
+/** Rejects a different protocol, because existing journals were written with the old one. */
 function refuseOtherProtocol({ id, manifest }: Readonly<DeploymentRow>, found: EndpointManifest): void {
   const [before, now] = [protocolVersions(manifest), protocolVersions(found)];
   const isSame =
@@ -107,7 +107,7 @@ function refuseOtherProtocol({ id, manifest }: Readonly<DeploymentRow>, found: E
   );
 }
 
-/** Refuses if handlers are missing, because invocations may be pinned to them. */
+/** Rejects the change if handlers are missing, because invocations may be pinned to them. */
 function refuseLostHandlers({ id, manifest }: Readonly<DeploymentRow>, found: EndpointManifest): void {
   for (const service of manifest.services) {
     const now = found.services.find(({ name, kind }) => name === service.name && kind === service.kind);
