@@ -1,4 +1,4 @@
-/** The real engine in a test's own process, on a clock that moves when the test says so. */
+/** Runs the real engine inside a test's process, with a clock that advances only when the test advances it. */
 export { HoldfastError, type ErrorCode } from "@holdfast/protocol";
 export {
   createTestEngine,

@@ -5,7 +5,7 @@ import type { HoldfastError } from "@holdfast/protocol";
 
 import { hintOn, openEntries } from "./shared-log-system.ts";
 
-test("a refusal of the log's system comes with what helps", () => {
+test("a rejection by the log's backend comes with a suggested fix", () => {
   for (const [reason, hint] of [
     ["permission denied for database holdfast", /GRANT CREATE/],
     ["self-signed certificate in certificate chain", /sslrootcert=FILE/],
@@ -15,7 +15,7 @@ test("a refusal of the log's system comes with what helps", () => {
     assert.match(hintOn(reason), hint, reason);
 });
 
-test("an address of an unknown kind is refused without being shown", async () => {
+test("an address with an unknown scheme is rejected without being shown", async () => {
   for (const address of ["me:secret@db/holdfast", "mysql://me:secret@db/holdfast", "./data"])
     await assert.rejects(
       openEntries(address),

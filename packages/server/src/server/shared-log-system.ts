@@ -1,13 +1,13 @@
-/** Connects to the system in which several servers keep their log. */
+/** Connects to the backend that stores the shared log of a cluster. */
 
 import { HoldfastError, reasonOf } from "@holdfast/protocol";
 import type { EntryStore } from "@holdfast/storage/shared";
 
 type System = {
-  /** What its addresses begin with. */
+  /** The URL schemes that select this backend. */
   readonly schemes: readonly string[];
   readonly name: string;
-  /** What has to be installed beside Holdfast. */
+  /** The npm packages that must be installed in addition to Holdfast. */
   readonly packages: string;
   readonly open: (address: string) => Promise<EntryStore>;
 };
@@ -27,16 +27,16 @@ const SYSTEMS: readonly System[] = [
   },
 ];
 
-/** The system of the shared log does not answer. It may do so in a moment, so a supervisor should start the server again. */
+/** The shared log's backend is not responding. This may be temporary, so a supervisor should restart the server. */
 export class LogUnreachableError extends Error {
   override readonly name = "LogUnreachableError";
 }
 
-/** What drivers say if they get no answer, or that of a system that is starting or has no leader. */
+/** Matches driver errors for a backend that does not respond, is still starting or has no leader. */
 const NO_ANSWER =
   /ECONN|ETIMEDOUT|EHOST|ENET|ENOTFOUND|EAI_AGAIN|EPIPE|57P0|Timeout|timed? ?out|not answered|refused|terminated|closed|standby|no responders|unavailable/i;
 
-/** What helps when a system refuses, by what it says. */
+/** Suggested fixes, selected by the backend's error message. */
 const HINTS: ReadonlyArray<readonly [RegExp, string]> = [
   [
     /permission denied|must be owner/i,
@@ -49,13 +49,13 @@ const HINTS: ReadonlyArray<readonly [RegExp, string]> = [
   ],
 ];
 
-/** What to do after a system has refused with these words. */
+/** Returns a suggested fix for a backend's error message. */
 export function hintOn(reason: string): string {
   const [, hint] = HINTS.find(([about]) => about.test(reason)) ?? [];
   return hint ?? "Check the address and the password. Nothing was changed.";
 }
 
-/** Asks the system something at the start of a server. */
+/** Awaits a backend request during startup and converts any failure to a `LogUnreachableError`. */
 export async function reached<Answer>(asking: Promise<Answer>): Promise<Answer> {
   try {
     return await asking;
@@ -65,7 +65,7 @@ export async function reached<Answer>(asking: Promise<Answer>): Promise<Answer> 
   }
 }
 
-/** Rejects with `config-invalid`, which says what to do, or with `LogUnreachableError`. */
+/** Rejects with `LogUnreachableError`, or with `config-invalid` and a suggested fix. */
 export async function openEntries(address: string): Promise<EntryStore> {
   const scheme = /^\s*([a-z]+:)\/\//i.exec(address)?.[1]?.toLowerCase() ?? "";
   const system = SYSTEMS.find(({ schemes }) => schemes.includes(scheme));

@@ -1,4 +1,4 @@
-/** Which combinations of addresses and credentials a server starts with. */
+/** Tests which combinations of addresses and credentials a server accepts at startup. */
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -52,14 +52,14 @@ describe("the admin API", () => {
     });
   }
 
-  it("is open to others without a token where that is said in so many words, and says so itself", async () => {
+  it("is open to the network without a token if admin.open is on, and logs a warning", async () => {
     const { server, warnings } = await start({ "admin.host": "0.0.0.0", "admin.open": "on" });
     assert.equal((await send(`${server.adminUrl}/health`, { method: "GET" })).status, 200);
     assert.match(warnings.join("\n"), /everyone who reaches .* may register code .* admin\.open is on/);
     await server.close();
   });
 
-  it("asks for its token, if it has one, however open it is said to be", async () => {
+  it("requires its token if one is set, even if admin.open is on", async () => {
     const given = { "admin.host": "0.0.0.0", "admin.open": "on", "admin.token": "secret" };
     const { server, warnings } = await start(given);
     assert.equal((await send(`${server.adminUrl}/health`, { method: "GET" })).status, 401);
@@ -67,7 +67,7 @@ describe("the admin API", () => {
     await server.close();
   });
 
-  it("is bound to a loopback address when nobody says otherwise, and open to nobody else", () => {
+  it("is bound to a loopback address by default and is not open to the network", () => {
     const { values } = loadConfig();
     assert.deepEqual([values["admin.host"], values["ingress.host"]], ["127.0.0.1", "127.0.0.1"]);
     assert.equal(values["admin.open"], "off");
@@ -102,7 +102,7 @@ describe("the ingress", () => {
     });
   }
 
-  it("does not start with authentication that lets nobody in", async () => {
+  it("does not start with authentication settings that would reject every caller", async () => {
     await assert.rejects(start({ "ingress.auth": "token" }), { code: "config-invalid" });
     await assert.rejects(start({ "ingress.auth": "jwt" }), { code: "config-invalid" });
     await assert.rejects(start({ "deployments.deniedNetworks": ["everything"] }), { code: "config-invalid" });

@@ -1,4 +1,4 @@
-/** Opens the certificates that the configuration names. Files that cannot be used fail at the start. */
+/** Opens the certificates that the configuration specifies. An unusable file fails startup. */
 
 import type { SecureVersion } from "node:tls";
 
@@ -7,14 +7,14 @@ import type { TlsOptions } from "../http/tls-front.ts";
 import { invalidSetting, type Config } from "./config.ts";
 
 export type ListenerTls = {
-  /** Undefined: without TLS. */
+  /** Undefined if TLS is off. */
   readonly ingress: TlsOptions | undefined;
   readonly admin: TlsOptions | undefined;
-  /** One for each file, also if both listeners use it. */
+  /** One entry per certificate file, even if both listeners use it. */
   readonly certificates: readonly RenewedCertificate[];
 };
 
-/** Certificates are read again until `opened` is disposed of. Rejects with `config-invalid`. */
+/** Opens the certificates and keeps reloading them until `opened` is disposed. Rejects with `config-invalid`. */
 export async function openTls(values: Config, opened: AsyncDisposableStack): Promise<ListenerTls> {
   const certificates: RenewedCertificate[] = [];
   const tlsOf = async (listener: "ingress" | "admin"): Promise<TlsOptions | undefined> => {
@@ -39,5 +39,5 @@ export async function openTls(values: Config, opened: AsyncDisposableStack): Pro
   return { ingress: await tlsOf("ingress"), admin: await tlsOf("admin"), certificates };
 }
 
-/** Settings are read in lower case. */
+/** Setting values are normalized to lowercase. */
 const VERSIONS: Readonly<Record<string, SecureVersion>> = { "tlsv1.2": "TLSv1.2", "tlsv1.3": "TLSv1.3" };

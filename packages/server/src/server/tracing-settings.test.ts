@@ -1,4 +1,4 @@
-/** Where spans go, as somebody may write it down. */
+/** Tests the validation of the tracing endpoint and headers. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -16,13 +16,13 @@ test("without an endpoint there is no exporter", () => {
   assert.equal(open(""), undefined);
 });
 
-test("what cannot be a collector, or would show its credentials, is refused at start", () => {
+test("an invalid endpoint, or one that contains credentials, is rejected at startup", () => {
   for (const endpoint of ["collector:4317", "ftp://collector", "otlp+ftp://collector", "not a url"])
     assert.throws(() => open(endpoint), /tracing\.endpoint.*must begin with/, endpoint);
   assert.throws(() => open("http://user:secret@collector:4317"), /tracing\.headers/);
 });
 
-test("a header that is none is refused without being repeated", () => {
+test("an invalid header is rejected without being quoted", () => {
   for (const header of ["hunter2", "a b=hunter2", "a=hunter2\nb", "=hunter2"]) {
     assert.throws(
       () => open("http://collector:4317", ["x-ok=1", header]),

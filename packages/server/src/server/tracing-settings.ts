@@ -1,4 +1,4 @@
-/** What the configuration says about where spans go. Everything that cannot work is an error at start. */
+/** Creates the span exporter from the configuration. Invalid settings fail at startup. */
 
 import { validateHeaderName, validateHeaderValue } from "node:http";
 
@@ -12,7 +12,7 @@ import { invalidSetting, type Config } from "./config.ts";
 const OVER_HTTP = /^otlp\+(?=https?:)/;
 const PATH = "/v1/traces";
 
-/** Undefined: spans go nowhere. Throws `config-invalid`. */
+/** Returns undefined if tracing is off. Throws `config-invalid`. */
 export function spanExporterOf(
   values: Config,
   clock: Clock,
@@ -25,7 +25,7 @@ export function spanExporterOf(
   return new SpanExporter({ clock, service, sender, onWarning });
 }
 
-/** An address with a path is one for HTTP; without, it is one for gRPC, unless it says otherwise. */
+/** Uses HTTP if the address has a path or an `otlp+http(s)` scheme, and gRPC otherwise. */
 function senderTo(endpoint: string, headers: Readonly<Record<string, string>>): SpanSender {
   const url = URL.parse(endpoint.replace(OVER_HTTP, ""));
   if (url === null || !["http:", "https:"].includes(url.protocol))
@@ -54,7 +54,7 @@ function headersOf(entries: readonly string[]): Readonly<Record<string, string>>
         validateHeaderName(name);
         validateHeaderValue(name, value);
       } catch {
-        // Not repeated: it may be a secret without its name.
+        // Do not quote the entry, because it may be a secret without a header name.
         throw invalidSetting("tracing.headers", `number ${index + 1} is not NAME=VALUE`);
       }
       return [name, value];

@@ -1,9 +1,9 @@
 import type { Clock } from "../base/clock.ts";
 
-/** The wall clock with fractions of milliseconds, because most attempts take less than one. */
+/** A wall clock with sub-millisecond resolution, because most attempts take less than a millisecond. */
 export class FineClock {
   readonly #clock: Clock;
-  /** Offset between `elapsed` and the wall clock. */
+  /** The offset between `elapsed` and the wall clock. */
   #offset = 0;
 
   constructor(clock: Clock) {
@@ -14,8 +14,8 @@ export class FineClock {
     const wall = this.#clock.now();
     const elapsed = this.#clock.elapsed();
     const fine = this.#offset + elapsed;
-    // Valid if it is within the wall clock's present millisecond. Otherwise the clocks have drifted apart, or the wall clock was
-    // set.
+    // The value is valid if it falls within the wall clock's current millisecond. Otherwise the clocks have drifted apart or
+    // the wall clock was adjusted.
     if (fine >= wall && fine < wall + 1) return fine;
     this.#offset = wall - elapsed;
     return wall;

@@ -6,7 +6,7 @@ import { withAuthority } from "../base/header-names.ts";
 import type { SpanSender } from "./span-exporter.ts";
 
 const PATH = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
-/** Prefix of a message: one byte for "not compressed", four for the length. */
+/** The size of a message prefix: one byte for the compression flag and four for the length. */
 const PREFIX_BYTES = 5;
 const OK = "0";
 
@@ -57,7 +57,7 @@ export class GrpcSender implements SpanSender {
       const note = (headers: IncomingHttpHeaders): void => {
         answer = { ...answer, ...headers };
       };
-      // A call that fails at once has its status in the headers, and no trailers.
+      // A call that fails immediately has its status in the headers and sends no trailers.
       request.on("response", note);
       request.on("trailers", note);
       request.on("error", reject);

@@ -1,4 +1,4 @@
-/** Sends OTLP over HTTP: each batch is the body of a POST. Follows no redirects, and uses no proxy from the environment. */
+/** Sends OTLP over HTTP, with one POST per batch. It follows no redirects and ignores proxy environment variables. */
 
 import { Agent as HttpAgent, request as requestHttp } from "node:http";
 import { Agent as HttpsAgent, request as requestHttps } from "node:https";
@@ -32,7 +32,7 @@ export class HttpSender implements SpanSender {
       request.on("response", (response) => {
         const { statusCode = 0 } = response;
         response.on("error", reject);
-        // The response's body is discarded. The connection is free only after its end.
+        // Discard the response body. The connection can be reused only after the body has been read.
         response.resume();
         response.on("end", () => {
           if (statusCode >= 200 && statusCode < 300) resolve();

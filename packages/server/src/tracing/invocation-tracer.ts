@@ -1,13 +1,13 @@
 /**
- * Creates the spans of invocations, of three kinds, all in one trace:
+ * Creates the spans of invocations. There are three kinds, all in one trace:
  *
- *   (the caller's span) ← invocation-start, when it is accepted
- *                           ← invocation-attempt, for each
- *                           ← invocation-end, from its acceptance to its outcome
+ *   (the caller's span) ← invocation-start, when the invocation is accepted
+ *                           ← invocation-attempt, one per attempt
+ *                           ← invocation-end, from acceptance to outcome
  *
- * Every parent is sent before its children, which matters if an invocation sleeps for weeks. Names, and attributes that begin with
- * "restate.", are those of Restate's server, so that tools for its traces also work here. Nothing of this is recorded: an attempt
- * that ends with this process has no span.
+ * Every parent is sent before its children, which matters if an invocation sleeps for weeks. The span names and the
+ * attributes that start with "restate." match Restate's server, so tools for its traces also work here. Spans are not
+ * persisted, so an attempt that ends when this process dies has no span.
  */
 
 import type { Invocation, JournalEntry, Outcome, RecordBody, Tables } from "@holdfast/engine";
@@ -20,27 +20,27 @@ import { SpanKind, type Span } from "./span.ts";
 import { traceIn, TraceContexts, type TraceHeaders } from "./trace-contexts.ts";
 import { isSampled, readTraceParent, spanIdOf, traceParentOf, within, type SpanOf } from "./trace-ids.ts";
 
-/** Receives spans. Never throws: it handles losses itself. */
+/** Receives spans. It never throws and handles dropped spans itself. */
 export interface SpanSink {
   add(span: Span): void;
 }
 
-/** Span of a running attempt. */
+/** The span of a running attempt. */
 export interface AttemptSpan {
-  /** Trace headers for the handler, so that its own spans belong to the attempt. */
+  /** Returns the trace headers for the handler, so that the handler's own spans become children of the attempt. */
   headers(): TraceHeaders;
-  /** The handler has ended the attempt. */
+  /** Call this when the handler ends the attempt. */
   ended(by: SdkMessage): void;
-  /** The attempt was lost or aborted. */
+  /** Call this when the attempt is lost or aborted. */
   failed(reason: string): void;
-  /** Call before commands with these ids are proposed, and call the returned function when they are durable. */
+  /** Call this before proposing commands with these invocation ids. Call the returned function once they are durable. */
   calls(ids: readonly string[]): () => void;
 }
 
 type Row = Readonly<Invocation>;
 type Facts = Pick<Span, "kind" | "start" | "attributes" | "failure"> & { readonly parentId?: string };
 
-/** Longest text of a handler or caller in a span, in characters. */
+/** The maximum length of a handler- or caller-supplied string in a span, in characters. */
 const TEXT_LENGTH_MAX = 1_024;
 const TARGET_LENGTH_MAX = 4_096;
 const NAMES = { start: "invocation-start", end: "invocation-end" } as const;
@@ -52,7 +52,7 @@ export class InvocationTracer {
   readonly #spans: SpanSink;
   readonly #contexts: TraceContexts;
 
-  /** `clock`: the wall clock, as in the spans of other programs. */
+  /** `clocks.wall` is the wall clock, which other programs also use for their spans. */
   constructor(
     tables: Tables,
     clocks: { readonly engine: EngineClock; readonly wall: Clock },
@@ -65,7 +65,7 @@ export class InvocationTracer {
     this.#contexts = new TraceContexts(tables, (root) => ({ traceparent: traceParentOf(root) }));
   }
 
-  /** Call when a record from outside is durable. */
+  /** Call this when an external record is durable. */
   proposed({ kind }: RecordBody, outcome: Outcome): void {
     if ((kind !== "invoke" && kind !== "restart") || !outcome.ok) return;
     const { id, existed = false } = outcome.detail ?? {};
@@ -77,7 +77,7 @@ export class InvocationTracer {
     return outcome;
   }
 
-  /** Reports that a new invocation is durable. `caller`: span of the attempt that called it. */
+  /** Reports that a new invocation is durable. `caller` is the span of the attempt that called it. */
   #accepted(id: string, caller?: string): void {
     const row = this.#tables.invocations.get(id);
     if (row === undefined) return;
@@ -94,7 +94,7 @@ export class InvocationTracer {
     });
   }
 
-  /** Begins the span of an attempt. `input`: the first entry of its journal. */
+  /** Starts the span of an attempt. `input` is the first entry of its journal. */
   attempt(row: Row, input: JournalEntry | undefined): AttemptSpan {
     const context = this.#contexts.of(row, input);
     const { attempt: number, deployment } = row;
@@ -121,7 +121,7 @@ export class InvocationTracer {
     };
   }
 
-  /** Selects the new invocations: commands also name existing ones. */
+  /** Reports only newly created invocations, because commands can also refer to existing ones. */
   #calls({ id: caller }: Row, span: string, ids: readonly string[]): () => void {
     const { invocations } = this.#tables;
     const unknown = ids.filter((id) => invocations.get(id) === undefined);
@@ -131,7 +131,7 @@ export class InvocationTracer {
     };
   }
 
-  /** Call when the end of an invocation is durable. */
+  /** Call this when an invocation's completion is durable. */
   completed(id: string, result: Result): void {
     const row = this.#tables.invocations.get(id);
     if (row === undefined) return;
@@ -148,7 +148,7 @@ export class InvocationTracer {
     });
   }
 
-  /** Converts the engine's time, which may be ahead of the wall clock. */
+  /** Converts engine time, which may be ahead of the wall clock, to wall-clock time. */
   #wallTime(at: number): number {
     return at - this.#engineClock.aheadOfWall;
   }
@@ -166,7 +166,7 @@ export class InvocationTracer {
       spanId: spanIdOf(row, what),
       parentId: what === "start" ? facts.parentId : spanIdOf(row, "start"),
       traceState: context.tracestate,
-      // Without the key, because tools group spans by name.
+      // Omit the key, because tools group spans by name.
       name: `${name} ${service}/${handler}`,
       end: Math.max(facts.start, this.#clock.now()),
       attributes: [

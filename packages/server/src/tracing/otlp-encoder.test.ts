@@ -1,4 +1,4 @@
-/** What is written is what somebody else reads. */
+/** Tests the encoder by decoding its output with an independent decoder. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -22,7 +22,7 @@ const span: Span = {
   failure: undefined,
 };
 
-test("a span has its ids, its times to the microsecond, and who sends it", () => {
+test("a span includes its ids, its times with microsecond precision, and the sending service", () => {
   const [read] = decodeSpans(encodeSpans(service, [span]));
   assert.deepEqual(read, {
     traceId: span.traceId,
@@ -39,7 +39,7 @@ test("a span has its ids, its times to the microsecond, and who sends it", () =>
   });
 });
 
-test("a span has its parent, its trace state, its attributes and its failure", () => {
+test("a span includes its parent, trace state, attributes and failure", () => {
   const parentId = "1111111111111111";
   const attributes = [
     ["text", "Grüße"],
@@ -56,7 +56,7 @@ test("a span has its parent, its trace state, its attributes and its failure", (
   assert.deepEqual({ ...read.status }, { code: 2, message: failure });
 });
 
-test("a batch of many spans holds them all, in their order", () => {
+test("a large batch contains all spans in order", () => {
   const spans = Array.from({ length: 500 }, (_, index) => ({ ...span, name: `span ${index}` }));
   const read = decodeSpans(encodeSpans(service, spans));
   assert.deepEqual(

@@ -1,13 +1,13 @@
 /**
- * Encodes spans as an `ExportTraceServiceRequest` of OTLP 1.x, which is the body over HTTP and the message over gRPC. The field
- * numbers are those of the published protobuf definitions.
+ * Encodes spans as an OTLP 1.x `ExportTraceServiceRequest`, which is the request body over HTTP and the message over gRPC.
+ * The field numbers come from the published protobuf definitions.
  */
 
 import { ProtobufWriter } from "@holdfast/protocol";
 
 import type { Span } from "./span.ts";
 
-/** Service name and version in the spans. */
+/** The service name and version that the spans report. */
 export type TracedService = { readonly name: string; readonly version: string };
 
 const STATUS_ERROR = 2;
@@ -59,7 +59,7 @@ function attribute(field: number, name: string, value: string | number): void {
   const pair = writer.begin(field);
   writer.string(1, name);
   const any = writer.begin(2);
-  // Written even if it is empty: otherwise the attribute would have no value.
+  // Write the value even if it is empty. Otherwise the attribute would have no value.
   if (typeof value === "string") writer.presentString(1, value);
   else writer.presentUint64(3, value);
   writer.end(any);

@@ -1,4 +1,4 @@
-/** What the engine is spared: memory, time, and being told too often. */
+/** Tests that the exporter limits its memory use, its delays and how often it warns. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -26,11 +26,11 @@ const span = (name: string): Span => ({
   failure: undefined,
 });
 
-/** A collector that answers when it is told to. */
+/** An exporter whose collector responds only when the test tells it to. */
 class Harness {
   readonly clock = new VirtualClock(1_000_000);
   readonly warnings: string[] = [];
-  /** The names in each batch. */
+  /** The span names in each batch. */
   readonly batches: string[][] = [];
   #answer: PromiseWithResolvers<void> | undefined;
   readonly exporter = new SpanExporter({
@@ -67,7 +67,7 @@ class Harness {
   }
 }
 
-test("spans wait for a second, or until there are many", async () => {
+test("spans are sent after a second, or as soon as a batch is full", async () => {
   const harness = new Harness();
   harness.add(2);
   harness.pass(999);
@@ -79,7 +79,7 @@ test("spans wait for a second, or until there are many", async () => {
   assert.equal(harness.batches[1]?.length, BATCH_MAX);
 });
 
-test("what comes while a request is under way goes with the next, at once if it is much", async () => {
+test("spans that arrive during a request go into the next one, which is sent immediately if it is full", async () => {
   const harness = new Harness();
   harness.add(BATCH_MAX);
   harness.add(BATCH_MAX + 1);
@@ -92,7 +92,7 @@ test("what comes while a request is under way goes with the next, at once if it 
   assert.equal(harness.batches[2]?.length, 1);
 });
 
-test("a collector that fails is asked once in a second, and an operator told once in a minute", async () => {
+test("a failing collector is tried once per second, and a warning is logged once per minute", async () => {
   const harness = new Harness();
   harness.add(BATCH_MAX * 10);
   for (let second = 0; second < 3; second++) {
@@ -106,7 +106,7 @@ test("a collector that fails is asked once in a second, and an operator told onc
   assert.deepEqual(harness.warnings.slice(1), ["1500 spans for tracing.endpoint were lost: not now"]);
 });
 
-test("more than may wait is dropped and counted", async () => {
+test("spans beyond the queue limit are dropped and counted", async () => {
   const harness = new Harness();
   harness.add(BATCH_MAX + WAITING_MAX + 7);
   assert.equal(harness.warnings.length, 1);

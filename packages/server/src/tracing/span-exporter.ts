@@ -1,6 +1,6 @@
 /**
- * Sends spans to a collector in batches, one request at a time. It must never slow down the engine: spans are dropped when the
- * queue is full, and failed batches are not retried. Both are counted and logged from time to time.
+ * Sends spans to a collector in batches, one request at a time. The exporter must never slow down the engine, so it drops
+ * spans when the queue is full and does not retry failed batches. Both kinds of loss are counted and logged periodically.
  */
 
 import { reasonOf } from "@holdfast/protocol";
@@ -10,9 +10,9 @@ import type { SpanSink } from "./invocation-tracer.ts";
 import { encodeSpans, type TracedService } from "./otlp-encoder.ts";
 import type { Span } from "./span.ts";
 
-/** Connection to a collector. */
+/** A connection to a collector. */
 export interface SpanSender {
-  /** Rejects if the collector has not accepted the request, and soon after `signal` aborts. */
+  /** Rejects if the collector does not accept the request, or shortly after `signal` aborts. */
   send(request: Uint8Array, signal: AbortSignal): Promise<void>;
   close(): void;
 }
@@ -24,13 +24,13 @@ export type SpanExporterOptions = {
   readonly onWarning: (message: string) => void;
 };
 
-/** Most spans in the queue: some ten megabytes. */
+/** The maximum number of queued spans, which is roughly ten megabytes. */
 const WAITING_MAX = 10_000;
-/** Most spans per batch. Encoding them takes the engine's thread a millisecond or two. */
+/** The maximum number of spans per batch. Encoding a batch takes one or two milliseconds on the engine's thread. */
 const BATCH_MAX = 500;
 const INTERVAL_MS = 1_000;
 const REQUEST_TIMEOUT_MS = 10_000;
-/** Longest delay that a slow collector can add to the server's stop, ms. */
+/** The maximum time by which a slow collector can delay the server's shutdown. */
 const CLOSE_MS = 2_000;
 const WARNING_INTERVAL_MS = 60_000;
 
@@ -40,9 +40,9 @@ export class SpanExporter implements SpanSink {
   #stopTimer: (() => void) | undefined;
   #sending: Promise<void> | undefined;
   #isClosed = false;
-  /** Aborted when the time for closing is over. */
+  /** Aborted when the close timeout expires. */
   readonly #end = new AbortController();
-  /** Number of lost spans since the last warning. */
+  /** The number of spans lost since the last warning. */
   #lost = 0;
   #reason = "";
   #toldAt = Number.NEGATIVE_INFINITY;
@@ -72,9 +72,7 @@ export class SpanExporter implements SpanSink {
     });
   }
 
-  /**
-   * Sends one batch, and continues while batches are full and succeed. An unavailable collector is tried only once per interval.
-   */
+  /** Sends one batch, and continues while batches are full and succeed. An unavailable collector is tried once per interval. */
   async #sendFullBatches(): Promise<void> {
     while ((await this.#sendBatch()) && this.#waiting.length >= BATCH_MAX && !this.#isClosed);
   }
@@ -106,7 +104,7 @@ export class SpanExporter implements SpanSink {
     this.#lost = 0;
   }
 
-  /** Sends the rest, for at most `CLOSE_MS`. */
+  /** Flushes the remaining spans, waiting at most `CLOSE_MS`. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#stopTimer?.();

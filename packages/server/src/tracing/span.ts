@@ -1,10 +1,10 @@
 /** An OpenTelemetry span, with only the fields that are used here. */
 
-/** Numbers as in OTLP. */
+/** The values match OTLP. */
 export const SpanKind = { Internal: 1, Server: 2, Client: 3 } as const;
 
 export type Span = {
-  /** 32 and 16 hexadecimal digits. */
+  /** The trace id has 32 hexadecimal digits, and span ids have 16. */
   readonly traceId: string;
   readonly spanId: string;
   readonly parentId: string | undefined;
@@ -12,10 +12,10 @@ export type Span = {
   readonly traceState: string | undefined;
   readonly name: string;
   readonly kind: (typeof SpanKind)[keyof typeof SpanKind];
-  /** Milliseconds since the Unix epoch, to the microsecond. */
+  /** The start time in epoch milliseconds, with microsecond precision. */
   readonly start: number;
   readonly end: number;
   readonly attributes: ReadonlyArray<readonly [name: string, value: string | number]>;
-  /** Error message. Undefined if it did not fail. */
+  /** The error message, or undefined if the span did not fail. */
   readonly failure: string | undefined;
 };

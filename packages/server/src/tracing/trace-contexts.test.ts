@@ -1,4 +1,4 @@
-/** Whose trace a callee belongs to, and how often journals are read to find it. */
+/** Tests which trace a callee belongs to, and how often journals are read to find it. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -24,7 +24,7 @@ function rowOf(id: string, source: Row["source"], trace = ""): Row {
 
 const calledBy = (id: string): Row["source"] => ({ kind: "invocation", id });
 
-/** Contexts over these rows, and the ids of those whose journals were read for them. */
+/** Returns a `TraceContexts` over these rows, and the ids of the rows whose journals it has read. */
 function contextsOf(...rows: readonly Row[]) {
   const reads: string[] = [];
   const byId = new Map(rows.map((row) => [row.id, row]));
@@ -45,7 +45,7 @@ describe("the trace of a callee", () => {
     ["with a context", traceparent, { traceparent }],
     ["without any", "", {}],
   ] as const) {
-    it(`is looked for once in the journals of callers ${what}, however many callees they have`, () => {
+    it(`is looked up only once in the journals of callers ${what}, however many callees they have`, () => {
       const top = rowOf("top", REQUEST, trace);
       const middle = rowOf("middle", calledBy("top"));
       const { contexts, reads } = contextsOf(top, middle);
@@ -59,7 +59,7 @@ describe("the trace of a callee", () => {
     });
   }
 
-  it("ends where a caller is not kept any more", () => {
+  it("is not searched beyond a caller that is no longer stored", () => {
     const { contexts, reads } = contextsOf(rowOf("middle", calledBy("gone")));
     const row = rowOf("callee", calledBy("middle"));
     assert.deepEqual(contexts.of(row, row.input), {});

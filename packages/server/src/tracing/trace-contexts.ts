@@ -1,6 +1,7 @@
 /**
- * Finds the W3C trace context of an invocation: that of the request that started it, otherwise that of its caller. Nothing extra
- * is recorded: the request's context is in the headers of the input, and a callee's row names its caller.
+ * Finds the W3C trace context of an invocation. It comes from the request that started the invocation, or otherwise from the
+ * invocation's caller. Nothing extra is recorded: the request's context is in the input's headers, and a callee's row
+ * identifies its caller.
  */
 
 import type { Invocation, JournalEntry } from "@holdfast/engine";
@@ -8,25 +9,25 @@ import { decodeMessage, MessageType } from "@holdfast/protocol";
 
 export type TraceHeaders = { readonly traceparent?: string; readonly tracestate?: string };
 
-/** Longest chain of callers to follow, because a handler can send to itself without end. */
+/** The maximum length of a caller chain to follow, because a handler can send to itself indefinitely. */
 const CALLERS_MAX = 32;
 /**
- * Invocations whose context is cached, even if they have none. A caller can have many callees, and reading its input may take a
- * disk access.
+ * The number of invocations whose context, or lack of one, is cached. A caller can have many callees, and reading its input
+ * may require a disk access.
  */
 const REMEMBERED_MAX = 10_000;
 
 const NONE: TraceHeaders = {};
-/** The first version ends after the flags. Later ones may have more. */
+/** In the first version, the header ends after the flags. Later versions may have more fields. */
 const TRACE_PARENT =
   /^(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(?:-[!-~]{0,400})?$/;
 const FIRST_VERSION = "00-";
 const FIRST_VERSION_LENGTH = 55;
-/** Any valid header value. Its contents only concern the tracing tools. */
+/** Matches any valid header value. Only tracing tools interpret its contents. */
 const TRACE_STATE = /^[ -~]{1,4096}$/;
 
 type Caller = Pick<Readonly<Invocation>, "id" | "source">;
-/** The part of the tables that is needed. */
+/** The subset of the tables that this module needs. */
 type Callers<Row extends Caller> = {
   readonly invocations: { get(id: string): Row | undefined };
   journal(row: Row, count: number): readonly JournalEntry[];
@@ -38,7 +39,10 @@ export class TraceContexts<Row extends Caller = Readonly<Invocation>> {
   /** Least recently used first. */
   readonly #remembered = new Map<string, TraceHeaders>();
 
-  /** `untraced`: returns the context for invocations without one, from the id of their first known caller. Default: none. */
+  /**
+   * `untraced` creates a context for an invocation that has none, from the id of its earliest known caller. By default, such
+   * an invocation has no context.
+   */
   constructor(tables: Callers<Row>, untraced: (root: string) => TraceHeaders = () => NONE) {
     this.#tables = tables;
     this.#untraced = untraced;
@@ -49,7 +53,7 @@ export class TraceContexts<Row extends Caller = Readonly<Invocation>> {
     return this.#remembered.get(id);
   }
 
-  /** `input`: the first entry of the invocation's journal. */
+  /** Returns an invocation's trace context. `input` is the first entry of its journal. */
   of(row: Row, input: JournalEntry | undefined): TraceHeaders {
     const own = traceIn(input);
     const found = own === NONE ? this.#ofCallers(row) : own;
@@ -57,7 +61,7 @@ export class TraceContexts<Row extends Caller = Readonly<Invocation>> {
     return found;
   }
 
-  /** Also caches the result for every caller on the way, for their other callees. */
+  /** Looks up the callers' context, and caches it for every caller in the chain so that their other callees can reuse it. */
   #ofCallers(row: Row): TraceHeaders {
     const passed: string[] = [];
     const found = this.#searchCallers(row, passed);
@@ -77,7 +81,7 @@ export class TraceContexts<Row extends Caller = Readonly<Invocation>> {
         return known;
       }
       const caller = this.#tables.invocations.get(id);
-      if (caller === undefined) break; // No longer stored.
+      if (caller === undefined) break; // The caller is no longer stored.
       passed.push(id);
       const own = traceIn(this.#tables.journal(caller, 1)[0]);
       if (own !== NONE) return own;
@@ -95,7 +99,7 @@ export class TraceContexts<Row extends Caller = Readonly<Invocation>> {
   }
 }
 
-/** Trace context in the headers of an input, if it is valid. */
+/** Returns the trace context in an input's headers, if it is valid. */
 export function traceIn(entry: JournalEntry | undefined): TraceHeaders {
   if (entry?.type !== MessageType.Input) return NONE;
   const input = decodeMessage(entry.type, entry.body);

@@ -1,6 +1,6 @@
 /**
- * Computes ids of traces and spans. They are derived from recorded data and never random, so that a restarted server continues
- * the same trace, and a span that is sent twice has the same id.
+ * Computes trace and span ids. They are derived from recorded data and are never random, so a restarted server continues the
+ * same trace, and a span that is sent twice has the same id.
  */
 
 import { hash } from "node:crypto";
@@ -9,16 +9,16 @@ import type { Invocation } from "@holdfast/engine";
 
 const TRACE_ID_LENGTH = 32;
 const SPAN_ID_LENGTH = 16;
-/** Flags that are known in the version that is written: "sampled" and "random". */
+/** The flags that are defined in the header version that this file writes: "sampled" and "random". */
 const KNOWN_FLAGS = 3;
 const SAMPLED = 1;
 
-/** Span of an invocation: its start, an attempt by number, or its end. */
+/** Identifies a span of an invocation: its start, an attempt by number, or its end. */
 export type SpanOf = "start" | "end" | number;
 
 export type TraceParent = { readonly traceId: string; readonly spanId: string; readonly flags: number };
 
-/** Trace id of an invocation without a trace context. A workflow's repeated `run` has the same one as the first. */
+/** Returns the trace id for an invocation without a trace context. A workflow's repeated `run` has the same id as the first. */
 export function traceIdOf(invocation: string): string {
   return hash("sha256", `trace ${invocation}`, "hex").slice(0, TRACE_ID_LENGTH);
 }
@@ -27,7 +27,7 @@ export function spanIdOf({ id, createdAt }: Pick<Invocation, "id" | "createdAt">
   return hash("sha256", `span ${what} ${createdAt} ${id}`, "hex").slice(0, SPAN_ID_LENGTH);
 }
 
-/** Reads a valid header. */
+/** Parses a header that is known to be valid. */
 export function readTraceParent(header = ""): TraceParent {
   const [, traceId = "", spanId = "", flags = ""] = header.split("-");
   return { traceId, spanId, flags: Number.parseInt(flags, 16) & KNOWN_FLAGS };
@@ -46,7 +46,7 @@ export function isSampled({ flags }: TraceParent): boolean {
   return (flags & SAMPLED) !== 0;
 }
 
-/** Trace context for callees of an untraced invocation, as if it had been called in its own trace. */
+/** Returns the trace context for the callees of an untraced invocation, as if the invocation had its own trace. */
 export function traceParentOf(invocation: string): string {
   const traceId = traceIdOf(invocation);
   return writeTraceParent({ traceId, spanId: traceId.slice(0, SPAN_ID_LENGTH), flags: SAMPLED });

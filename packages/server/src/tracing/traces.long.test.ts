@@ -1,4 +1,4 @@
-/** A whole server that tells a collector of its invocations. */
+/** Tests a complete server that exports the spans of its invocations to a collector. */
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -16,7 +16,7 @@ const CALLER = "00f067aa0ba902b7";
 const traced = { traceparent: `00-${TRACE}-${CALLER}-01`, tracestate: "rojo=1" };
 const SERVER_KIND = 2;
 
-/** What `nap` waits for. */
+/** The id of the awakeable that `nap` waits for. */
 let alarm = "";
 const counter = object("Counter", { add: async (_ctx, by: number) => by });
 const greeter = service("Greeter", {
@@ -79,7 +79,7 @@ async function call(
   return { id: response.headers.get("x-restate-id") ?? "", text: await response.text() };
 }
 
-/** The first words of the names, in the order in which they were told. */
+/** Returns the first word of each span name, in the order in which the spans were exported. */
 const kinds = (spans: readonly CollectedSpan[]): string[] =>
   spans.map(({ name }) => name.split(" ")[0] ?? "");
 const named = (spans: readonly CollectedSpan[], name: string): CollectedSpan[] =>
@@ -91,7 +91,7 @@ function only(spans: readonly CollectedSpan[], name: string): CollectedSpan {
 }
 
 for (const protocol of ["http", "grpc"] as const) {
-  it(`tells over ${protocol} of a call's acceptance, its attempt and its end, in the caller's trace`, async (t) => {
+  it(`exports a call's acceptance, attempt and completion over ${protocol}, in the caller's trace`, async (t) => {
     const { collector, start, warnings } = await open(t, protocol);
     const server = await start({
       "tracing.headers": ["Authorization=Bearer a=b", "Host=collector.internal"],
@@ -127,7 +127,7 @@ for (const protocol of ["http", "grpc"] as const) {
 }
 
 describe("the trace of an invocation", () => {
-  it("goes on in what its handler calls, below the attempt that called", async (t) => {
+  it("continues into the handler's calls, as children of the calling attempt", async (t) => {
     const { collector, start } = await open(t);
     const server = await start();
     await call(server, "Greeter/count");
@@ -142,7 +142,7 @@ describe("the trace of an invocation", () => {
     assert.equal(spans.length, 6);
   });
 
-  it("is one's own where nobody has begun one, and nobody is told of it where the caller does not want that", async (t) => {
+  it("is newly created if the request has none, and is not exported if the caller disabled sampling", async (t) => {
     const { collector, start } = await open(t);
     const server = await start();
     await call(server, "Greeter/greet");
@@ -153,7 +153,7 @@ describe("the trace of an invocation", () => {
     assert.equal(new Set(collector.spans.map(({ traceId }) => traceId)).size, 2);
   });
 
-  it("is the same after a restart in the middle of it", async (t) => {
+  it("stays the same across a restart during the invocation", async (t) => {
     const { collector, start } = await open(t);
     const first = await start({ "session.inactivityTimeout": 0 });
     const { text } = await call(first, "Greeter/nap/send");
@@ -180,7 +180,7 @@ describe("the trace of an invocation", () => {
   });
 });
 
-it("says why attempts and invocations failed", async (t) => {
+it("reports why attempts and invocations failed", async (t) => {
   const { collector, start } = await open(t);
   const server = await start();
   await call(server, "Greeter/refuse");
@@ -190,7 +190,7 @@ it("says why attempts and invocations failed", async (t) => {
   const refused = only(spans, "invocation-end Greeter/refuse");
   assert.deepEqual({ ...refused.status }, { code: 2, message: "no such person" });
   assert.equal(refused.attributes["restate.invocation.error.code"], "404");
-  // The handler did what it was to do: the failure is the invocation's.
+  // The attempt itself completed normally. The failure belongs to the invocation.
   assert.equal(only(spans, "invocation-attempt Greeter/refuse").status, null);
   const stumbles = named(spans, "invocation-attempt Greeter/stumble");
   assert.equal(stumbles.length, 2);
@@ -198,7 +198,7 @@ it("says why attempts and invocations failed", async (t) => {
   assert.equal(only(spans, "invocation-end Greeter/stumble").status?.code, 2);
 });
 
-// At the same time, because a server that closes waits seconds for a collector.
+// These tests run concurrently, because a closing server waits several seconds for its collector.
 describe("a collector", { concurrency: true }, () => {
   for (const [what, protocol, mood] of [
     ["that refuses everything", "http", "refuses"],
@@ -206,7 +206,7 @@ describe("a collector", { concurrency: true }, () => {
     ["that never answers", "http", "hangs"],
     ["that never answers", "grpc", "hangs"],
   ] as const) {
-    it(`${what} over ${protocol} holds nobody up, and an operator is told`, async (t) => {
+    it(`${what} over ${protocol} blocks no call, and a warning is logged`, async (t) => {
       const { collector, start, warnings } = await open(t, protocol);
       collector.mood = mood;
       const server = await start();
@@ -218,7 +218,7 @@ describe("a collector", { concurrency: true }, () => {
     });
   }
 
-  it("that is away is tried again with what comes later", async (t) => {
+  it("that was unavailable is tried again with later spans", async (t) => {
     const { collector, start, warnings } = await open(t);
     collector.mood = "refuses";
     const server = await start();

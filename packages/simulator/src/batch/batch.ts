@@ -1,4 +1,4 @@
-/** A batch of seeds over several processes. */
+/** Runs a batch of seeds across several processes. */
 
 import { Child } from "@holdfast/testkit";
 
@@ -12,17 +12,17 @@ import {
 import type { Share } from "./worker.ts";
 
 export type BatchOptions = {
-  /** Program that runs a share; see `main.ts`. */
+  /** The program that runs one share of the batch. See `main.ts`. */
   readonly main: string;
   readonly base: string;
-  /** Number of the first seed. Default: 0. */
+  /** The number of the first seed. Defaults to 0. */
   readonly first?: number;
-  /** Numbers up to this one, not included. */
+  /** The exclusive upper bound of the seed numbers. */
   readonly seeds: number;
   readonly seconds: number;
   readonly jobs: number;
   readonly failuresMax: number;
-  /** A bug that is put into the product first. */
+  /** A seeded bug to inject into the product before the run. */
   readonly mutant?: string;
   readonly onFailure: (found: FoundFailure) => void;
 };

@@ -1,4 +1,4 @@
-/** Results of a batch of seeds. Reports of several seeds and processes can be added up. */
+/** The results of a batch of seeds. Reports from several seeds and processes can be merged. */
 
 import { VerbCoverage, type CoverageCounts } from "../programs/coverage.ts";
 import type { SeedResult } from "../run-seed.ts";
@@ -6,18 +6,18 @@ import type { SeedResult } from "../run-seed.ts";
 export type FoundFailure = {
   readonly seed: string;
   readonly message: string;
-  /** The invariant, or what else went wrong: by this two failures count as the same. */
+  /** The id of the violated invariant, or else the error's name. Failures with the same id count as the same failure. */
   readonly id: string;
 };
 
 export type BatchReport = {
   seeds: number;
   virtualMs: number;
-  /** The part of it before everything was healed: what comes after is mostly idle. */
+  /** The part of `virtualMs` before all faults were resolved. The remaining time is mostly idle. */
   busyMs: number;
   cpuMs: number;
   events: number;
-  /** Seeds that were run twice, to see whether both runs are the same. */
+  /** The number of seeds that were run twice to check that both runs are identical. */
   repeated: number;
   failures: FoundFailure[];
   markers: Record<string, number>;
@@ -26,7 +26,7 @@ export type BatchReport = {
   readonly coverage: VerbCoverage;
 };
 
-/** A report as one process hands it to another. */
+/** A report in the serializable form that is passed between processes. */
 export type PlainReport = Omit<BatchReport, "coverage"> & { readonly coverage: CoverageCounts };
 
 export function emptyReport(): BatchReport {
@@ -45,7 +45,7 @@ export function emptyReport(): BatchReport {
   };
 }
 
-/** `healAt`: when everything was healed, ms. */
+/** Adds a seed's result to a report. `healAt` is the virtual time at which all faults were resolved, in milliseconds. */
 export function addSeed(report: BatchReport, result: SeedResult, healAt: number, cpuMs: number): void {
   report.seeds += 1;
   report.virtualMs += result.virtualMs;
@@ -68,7 +68,7 @@ export function plainReport(report: BatchReport): PlainReport {
   return { ...report, coverage: report.coverage.counts() };
 }
 
-/** Takes in what another process came to. */
+/** Merges another process's report into `into`. */
 export function addReports(into: BatchReport, other: PlainReport): void {
   into.seeds += other.seeds;
   into.virtualMs += other.virtualMs;

@@ -1,4 +1,4 @@
-/** `npm run sim`: runs new seeds on all processors, and reports the results. */
+/** Implements `npm run sim`, which runs new seeds on all CPUs and reports the results. */
 
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
@@ -15,18 +15,18 @@ export const MAIN: string = fileURLToPath(new URL("../main.ts", import.meta.url)
 const MINUTES = 1;
 const JOBS_MAX = 2;
 const FAILURES_MAX = 5;
-/** Share of the seeds and of the time for worlds with several servers. */
+/** The fraction of the seeds and of the time that goes to multi-server worlds. */
 const CLUSTER_SHARE = 0.2;
 const NAME_WIDTH = 14;
 
 export type SimulateOptions = {
   readonly seeds?: string | undefined;
-  /** Leaves out the seeds of a batch of this size. */
+  /** Skips the seeds that an earlier batch of this size would have run. */
   readonly skipped?: number;
   readonly minutes?: string | undefined;
   readonly jobs?: string | undefined;
   readonly base?: string | undefined;
-  /** Puts the figures into docs/reliability.md. */
+  /** If true, writes the figures to docs/reliability.md. */
   readonly write: boolean;
 };
 
@@ -35,7 +35,7 @@ export async function simulate(options: SimulateOptions): Promise<number> {
   const minutes =
     readNumber("--minutes", options.minutes) ?? (options.seeds === undefined ? MINUTES : 24 * 60);
   const jobs = readNumber("--jobs", options.jobs) ?? Math.min(JOBS_MAX, availableParallelism());
-  // Fresh ones each time; with the base they can all be had again.
+  // Use fresh seeds on each run. Passing the same base reproduces all of them.
   const base = options.base ?? Date.now().toString(36);
   const { skipped = 0 } = options;
   const run = (part: { readonly base: string; readonly share: number }): Promise<BatchReport> =>

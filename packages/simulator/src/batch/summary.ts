@@ -1,17 +1,17 @@
-/** Summarises a batch, and decides if it covered enough to count as a proof. */
+/** Summarizes a batch and decides whether its coverage is sufficient for it to pass. */
 
 import { MARKERS } from "../markers.ts";
 import type { BatchReport } from "./seed-report.ts";
 
-/** From so many seeds on, every marker must have been reached, every invariant checked, and the pairs covered. */
+/** With at least this many seeds, every marker must be reached, every invariant checked, and the verb pairs covered. */
 export const SEEDS_FOR_COVERAGE = 250;
-/** From so many on, every verb must have been used. */
+/** With at least this many seeds, every verb must be used. */
 const SEEDS_FOR_VERBS = 100;
 const PAIR_PERCENT_MIN = 95;
 const SPEED_MIN = 100;
 const HOUR_MS = 3_600_000;
 
-/** What there is to say, and what it is. */
+/** The rows of a summary, as pairs of label and value. */
 export type Summary = ReadonlyArray<readonly [name: string, what: string]>;
 
 export function summaryOf(report: BatchReport, base: string): Summary {
@@ -39,7 +39,7 @@ export function summaryOf(report: BatchReport, base: string): Summary {
   ];
 }
 
-/** Why the batch fails. A batch in which too little happened fails, too. */
+/** Returns the reasons why the batch fails. Insufficient coverage also counts as a failure. */
 export function problemsOf(report: BatchReport): string[] {
   const problems = report.failures.map(({ seed, message }) => `seed ${seed}: ${message}`);
   if (report.seeds === 0) problems.push("no seed was run");

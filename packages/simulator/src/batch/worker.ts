@@ -1,4 +1,4 @@
-/** The process that runs a share of a batch's seeds: every `step`th, beginning with `first`, until there are enough or time is up. */
+/** The process that runs one share of a batch. It runs every `step`th seed from `first` until it reaches `end` or times out. */
 
 import { planOf, runSeed, type SeedResult } from "../run-seed.ts";
 import { setTraps } from "../traps.ts";
@@ -12,20 +12,20 @@ import {
 } from "./seed-report.ts";
 
 export type Share = {
-  /** Seeds are this and a number. */
+  /** The seed prefix. Each seed is this prefix followed by a number. */
   readonly base: string;
   readonly first: number;
   readonly step: number;
-  /** Numbers up to this one, not included. */
+  /** The exclusive upper bound of the seed numbers. */
   readonly end: number;
   readonly seconds: number;
-  /** Failures after which it ends. */
+  /** The number of failures after which the worker stops. */
   readonly failuresMax: number;
-  /** Runs some seeds twice, to check that the simulator is deterministic. */
+  /** If true, some seeds run twice to check that the simulator is deterministic. */
   readonly repeats: boolean;
 };
 
-/** The first passing seed of a worker and one in so many after it are run twice; every failing one is. */
+/** A worker reruns its first passing seed and then one in this many. It reruns every failing seed. */
 const REPEAT_EVERY = 100;
 
 export async function runShare(
@@ -64,7 +64,7 @@ export async function runTrapped(seed: string, plan = planOf(seed), traced = fal
   }
 }
 
-/** Runs a seed again: it must come to the same, event by event. */
+/** Reruns a seed and checks that it produces exactly the same events. */
 async function repeat(
   report: BatchReport,
   first: SeedResult,

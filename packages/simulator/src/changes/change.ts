@@ -1,4 +1,4 @@
-/** Changes programs at random, in the ways in which people change handlers. */
+/** Applies random changes to programs, modeled on how developers change handlers. */
 
 import { generateProgram } from "../programs/generate.ts";
 import type { Node, Program, Target } from "../programs/program.ts";
@@ -6,7 +6,7 @@ import type { Random } from "../random.ts";
 
 export type Body = readonly Node[];
 
-/** "other schema" leaves the body as it is: see `schema.ts`. */
+/** "other schema" leaves the body unchanged. See `schema.ts`. */
 export const CHANGES = [
   "insert",
   "insert with ctx.since",
@@ -24,13 +24,16 @@ export type Change = (typeof CHANGES)[number];
 
 const SMALL = { nodesMax: 16, depthMax: 3, pauses: false, resultSizeMax: 1_000 };
 
-/** A program whose nodes keep their names wherever they are moved. */
+/** Generates a program whose nodes keep their names when they are moved. */
 export function changeableProgram(random: Random): Program {
   const program = generateProgram(random, SMALL);
   return { ...program, body: prepared(program.body, "") };
 }
 
-/** Names every node. A node that throws for some attempts passes at once, because it asks the outside world between steps. */
+/**
+ * Names every node. Nodes that throw for some attempts are made to succeed immediately, because they read external state
+ * between steps.
+ */
 function prepared(body: Body, prefix: string): Body {
   let count = 0;
   const prepare = (_name: string, value: unknown): unknown => {
@@ -43,12 +46,12 @@ function prepared(body: Body, prefix: string): Body {
 
 type Editing = {
   readonly random: Random;
-  /** A text that no other change has. */
+  /** A name that is unique to this change. */
   readonly name: string;
   readonly draw: (nodes: number) => Body;
 };
 
-/** Edits a list at this index. Undefined if the change is not possible there. */
+/** Edits a list at the given index. Returns undefined if the change is not possible there. */
 type Edit = (list: Node[], at: number, node: Node, editing: Editing) => unknown;
 
 const EDITS: Readonly<Record<Exclude<Change, "other schema">, Edit>> = {
@@ -90,7 +93,10 @@ const EDITS: Readonly<Record<Exclude<Change, "other schema">, Edit>> = {
   },
 };
 
-/** The body with one change anywhere in it; undefined if it has no place for that. `name`: a text that no other change has. */
+/**
+ * Returns the body with one change applied at a random position, or undefined if it cannot be applied anywhere. `name` must
+ * be unique to this change.
+ */
 export function changed(
   random: Random,
   { target, body }: { readonly target: Target; readonly body: Body },
@@ -109,7 +115,7 @@ export function changed(
   return undefined;
 }
 
-/** True if the change has removed or renamed a wait for a signal or an awakeable. */
+/** Returns true if the change removed or renamed a wait for a signal or an awakeable. */
 export function losesWait(before: Body, after: Body): boolean {
   const placesOf = (body: Body): ReadonlySet<string | undefined> =>
     new Set(
@@ -124,7 +130,7 @@ export function losesWait(before: Body, after: Body): boolean {
 
 const WAITS: ReadonlySet<Node["kind"]> = new Set(["signal", "signal-race", "awakeable"]);
 
-/** The body, and all lists of nodes in it that the same invocation runs. */
+/** Returns the body and all nested node lists that run in the same invocation. */
 function listsIn(body: Body): Node[][] {
   const inner = body.flatMap((node): readonly Body[] => {
     if (node.kind === "branches") return node.branches;

@@ -1,6 +1,6 @@
 /**
- * The real engine with random programs under way, and one deploy after another. Each deploy changes every open invocation's code,
- * asks the check, and then moves all invocations to the new code whatever the check has said.
+ * Runs random programs on the real engine through a series of deploys. Each deploy changes the code of every in-flight
+ * invocation, runs the replay check, and then moves all invocations to the new code regardless of the verdicts.
  */
 
 import { setImmediate } from "node:timers";
@@ -38,13 +38,13 @@ import type { Random } from "../random.ts";
 import { changeableProgram, changed, CHANGES, type Body, type Change } from "./change.ts";
 import { changedSchema, SCHEMA_CHANGES, type SchemaChange } from "./schema.ts";
 
-/** What the check said of one changed program, and what the engine then saw. */
+/** The check's verdict for one changed program, and what then actually happened in the engine. */
 export type Comparison = {
   readonly change: Change;
   readonly verdict: Verdict;
-  /** What went wrong on the new code because of the change; undefined if the invocation continued. See `Deploys.#stopOf`. */
+  /** The error that the change caused on the new code, or undefined if the invocation continued. See `Deploys.#stopOf`. */
   readonly stop: string | undefined;
-  /** The invocation has failed, possibly as it would have with its old code. */
+  /** True if the invocation failed. It might also have failed with its old code. */
   readonly hasFailed: boolean;
   readonly isOpen: boolean;
   readonly before: Body;
@@ -52,14 +52,14 @@ export type Comparison = {
 };
 
 const START = 1_893_456_000_000;
-/** Turns of the event loop in which nothing becomes durable, after which only time can change anything. */
+/** After this many event-loop ticks in which nothing becomes durable, only the passage of time can change anything. */
 const IDLE_TURNS = 3;
-/** Times for which a version runs, ms. The shortest is longer than the SDK waits before it reports a mismatch. */
+/** How long a version runs. The shortest lifetime is longer than the SDK waits before it reports a mismatch. */
 const LIFETIMES_MS = [500, 2_000, 20_000, 300_000];
-/** The clock moves in this many steps in that time. */
+/** The number of steps in which the clock advances through a version's lifetime. */
 const TICKS = 6;
 
-/** A trial waits only before a mismatch. Nothing in these programs takes real time, so a turn of the event loop is as good. */
+/** A replay check waits only before it reports a mismatch. Nothing in these programs takes real time, so one tick suffices. */
 const TRIAL_TIMERS = {
   set(ms: number, callback: () => void): () => void {
     const timer = { isSet: ms < 1_000 };
@@ -78,9 +78,9 @@ const UNKNOWN_RESULTS: ReadonlySet<number> = new Set([
 ]);
 
 type Changed = Pick<Comparison, "change" | "before" | "after"> & {
-  /** Begins the place of every node that the change has added. */
+  /** The prefix of the `place` of every node that the change added. */
   readonly name: string;
-  /** The invocation at the time of the check. */
+  /** The state of the invocation at the time of the check. */
   readonly checked: Pick<Invocation, "attempt" | "journalLength" | "awaiting">;
 };
 
@@ -98,7 +98,7 @@ export class Deploys extends PlainHost {
   readonly #endpoints = new Map<string, HandlerEndpoint>();
   #engine!: Engine;
   #version = 0;
-  /** The code that each invocation has gone on with. */
+  /** The code that each invocation is currently running. */
   readonly #bodies = new Map<string, Body>();
   readonly #stops = new Map<string, string>();
 
@@ -122,7 +122,7 @@ export class Deploys extends PlainHost {
       outside: { fillRandom: (bytes) => bytes.set(ids.bytes(bytes.length)) },
       failures: {
         write: ({ invocation: { id }, message }) => {
-          // The programs' own steps fail on purpose.
+          // Ignore the programs' own steps, which fail on purpose.
           if (!/^(?:step "|fault at |took longer )/.test(message) && !world.#stops.has(id))
             world.#stops.set(id, message);
         },
@@ -145,7 +145,8 @@ export class Deploys extends PlainHost {
       left: new LeftExecutions(),
     };
     const name = `version-${this.#version}`;
-    // A cancelled invocation that does not match its journal ends instead of failing its attempt, and only the SDK's log says why.
+    // A cancelled invocation that mismatches its journal completes instead of failing its attempt. Only the SDK's log
+    // reports why.
     const log = ({ invocationId, message }: LogEntry): void => {
       if (message.startsWith("cancelled, so this failure is not retried"))
         this.#stops.set(invocationId, message);
@@ -154,7 +155,7 @@ export class Deploys extends PlainHost {
     return name;
   }
 
-  /** Starts this many programs, lets them run, and deploys. Leaves out invocations that got no attempt on the new code. */
+  /** Starts this many programs, lets them run, and deploys a change. Omits invocations that got no attempt on the new code. */
   async deploy(programs: number): Promise<Comparison[]> {
     await Promise.all(Array.from({ length: programs }, () => this.submit(changeableProgram(this.#random))));
     await this.#settle();
@@ -187,7 +188,7 @@ export class Deploys extends PlainHost {
       if (verdict === undefined) throw new Error(`${id} was not judged`);
       if (row?.attempt === checked.attempt) return [];
       const stop = this.#stops.get(id) ?? (row && this.#stopOf(row, each));
-      // An invocation that has stopped gets its old code back, with the next change.
+      // An invocation that broke gets its old code back, with the next change applied to that.
       if (stop === undefined) this.#bodies.set(id, after);
       const [hasFailed, isOpen] = [
         row?.result?.kind === "failure",
@@ -197,7 +198,10 @@ export class Deploys extends PlainHost {
     });
   }
 
-  /** Finds the harm that fails no attempt. It counts only if the invocation has had no step, call result or signal since the check. */
+  /**
+   * Detects breakage that does not fail an attempt. It counts only if the invocation has had no step, call result or signal
+   * since the check.
+   */
   #stopOf(row: Readonly<Invocation>, { name, checked }: Changed): string | undefined {
     const since = this.#engine.tables.journal(row).slice(checked.journalLength);
     if (since.some((entry) => isBeyondLookAhead(decodeMessage(entry.type, entry.body)))) return undefined;
@@ -236,7 +240,7 @@ export class Deploys extends PlainHost {
     }
   }
 
-  /** Does what `deployments register` and `invocations resume --on` do, and lets time pass. */
+  /** Performs the equivalent of `deployments register` and `invocations resume --on`, and then advances the clock. */
   async #takeOver(
     registration: RecordBody & { id: string },
     open: ReadonlyArray<Readonly<Invocation>>,

@@ -1,4 +1,4 @@
-/** The schema of an input in each version of the code. Every version has another one, and treats some inputs in another way. */
+/** The input schema of each code version. Every version has a different schema that treats some inputs differently. */
 
 import type { StandardSchema } from "@holdfast/sdk";
 
@@ -8,7 +8,7 @@ import type { WithDefault } from "../programs/schemas.ts";
 export const SCHEMA_CHANGES = ["requires a field", "adds a default", "converts a field"] as const;
 export type SchemaChange = (typeof SCHEMA_CHANGES)[number];
 
-/** `changes`: by the JSON of the inputs that they concern. */
+/** `changes` is keyed by the JSON of the input that each change applies to. */
 export function changedSchema(
   version: number,
   changes: ReadonlyMap<string, SchemaChange>,

@@ -1,13 +1,13 @@
-/** Compares the verdicts of the check with what happens, over many changed programs. */
+/** Compares the verdicts of the replay check with the actual outcomes, across many changed programs. */
 
 import { createRandom } from "../random.ts";
 import { CHANGES, losesWait, type Change } from "./change.ts";
 import { Deploys, type Comparison } from "./deploys.ts";
 
-/** Deploys on one engine, and programs that start before each. */
+/** The number of deploys per engine, and the number of programs that start before each deploy. */
 const DEPLOYS = 5;
 const PROGRAMS = 40;
-/** Largest part of the verdicts "incompatible" that may be needless. */
+/** The maximum fraction of "incompatible" verdicts that may be false positives. */
 const NEEDLESS_MAX = 0.01;
 const WRONG_SHOWN = 3;
 
@@ -26,7 +26,7 @@ export type Tally = {
   readonly wrong: readonly string[];
 };
 
-/** Changes at least `count` programs. Worlds have the seeds `base`-0, `base`-1 and so on. */
+/** Changes at least `count` programs. The worlds use the seeds `base`-0, `base`-1 and so on. */
 export async function compareVerdicts(base: string, count: number): Promise<Tally> {
   const counts = new Map(
     CHANGES.map((change) => [
@@ -55,7 +55,7 @@ function resultOf({ verdict, stop, hasFailed, isOpen, before, after }: Compariso
   if (verdict.kind === "goes-on") return stop === undefined ? "compatible" : 'wrong "compatible"';
   if (stop !== undefined || (verdict.cause === "throws" && hasFailed)) return "incompatible";
   if (verdict.cause === "other-wait" && losesWait(before, after)) return "incompatible";
-  // The look-ahead has fired a timer that is still pending in the experiment.
+  // The look-ahead fired a timer that is still pending in the real run.
   return isOpen && (verdict.outlook?.failure?.timers ?? 0) > 0 ? "not reached" : 'needless "incompatible"';
 }
 
@@ -74,7 +74,7 @@ export function problemsOf(tally: Tally): readonly string[] {
   ];
 }
 
-/** In Markdown. */
+/** Formats the tally as a Markdown table. */
 export function tableOf(tally: Tally): string {
   const rows = [
     ["change", ...RESULTS],

@@ -1,9 +1,9 @@
 /**
- * Everything that the engine sends must follow from durable records (LOG-4), in the order of the journal (INV-10), and never from
- * a process that has ended (LOG-9). An attempt goes to the deployment that its record names (CFG-1).
+ * Checks that everything the engine sends follows from durable records (LOG-4), is in journal order (INV-10), and never
+ * comes from a process that has exited (LOG-9). An attempt must go to the deployment that its record specifies (CFG-1).
  *
- * Every durable record allows its effects, each once. Records that a recovery has read allow none, because their proposers are
- * gone.
+ * Each durable record permits each of its effects once. Records that are replayed during recovery permit none, because their
+ * proposers are gone.
  */
 
 import type { JournalEntry } from "@holdfast/engine";
@@ -17,12 +17,12 @@ import type { EventOf, WorldEvent } from "./world-event.ts";
 
 type Told = { readonly entry: JournalEntry } | { readonly completionId: number };
 
-/** What one attempt may be sent. */
+/** The messages that the engine is permitted to send to one attempt. */
 type Allowance = {
   start:
     | { readonly deployment: string; readonly knownEntries: number; readonly position: number }
     | undefined;
-  /** In the order in which it is to be sent. */
+  /** The pending messages, in the order in which they must be sent. */
   readonly ahead: Told[];
 };
 
@@ -58,7 +58,7 @@ export class ActMonitor implements Monitor {
     }
   }
 
-  /** The id of one that is gone may come again, and what was left over for that one is not for this. */
+  /** Drops an id's allowances. A removed invocation's id can be reused, and its leftovers must not apply to the new one. */
   #forget(id: string): void {
     for (const name of this.#allowances.keys()) if (name.startsWith(`${id}#`)) this.#allowances.delete(name);
   }
