@@ -1,4 +1,4 @@
-/** What handlers of Restate's SDK may rely on, however they are reached. */
+/** Tests the semantics that handlers written with Restate's SDK can rely on, over every transport. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
@@ -33,7 +33,7 @@ for (const { name, mode, serve, version = 7, isLambda = false } of EVERY_WAY) {
     waits(open);
     calls(open);
     endings(open);
-    // A handler may not even throw a failure with metadata before.
+    // Before protocol version 6, a handler cannot even throw a failure with metadata.
     if (version >= 6) failuresWithMetadata(open);
   });
 }
@@ -41,7 +41,7 @@ for (const { name, mode, serve, version = 7, isLambda = false } of EVERY_WAY) {
 type Open = () => Promise<World>;
 
 function stateAndSteps(open: Open): void {
-  it("reads and writes the state of its object, one at a time", async () => {
+  it("reads and writes its object's state, one invocation at a time", async () => {
     const { client } = await open();
     const add = keyedRef<number, unknown>("counter/add");
     assert.deepEqual(await client.call(add, "a/é", 2), { before: 0, after: 2, key: "a/é" });
@@ -53,7 +53,7 @@ function stateAndSteps(open: Open): void {
     assert.equal(await client.call(keyedRef("counter/read", "shared"), "a/é"), null);
   });
 
-  it("fetches state that it is not sent", async () => {
+  it("fetches state that was not sent eagerly", async () => {
     const { client } = await open();
     const add = keyedRef<number, unknown>("lazyCounter/add");
     assert.deepEqual(await client.call(add, "k", 2), [0, 2, ["count"], null]);
@@ -66,30 +66,30 @@ function stateAndSteps(open: Open): void {
     assert.deepEqual(await client.call(ref("steps/three"), name), ["one:1", "two:1", "three:1"]);
   });
 
-  it("tries a step again until it works", async () => {
+  it("retries a step until it succeeds", async () => {
     const { client } = await open();
     assert.equal(await client.call(ref("steps/flaky"), { name: fresh("flaky"), times: 4 }), 4);
   });
 
-  it("gives a step up after as many tries as it was told", async () => {
+  it("stops retrying a step after the configured number of attempts", async () => {
     const { client } = await open();
     const name = fresh("hopeless");
     assert.equal(await client.call(ref("steps/hopeless"), name), "gave up: never works");
     assert.equal(ran.get(name), 3);
   });
 
-  it("may have steps, inputs and outcomes of nothing", async () => {
+  it("supports undefined step results, inputs and outcomes", async () => {
     const { client } = await open();
     assert.equal(await client.call(ref("steps/nothing")), undefined);
   });
 
-  it("sleeps for no less than it said", async () => {
+  it("sleeps for at least the requested duration", async () => {
     const { client } = await open();
     const slept = await client.call(ref<number, number>("steps/nap"), 30);
     assert.ok(slept >= 30, `${slept} ms`);
   });
 
-  it("draws the same random numbers in every attempt", async () => {
+  it("generates the same random numbers in every attempt", async () => {
     const { client } = await open();
     const [recorded, replayed] = await client.call(ref<unknown, string[]>("steps/random"));
     assert.match(recorded ?? "", /^[0-9a-f-]{36}$/);
@@ -110,7 +110,7 @@ function stateAndSteps(open: Open): void {
 }
 
 function waits(open: Open): void {
-  it("waits for an awakeable that another handler resolves, or rejects", async () => {
+  it("waits for an awakeable that another handler resolves or rejects", async () => {
     const { client } = await open();
     const name = fresh("awakeable");
     const waiting = await client.send(ref("waiting/forAwakeable"), name);
@@ -123,7 +123,7 @@ function waits(open: Open): void {
     await assert.rejects(rejected.attach(), /rejected/);
   });
 
-  it("takes signals by name, in the order they came", async () => {
+  it("receives signals by name, in arrival order", async () => {
     const world = await open();
     const waiting = await world.client.send(ref("waiting/forSignals"), ["a", "b", "a"]);
     const id = waiting.invocationId;
@@ -136,7 +136,7 @@ function waits(open: Open): void {
     assert.deepEqual(world.failures(id), []);
   });
 
-  it("waits for several things at a time", async () => {
+  it("waits for several promises concurrently", async () => {
     const { client } = await open();
     const expected = {
       first: "fast",
@@ -157,14 +157,14 @@ function waits(open: Open): void {
     assert.equal(recorded?.length, 3);
   });
 
-  it("takes signals of one name that one handler sent at once, in order", async () => {
+  it("receives same-name signals in order when one handler sends them together", async () => {
     const { client } = await open();
     const { invocationId: id, attach } = await client.send(ref("waiting/forSignals"), ["a", "a", "a"]);
     await client.call(ref("waiting/signals"), { id, values: ["1", "1", "2"] });
     assert.deepEqual(await attach(), ["1", "1", "2"]);
   });
 
-  it("of a workflow waits for a durable promise that a shared one resolves", async () => {
+  it("waits in a workflow for a durable promise that a shared handler resolves", async () => {
     const { client } = await open();
     const run = await client.send(keyedRef<string, string>("flow/run", "run"), "w", "started");
     assert.equal(await client.call(keyedRef("flow/approve", "shared"), "w", "alice"), "alice");
@@ -175,14 +175,14 @@ function waits(open: Open): void {
 }
 
 function calls(open: Open): void {
-  it("calls others and waits for them", async () => {
+  it("calls other handlers and waits for their results", async () => {
     const { client } = await open();
     assert.equal(await client.call(ref("callers/call"), "there"), "there");
     assert.deepEqual(await client.call(ref("callers/callObject"), fresh("object")), [2, 5]);
     assert.equal(await client.call(ref("callers/fan"), 20), 20);
   });
 
-  it("sends to others without waiting, in order", async () => {
+  it("sends one-way calls in order", async () => {
     const { client } = await open();
     const key = fresh("sent");
     assert.equal(await client.call(ref("callers/send"), key), "sent");
@@ -190,21 +190,21 @@ function calls(open: Open): void {
     assert.equal(last.before, 15);
   });
 
-  it("sends what starts later", async () => {
+  it("sends a delayed call", async () => {
     const world = await open();
     const key = fresh("later");
     const id = await world.client.call(ref<unknown, string>("callers/later"), { key, ms: 20 });
     assert.deepEqual(await world.client.handle<unknown>(id).attach(), { before: 0, after: 1, key });
   });
 
-  it("calls once with one idempotency key", async () => {
+  it("deduplicates calls with the same idempotency key", async () => {
     const { client } = await open();
     const key = fresh("once");
     assert.deepEqual(await client.call(ref("callers/idempotent"), { key, name: "n" }), [0, 0]);
     assert.deepEqual(await client.call(ref("callers/idempotent"), { key, name: "n" }), [0, 0]);
   });
 
-  it("attaches to what it has sent", async () => {
+  it("attaches to an invocation that it sent", async () => {
     const { client } = await open();
     const result = await client.call(ref<string, { after: number }>("callers/attach"), fresh("attached"));
     assert.equal(result.after, 7);
@@ -212,7 +212,7 @@ function calls(open: Open): void {
 }
 
 function endings(open: Open): void {
-  it("that always fails is paused after as many attempts as its policy has", async () => {
+  it("is paused if it keeps failing until the retry policy's attempt limit", async () => {
     const world = await open();
     const name = fresh("always");
     const { invocationId: id } = await world.client.send(ref("failing/always"), name);
@@ -221,7 +221,7 @@ function endings(open: Open): void {
     assert.equal(world.reason(id), "handler-error: Paused after 5 failed attempts: failure 5");
   });
 
-  it("that issues other commands than before fails with a journal mismatch, and is paused in the end", async () => {
+  it("fails with a journal mismatch if it issues different commands on replay, and is eventually paused", async () => {
     const world = await open();
     const { invocationId: id } = await world.client.send(ref("failing/differently"), fresh("differently"));
     await until(() => world.status(id) === "paused", "the pause");
@@ -231,7 +231,7 @@ function endings(open: Open): void {
     );
   });
 
-  it("that calls what does not exist is tried again", async () => {
+  it("is retried if it calls a service that does not exist", async () => {
     const world = await open();
     const { invocationId: id } = await world.client.send(ref("callers/missing"));
     await until(() => world.status(id) === "paused", "the pause");
@@ -239,7 +239,7 @@ function endings(open: Open): void {
     assert.deepEqual(world.journal(id), ["Input"]);
   });
 
-  it("that is cancelled cleans up, and so do those it waits for", async () => {
+  it("cleans up when cancelled, and so do the callees that it waits for", async () => {
     const world = await open();
     const name = fresh("cancelled");
     const top = await world.client.send(keyedRef("chain/link"), name, { depth: 2, name });
@@ -249,7 +249,7 @@ function endings(open: Open): void {
     await until(() => ran.get(`${name}/cleaned`) === 1, "the clean-up");
   });
 
-  it("cleans up to the end although it is cancelled again", async () => {
+  it("finishes its cleanup even if it is cancelled again", async () => {
     const { client } = await open();
     const name = fresh("twice");
     const call = await client.send(ref("tidy/go"), name);
@@ -262,7 +262,7 @@ function endings(open: Open): void {
     assert.equal(ran.get(`${name}/cleaned`), 1);
   });
 
-  it("may be told of cancels as of anything else, and decides about its callees by itself", async () => {
+  it("can handle cancellation explicitly and decide whether to cancel its callees", async () => {
     const world = await open();
     const name = fresh("explicit");
     const top = await world.client.send(keyedRef<string, string[]>("explicit/go"), name, name);
@@ -275,7 +275,7 @@ function endings(open: Open): void {
     await until(() => ran.get(`${name}/cleaned`) === 1, "the callee's clean-up");
   });
 
-  it("that is killed ends at once, with those it waits for", async () => {
+  it("fails immediately when killed, along with the callees that it waits for", async () => {
     const world = await open();
     const name = fresh("killed");
     const top = await world.client.send(keyedRef("chain/link"), name, { depth: 2, name });
@@ -295,7 +295,7 @@ function endings(open: Open): void {
 }
 
 function failuresWithMetadata(open: Open): void {
-  it("ends with the failure that it throws, with its code and metadata", async () => {
+  it("fails with the error that it throws, including its code and metadata", async () => {
     const { client } = await open();
     await assert.rejects(client.call(ref("failing/terminally")), (error: unknown) => {
       assert.ok(error instanceof InvocationFailedError);

@@ -1,4 +1,7 @@
-/** Formats of Restate's SDK other than JSON: they pass the server unchanged, and the admin API has the SDK show their values. */
+/**
+ * Tests non-JSON serdes of Restate's SDK. Values pass through the server unchanged, and the admin API asks the SDK to
+ * preview them.
+ */
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { before, describe, it } from "node:test";
@@ -11,7 +14,7 @@ import { serveOverHttp1, serveOverHttp2 } from "./restate-endpoint.ts";
 import { WholeServer } from "./whole-server.ts";
 import { World } from "./world.ts";
 
-/** Numbers as four bytes, as people do not read them. */
+/** Encodes a number as four bytes, a format that is not human-readable. */
 const wordSerde: restate.Serde<number> = {
   contentType: "application/x-word",
   serialize: (value) => {
@@ -39,7 +42,7 @@ const words = restate.service({
   },
 });
 
-/** By the key of the workflow. */
+/** Awakeable ids by workflow key. */
 const awakeables = new Map<string, string>();
 const sum = restate.workflow({
   name: "sum",
@@ -57,7 +60,7 @@ for (const [http, serve] of [
   ["HTTP/2", serveOverHttp2],
   ["HTTP/1.1", serveOverHttp1],
 ] as const) {
-  describe(`values in a format of Restate's SDK, over ${http}`, () => {
+  describe(`values in a custom serde of Restate's SDK, over ${http}`, () => {
     const whole = new WholeServer(() => serve({ services: [words, sum] }));
     before(() => whole.register());
     const ask = (path: string, body: string | Uint8Array<ArrayBuffer>): Promise<Response> =>
@@ -67,7 +70,7 @@ for (const [http, serve] of [
         body,
       });
 
-    it("pass between Restate's client and handlers: in calls, workflows and awakeables", async () => {
+    it("pass between Restate's client and handlers in calls, workflows and awakeables", async () => {
       const ingress = connect({ url: whole.server.ingressUrl, ...options });
       assert.equal(await ingress.serviceClient(words).double(200), 400);
       const workflow = ingress.workflowClient(sum, http);
@@ -77,7 +80,7 @@ for (const [http, serve] of [
       assert.deepEqual(await workflow.workflowOutput(), { ready: true, result: 255 });
     });
 
-    it("are made and shown by the SDK", async () => {
+    it("are encoded and decoded by the SDK", async () => {
       const encoded = await ask("encode/double/input", '{"word":258}');
       const bytes = new Uint8Array(await encoded.arrayBuffer());
       assert.deepEqual([...bytes], [0, 0, 1, 2]);
@@ -85,13 +88,13 @@ for (const [http, serve] of [
       assert.deepEqual([decoded.status, await decoded.json()], [200, { word: 258 }]);
     });
 
-    it("are refused if they are malformed, if the format cannot show them, or if there is no such format", async () => {
+    it("are rejected if they are malformed, or if the serde has no preview or does not exist", async () => {
       assert.equal((await ask("decode/double/output", "x")).status, 422);
       assert.equal((await ask("encode/hidden/input", "1")).status, 500);
       assert.equal((await ask("decode/nothing", "x")).status, 500);
     });
 
-    it("that can be shown are in the service's metadata", async () => {
+    it("are marked in the service's metadata if they can be previewed", async () => {
       const { metadata } = await (await fetch(`${whole.server.adminUrl}/services/words`)).json();
       const shown = Object.keys(metadata).filter((key) => metadata[key] === "true");
       assert.deepEqual(
@@ -102,8 +105,8 @@ for (const [http, serve] of [
   });
 }
 
-describe("values of a serde of Restate's SDK", () => {
-  it("are for the engine that the SDK knows", async () => {
+describe("serde previews of Restate's SDK", () => {
+  it("are available only to an engine whose identity key the SDK trusts", async () => {
     const { privateKey: identity } = generateKeyPairSync("ed25519");
     const unserved = await World.open([], { identity });
     const key = unserved.engine.restateIdentityKey ?? "";

@@ -1,6 +1,7 @@
 /**
- * The program of `tls.long.test.ts`. It runs in a process whose environment says whose certificates count. Arguments: files
- * of a key and of its certificate for "localhost". Prints how each kind of endpoint was reached, and what came of a call.
+ * The program that `tls.long.test.ts` runs. It needs its own process because the environment determines which certificates
+ * are trusted. Its arguments are the paths of a key and its certificate for "localhost". For each kind of endpoint, it
+ * prints the negotiated protocol and the result of a call.
  */
 import { readFileSync } from "node:fs";
 import { createSecureServer } from "node:http2";

@@ -1,4 +1,4 @@
-/** Endpoints of Restate's SDK behind TLS, over the HTTP that the two sides agree on. */
+/** Tests TLS endpoints of Restate's SDK, using the HTTP version that the two sides negotiate. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
@@ -20,7 +20,7 @@ function run(folder: string, trusted: boolean) {
   });
 }
 
-test("an endpoint behind TLS is driven over HTTP/2 where it speaks that, and trusted only with a certificate that counts", (t) => {
+test("a TLS endpoint is invoked over HTTP/2 if it supports it, and only if its certificate is trusted", (t) => {
   const folder = temporaryDirectory(t);
   const { cert, key } = makeCertificate({ names: ["localhost"] });
   writeFileSync(join(folder, "certificate"), cert);

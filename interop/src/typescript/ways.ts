@@ -1,4 +1,4 @@
-/** The ways in which the server reaches handlers of the SDK for TypeScript. */
+/** The transports over which the server invokes handlers of Restate's TypeScript SDK. */
 import type { EndpointOptions } from "@restatedev/restate-sdk";
 
 import { OPEN, SUSPENDED, type Mode } from "../modes.ts";
@@ -13,6 +13,6 @@ export type Way = {
 export const WAYS: readonly Way[] = [
   { name: OPEN.name, mode: OPEN, serve: serveOverHttp2 },
   { name: SUSPENDED.name, mode: SUSPENDED, serve: serveOverHttp2 },
-  // Every attempt is suspended at its first wait here too: the server cannot send it anything more.
+  // Here, too, every attempt suspends at its first wait, because the server cannot send it further messages.
   { name: "over HTTP/1.1", mode: OPEN, serve: serveOverHttp1 },
 ];

@@ -1,4 +1,4 @@
-/** A whole server on a disk, with handlers of Restate's SDK that are registered over HTTP. */
+/** Tests a complete disk-backed server with handlers of Restate's SDK that are registered over HTTP. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
@@ -35,10 +35,10 @@ const traced = restate.service({
   },
 });
 
-describe("a whole server with handlers of Restate's SDK", () => {
+describe("a complete server with handlers of Restate's SDK", () => {
   const whole = new WholeServer(() => serveOverHttp2({ services: [...services, traced, callee] }));
 
-  it("registers them, calls them, and finds what they were at after a restart", async () => {
+  it("registers and calls the handlers, and preserves their progress across a restart", async () => {
     await whole.register();
     assert.equal(await whole.call("callers/call", "over HTTP"), "over HTTP");
     assert.deepEqual(await whole.call("counter/k/add", 4), { before: 0, after: 4, key: "k" });
@@ -50,7 +50,7 @@ describe("a whole server with handlers of Restate's SDK", () => {
     assert.equal(await outcome.json(), "started alice");
   });
 
-  it("has the SDK find the caller's trace on each attempt, and the name of the cluster", async () => {
+  it("passes the caller's trace context and the cluster name to the SDK on each attempt", async () => {
     await whole.register();
     const { cluster_name: cluster } = (await (
       await fetch(`${whole.server.adminUrl}/cluster-health`)
@@ -66,13 +66,13 @@ describe("a whole server with handlers of Restate's SDK", () => {
     assert.deepEqual(await whole.call("traced/look", null), [untraced, untraced]);
   });
 
-  it("has the SDK find the span of each attempt, where the server tells a collector of them", async () => {
+  it("passes each attempt's span to the SDK when the server exports spans to a collector", async () => {
     const collector = await SpanCollector.listen("http");
     await whole.restart({ "tracing.endpoint": collector.endpoint });
     try {
       await whole.register();
       const told = (await whole.call("traced/look", null, TRACE)) as readonly Seen[];
-      // A server that stops exports its last spans.
+      // The server flushes its remaining spans on shutdown.
       await whole.restart();
       const attempts = ["traced/look", "callee/look"].map((target) =>
         collector.spans.find(({ name }) => name === `invocation-attempt ${target}`),

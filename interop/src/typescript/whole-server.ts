@@ -1,4 +1,4 @@
-/** A whole server in this process, on a disk. */
+/** A complete in-process server with its data on disk. */
 import assert from "node:assert/strict";
 import { after, before } from "node:test";
 
@@ -24,7 +24,7 @@ export class WholeServer {
     });
   }
 
-  /** The next server, on the same data. */
+  /** Restarts the server on the same data directory. */
   async restart(settings: Record<string, unknown> = {}): Promise<void> {
     await this.server.close();
     await this.#start(settings);
@@ -34,12 +34,12 @@ export class WholeServer {
     await this.admin("deployments", { url: this.endpoint.url });
   }
 
-  /** Posts JSON to the ingress, and returns the answer, which has to be a success. */
+  /** Posts JSON to the ingress and returns the response body. Asserts that the request succeeded. */
   async call(path: string, body: unknown = null, headers: Record<string, string> = {}): Promise<unknown> {
     return succeeded(await post(`${this.server.ingressUrl}/${path}`, body, headers));
   }
 
-  /** As `call`, to the admin API. */
+  /** Like `call`, but posts to the admin API. */
   async admin(path: string, body: unknown): Promise<unknown> {
     return succeeded(await post(`${this.server.adminUrl}/${path}`, body));
   }

@@ -1,4 +1,4 @@
-/** A real engine in this process, and handlers of Restate's SDK that it reaches over a socket. */
+/** A test fixture with a real in-process engine that invokes handlers of Restate's SDK over a socket. */
 import assert from "node:assert/strict";
 import type { KeyObject } from "node:crypto";
 import { afterEach } from "node:test";
@@ -24,7 +24,7 @@ export function ref<Input, Output>(
   return { service, handler, kind } as HandlerRef<[input?: Input], Output>;
 }
 
-/** As `ref`, of an object or workflow. */
+/** Like `ref`, but for a handler of an object or workflow. */
 export function keyedRef<Input, Output>(
   name: string,
   kind: HandlerKind = "exclusive",
@@ -37,11 +37,11 @@ export type WorldOptions = {
   readonly identity?: KeyObject;
   readonly drainMs?: number;
   readonly isLambda?: boolean;
-  /** Sets the engine's timers, instead of the system. */
+  /** Replaces the system clock's function for setting the engine's timers. */
   readonly after?: typeof systemClock.after;
 };
 
-/** Tries again at once: what is tested is how often, not how long. */
+/** Retries almost immediately, because the tests check the number of attempts and not the delays. */
 const quickRetries = {
   initialIntervalMs: 5,
   factor: 1,
@@ -60,7 +60,7 @@ type Closable = { readonly url: string; close(): Promise<void> };
 export class World {
   engine!: Engine;
   client!: LocalClient;
-  /** Time that the timeouts of the engine take as passed. */
+  /** Milliseconds added to the elapsed time that the engine's timeouts see. */
   skippedMs = 0;
   readonly troubles: string[] = [];
   readonly #options: WorldOptions;
@@ -73,7 +73,7 @@ export class World {
     this.#options = options;
   }
 
-  /** Registers what the endpoints serve. Is closed, with them, after the test. */
+  /** Starts an engine and registers the endpoints. The engine and the endpoints are closed after the test. */
   static async open(endpoints: readonly Closable[], options: WorldOptions = {}): Promise<World> {
     const world = new World(endpoints, options);
     open.add(world);
@@ -121,13 +121,13 @@ export class World {
     assert.ok(outcome.ok, JSON.stringify(outcome));
   }
 
-  /** Closes the engine as planned, and starts the next one. */
+  /** Shuts the engine down gracefully and starts a new one. */
   async restart(): Promise<void> {
     await this.engine.close();
     await this.#start();
   }
 
-  /** Ends the engine as a crash would, and starts the next one on what is durable. */
+  /** Simulates a crash of the engine and starts a new one from the durable data. */
   async crash(): Promise<void> {
     this.engine.abandon();
     await this.#start();
@@ -147,7 +147,7 @@ export class World {
     return this.row(id).status;
   }
 
-  /** Names of the messages in a journal, in order. */
+  /** Returns the names of the messages in an invocation's journal, in order. */
   journal(id: string): string[] {
     return this.engine.tables.journal(this.row(id)).map(({ type }) => messageTypeName(type));
   }
@@ -156,13 +156,13 @@ export class World {
     return this.journal(id).filter((entry) => entry === name).length;
   }
 
-  /** Why it was paused, or why its last attempt failed: "code: message". */
+  /** Returns why the invocation was paused or why its last attempt failed, as "code: message". */
   reason(id: string): string {
     const event = this.row(id).events.at(-1);
     return `${event?.code}: ${event?.message}`;
   }
 
-  /** Why each of its attempts failed, as far as that is kept. */
+  /** Returns the reason for each failed attempt that is still in the invocation's event history. */
   failures(id: string): string[] {
     return this.row(id)
       .events.filter(({ kind }) => kind === "attempt-failed")
@@ -177,7 +177,7 @@ export class World {
 }
 
 let names = 0;
-/** What a handler counts under must be no other test's. */
+/** Returns a unique name, so that a handler's counters do not collide with those of other tests. */
 export function fresh(what: string): string {
   names += 1;
   return `${what}-${names}`;

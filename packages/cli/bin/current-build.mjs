@@ -1,22 +1,23 @@
-// In a checkout the compiled program (dist/, made by tools/package/library.mjs) is of the sources as they were then. It is run
-// only while every source file still has the size and the modification time that it had then.
+// In a checkout, the compiled program (dist/, built by tools/package/library.mjs) can be stale. It is used only if every
+// source file still has the size and modification time that it had at build time.
 
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 
-/** Beside what was built: the files that it was made of, with their fingerprints. */
+/** The file next to the build output that lists the source files and their fingerprints. */
 export const INPUTS_FILE = "inputs.json";
 
-/** What tells whether a file is still the one that was compiled. */
+/** Returns the values used to detect that a file has changed since it was compiled. */
 export function fingerprint(path) {
   const { size, mtimeMs } = statSync(path);
   return [size, mtimeMs];
 }
 
 /**
- * Whether `dist` was made of the sources as they are. Their paths are relative to `root`.
+ * Returns true if `dist` was built from the current sources. Source paths are relative to `root`.
  *
- * A plain loop: whatever runs hot here makes Node load its compilers, 6 MB that a server at rest would not need.
+ * This is deliberately a plain loop. Hot code here would make Node load its compilers, which cost 6 MB that an idle server
+ * does not otherwise need.
  */
 export function isCurrentBuild(dist, root) {
   try {
@@ -28,6 +29,6 @@ export function isCurrentBuild(dist, root) {
     }
     return true;
   } catch {
-    return false; // Not made, or of files that are gone: the sources are there.
+    return false; // There is no build, or a source file is missing. Fall back to the sources.
   }
 }

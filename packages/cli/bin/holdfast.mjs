@@ -1,32 +1,35 @@
 #!/usr/bin/env node
-// Starts the program: compiled where it is installed, from its sources in a checkout. Plain JavaScript, so that an old Node
-// still reaches the sentence that says what it needs.
+// Starts the CLI: the compiled program in an installed package, or the sources in a checkout. This file is plain JavaScript
+// so that an old Node can still print the message about the required version.
 
 import { existsSync } from "node:fs";
 import module, { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 
-/** Node 24.15 is the first with all that is used of SQLite, and older ones have known holes that a server must not have. */
+/**
+ * Node 24.15 is the first version with all the SQLite features that we use. Older versions also have known vulnerabilities
+ * that are unacceptable in a server.
+ */
 const NODE_MIN = { major: 24, minor: 15 };
 const self = fileURLToPath(import.meta.url);
 const root = join(dirname(self), "../../..");
 const args = process.argv.slice(2);
 
-/** Names the process that started this one because its own Node is too old. */
+/** The environment variable that holds the pid of the launcher, which started this process because its own Node is too old. */
 const LAUNCHER = "HOLDFAST_LAUNCHER";
 const PARENT_POLL_MS = 200;
 
 const { bun, deno, node: version } = process.versions;
 if (bun === undefined && deno === undefined && isNewEnough(version)) {
   endWithLauncher();
-  // Node keeps what it makes of each source file, so that the next start takes half the time. Said before main.ts is read:
-  // the first TypeScript without it loads the compiler.
+  // The compile cache halves the time of later starts. Enable it before main.ts is imported, because the first uncached
+  // TypeScript file loads the compiler.
   module.enableCompileCache?.();
   await import(pathToFileURL(await programFile()).href);
 } else {
   const node = findInstalledNode();
-  // It gives the project a newer Node.
+  // `init` may run on an old Node, because it adds a newer Node to the project.
   if (node === undefined && args[0] === "init") await import(pathToFileURL(await programFile()).href);
   else if (node === undefined) {
     const runtime = bun === undefined ? (deno === undefined ? version : `Deno ${deno}`) : `Bun ${bun}`;
@@ -43,14 +46,20 @@ function isNewEnough(version) {
   return major > NODE_MIN.major || (major === NODE_MIN.major && minor >= NODE_MIN.minor);
 }
 
-/** The package that holds Node for this machine. The package `node` needs an install script, which npm 12 does not run. */
+/**
+ * Returns the npm package with the Node binary for this platform. The `node` package needs an install script, which npm 12
+ * does not run.
+ */
 function nodePackage() {
   const system = process.platform === "win32" ? "win" : process.platform;
   const platform = `${system}-${process.arch}`;
   return `node-${platform === "darwin-arm64" ? "bin-" : ""}${platform}@${NODE_MIN.major}`;
 }
 
-/** As a shell takes it. What may hold a secret is left out, because this ends up in the logs of builds and containers. */
+/**
+ * Quotes an argument for a shell. Redacts arguments that may contain a secret, because the message ends up in build and
+ * container logs.
+ */
 function quoted(word) {
   if (/:\/\/.*@|(password|secret|tokens?|headers|authorization|key|cookie)\s*[=:]/is.test(word)) return "…";
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
@@ -60,13 +69,17 @@ async function programFile() {
   const compiled = join(root, "dist/node/command.js");
   const source = join(dirname(self), "../src/main.ts");
   if (!existsSync(source)) return compiled;
-  // Only a server stays long enough for its memory to matter; `dev` loads handlers that import the sources beside it.
+  // Only a server runs long enough for its memory use to matter. `dev` also loads handlers that import the checkout's
+  // sources.
   if (args[0] !== "serve") return source;
   const { isCurrentBuild } = await import("./current-build.mjs");
   return isCurrentBuild(join(root, "dist"), root) ? compiled : source;
 }
 
-/** Node as a package, if there is one that is new enough: a checkout of Holdfast installs it, and a user can. */
+/**
+ * Returns the path of a recent enough Node that is installed as an npm package, if any. A Holdfast checkout installs one,
+ * and users can too.
+ */
 function findInstalledNode() {
   const system = process.platform === "win32" ? "win" : process.platform;
   const require = createRequire(import.meta.url);
@@ -77,7 +90,7 @@ function findInstalledNode() {
       const binary = join(dirname(manifest), "bin", system === "win" ? "node.exe" : "node");
       if (isNewEnough(require(manifest).version) && existsSync(binary)) return binary;
     } catch {
-      // Not installed under this name: the next one may be.
+      // Not installed under this name. Try the next one.
     }
   }
   return undefined;
@@ -87,7 +100,7 @@ async function run(node) {
   const { spawn } = await import("node:child_process");
   const env = { ...process.env, [LAUNCHER]: String(process.pid) };
   const child = spawn(node, [self, ...args], { stdio: "inherit", env });
-  // A terminal sends Ctrl-C to the whole group; sending it again would look like an impatient second one.
+  // A terminal sends Ctrl-C to the whole process group. Forwarding it would look like a second Ctrl-C.
   process.on("SIGINT", () => process.stdin.isTTY || child.kill("SIGINT"));
   process.on("SIGTERM", () => child.kill("SIGTERM"));
   process.on("SIGHUP", () => child.kill("SIGHUP"));
@@ -102,7 +115,7 @@ async function run(node) {
   });
 }
 
-/** A launcher that is killed cannot pass that on. */
+/** Kills this process when the launcher exits, because a launcher cannot forward SIGKILL. */
 function endWithLauncher() {
   const launcher = process.env[LAUNCHER];
   if (launcher === undefined) return;

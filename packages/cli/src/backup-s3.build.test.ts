@@ -1,6 +1,6 @@
 /**
- * Backups, and the checkpoints of servers that share a log, in an S3-compatible store that checks signatures. The store is s3rver, a package
- * that npm installs here.
+ * Tests backups, and the checkpoints of servers that share a log, against an S3-compatible store that verifies signatures.
+ * The store is s3rver, which the test installs with npm.
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -25,7 +25,7 @@ import {
 
 const TIMEOUT = { timeout: 600_000 };
 const FOLDER = fileURLToPath(new URL("../../server/src/backup/testing/s3-server/", import.meta.url));
-/** The package names a command that it does not have. The first argument is in place of the command's file. */
+/** The package declares an executable that it does not contain. The first argument stands in for the script path. */
 const S3RVER = ["--eval", 'require("@20minutes/s3rver/lib/cli.js").parseAsync()', "s3rver"];
 const KEYS = { AWS_ACCESS_KEY_ID: "S3RVER", AWS_SECRET_ACCESS_KEY: "S3RVER" };
 
@@ -73,7 +73,7 @@ async function call(text: string, url = ingressUrl, key = randomBytes(8).toStrin
   assert.equal(await response.json(), text.length);
 }
 
-test("a server makes its first backup when it starts", TIMEOUT, async () => {
+test("a server creates its first backup on startup", TIMEOUT, async () => {
   const restored = directory.file("from-schedule");
   const ended = await until(async () => {
     const tried = await run(["restore", "s3://backups/by itself", restored]);
@@ -83,8 +83,8 @@ test("a server makes its first backup when it starts", TIMEOUT, async () => {
   assert.equal((await run(["doctor", restored])).code, 0);
 });
 
-test("a backup of several parts comes back as it was", TIMEOUT, async () => {
-  // Values that cannot be compressed, for more than two parts of 16 MiB.
+test("a multipart backup is restored intact", TIMEOUT, async () => {
+  // Write enough incompressible values to fill more than two 16 MiB parts.
   for (let count = 0; count < 60; count++) await call(randomBytes(768 * 1024).toString("base64"));
   const made = await run(["backup", "s3://backups/a/b", "--json"]);
   assert.equal(made.code, 0, made.stderr);
@@ -96,7 +96,7 @@ test("a backup of several parts comes back as it was", TIMEOUT, async () => {
   assert.match(checked.stdout, /60 completed/);
 });
 
-test("what the store refuses is said with its reason", TIMEOUT, async () => {
+test("a request that the store rejects is reported with the reason", TIMEOUT, async () => {
   const wrongKey = await run(["backup", "s3://backups/x"], { AWS_SECRET_ACCESS_KEY: "wrong" });
   assert.match(wrongKey.stderr, /SignatureDoesNotMatch/);
   const noBucket = await run(["backup", "s3://nothing/x"]);
@@ -107,10 +107,10 @@ test("what the store refuses is said with its reason", TIMEOUT, async () => {
   assert.equal(none.code, 3, none.stderr);
 });
 
-/** On a busy machine, more than a hundred megabytes take minutes. */
+/** On a busy machine, writing more than 100 MB takes minutes. */
 const LARGE = { timeout: 1_200_000 };
 
-test("a server with an empty directory goes on from a checkpoint in the store", LARGE, async (t) => {
+test("a server with an empty directory resumes from a checkpoint in the store", LARGE, async (t) => {
   const programs = postgresPrograms();
   if (programs === undefined) return t.skip("needs a server: apt-get install postgresql");
   const database = await PostgresServer.start();
@@ -130,7 +130,7 @@ test("a server with an empty directory goes on from a checkpoint in the store", 
   const ask = ["--no-align", "--tuples-only", "--command", "select min(position) from holdfast.entry"];
   const firstPosition = async () =>
     Number((await promisify(execFile)(join(programs, "psql"), [url, ...ask])).stdout);
-  // The log is trimmed behind the older of two checkpoints. One is due after 64 MiB.
+  // The log is trimmed up to the older of two checkpoints. A checkpoint is due every 64 MiB.
   while ((await firstPosition()) === 1) await call(randomBytes(3 << 20).toString("hex"), first.ingressUrl);
   await using second = await start("second");
   await first.kill();

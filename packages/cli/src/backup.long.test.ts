@@ -1,4 +1,7 @@
-/** Backups of a server under load: what was acknowledged until then is there, and work goes on. */
+/**
+ * Tests backups of a server under load. A backup contains everything acknowledged before it, and in-flight work resumes
+ * after a restore.
+ */
 import assert from "node:assert/strict";
 import {
   existsSync,
@@ -19,7 +22,7 @@ import { CommandHarness } from "./testing/command-harness.ts";
 
 const CALLERS = 8;
 
-/** Executions of the step of `steps`, in their order. */
+/** The executions of the step in the `steps` service, in order. */
 const executions: Array<{ readonly entry: string; readonly token: number }> = [];
 const ledger = object("ledger", {
   add: async (ctx, entry: string) => {
@@ -46,7 +49,7 @@ const slow = workflow("slow", async (ctx, what: string) => {
   return `${first}, ended`;
 });
 
-/** Small checkpoints and segments, so that both change often while the backup is made. */
+/** Small checkpoint and segment sizes, so that both change often during the backup. */
 const settings = {
   "log.segmentBytes": "1MiB",
   "checkpoint.logBytes": "1MiB",
@@ -57,7 +60,7 @@ const harness = await CommandHarness.open([ledger, steps, slow], { settings });
 const { directory, data } = harness;
 const { run, text, json } = harness.commands;
 
-/** Is acknowledged once its step is recorded. */
+/** Makes a call that is acknowledged once its step is recorded. */
 async function take(entry: string): Promise<void> {
   const taken = await harness.client.call(
     steps.take,
@@ -67,7 +70,7 @@ async function take(entry: string): Promise<void> {
   assert.equal(taken, `${entry} taken`);
 }
 
-test("everything acknowledged before a backup is in it, and what was under way goes on", async () => {
+test("a backup contains everything acknowledged before it, and in-flight invocations resume", async () => {
   await harness.client.workflow(slow, "one").submit("one");
   const acknowledged: Array<{ readonly caller: number; readonly entry: string; readonly at: number }> = [];
   let isLoading = true;
@@ -106,20 +109,20 @@ test("everything acknowledged before a backup is in it, and what was under way g
     const entries = await harness.client.call(ledger.entries, String(caller));
     const expected = before.filter((each) => each.caller === caller).map(({ entry }) => entry);
     assert.deepEqual(entries.slice(0, expected.length), expected);
-    // Later ones may be there, in their order, each once.
+    // Later entries may also be present, in order and without duplicates.
     assert.deepEqual(
       entries,
       entries.map((_, count) => `${caller}-${count}`),
     );
   }
-  // Acknowledged calls have their results, and their steps do not run again.
+  // Acknowledged calls keep their results, and their steps do not run again.
   for (const { entry } of before.slice(-20)) await take(entry);
   const known = new Set(before.map(({ entry }) => entry));
   assert.deepEqual(
     executions.filter(({ entry }) => known.has(entry)),
     [],
   );
-  // The sleep has ended long ago, and the step behind it was never recorded.
+  // The sleep finished long ago, and the step after it was never recorded.
   assert.equal(await harness.client.workflow(slow, "one").attach(), "one begun, ended");
   await take("after");
   assert.ok(
@@ -128,7 +131,7 @@ test("everything acknowledged before a backup is in it, and what was under way g
   );
 });
 
-test("what a backup cannot be written to is refused before anything is sent", async () => {
+test("an unwritable backup target is rejected before any data is sent", async () => {
   const there = directory.file("there.tar");
   writeFileSync(there, "mine");
   for (const [target, code, expected] of [
@@ -148,7 +151,7 @@ test("what a backup cannot be written to is refused before anything is sent", as
   assert.match(inUse.stderr, /leave out --data/);
 });
 
-test("a full disk and a cut backup leave nothing behind", async () => {
+test("a full disk or a truncated backup leaves no files behind", async () => {
   const whole = directory.file("whole.tar");
   assert.equal((await run("backup", whole)).code, 0);
   truncateSync(whole, statSync(whole).size - 4_000);
@@ -160,21 +163,21 @@ test("a full disk and a cut backup leave nothing behind", async () => {
   const target = directory.make("small");
   const limited = await holdfast(["backup", target], {
     environment: harness.variables,
-    // In blocks of 512 or 1,024 bytes. The signal for it is ignored, so that writing fails.
+    // The limit is in blocks of 512 or 1,024 bytes. SIGXFSZ is ignored so that the write fails with an error.
     wrapper: ["sh", "-c", 'trap "" XFSZ; ulimit -f 100; exec "$@"', "sh"],
   });
   assert.notEqual(limited.code, 0);
   assert.deepEqual(readdirSync(target), []);
 });
 
-/** Lines of the page's examples. Those with s3:// are run by `backup-s3.build.test.ts`. */
+/** Returns the example commands on the backup docs page. `backup-s3.build.test.ts` covers the examples that use s3://. */
 function commandsOfPage(): readonly string[] {
   const page = readFileSync(new URL("../../../docs/backup.md", import.meta.url), "utf8");
   const blocks = [...page.matchAll(/^```sh\n(.*?)^```/gms)].map(([, block = ""]) => block);
   return blocks.filter((block) => !block.includes("s3://")).flatMap((block) => block.trim().split("\n"));
 }
 
-test("the commands of docs/backup.md work", async (t) => {
+test("the commands in docs/backup.md work", async (t) => {
   const commands = commandsOfPage();
   assert.ok(commands.length >= 8);
   const folder = directory.make("page");

@@ -1,4 +1,4 @@
-/** A team changes its code while runs sleep, and ships it with the command line. */
+/** Tests deploying code changes with the CLI while workflow runs are sleeping. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -9,7 +9,7 @@ import { z } from "zod";
 import { CommandHarness, served } from "./testing/command-harness.ts";
 
 const done: string[] = [];
-/** The version is part of the step's text: a variable with another value would make the verdict unknown. */
+/** The version is hard-coded in each step's source, because a variable whose value changes would make the verdict unknown. */
 const oldStep = (ctx, name) => ctx.run(name, () => void done.push(`${ctx.key} old ${name}`));
 const newStep = (ctx, name) => ctx.run(name, () => void done.push(`${ctx.key} new ${name}`));
 const common = {
@@ -29,7 +29,7 @@ const first = workflow("order", { ...common, input: Before }, async (ctx) => {
   return "old";
 });
 
-/** Inserts "tax" under a guard, renames "ship" without one, and no longer takes seats as text. */
+/** Inserts a guarded "tax" step, renames "ship" without a guard, and no longer accepts `seats` as a string. */
 const second = workflow("order", { ...common, input: After, versioning: "newest" }, async (ctx) => {
   await ctx.signal("accepted", { timeout: "30d" });
   await newStep(ctx, "pay");
@@ -59,7 +59,7 @@ async function ordered(customer, seats, signals) {
   return id;
 }
 
-test("a step is renamed, one inserted and a schema changed while runs sleep, and no run pauses", async () => {
+test("renaming a step, inserting a step and changing a schema pauses no sleeping run", async () => {
   const runs = {
     ada: await ordered("ada", 1, 0),
     bo: await ordered("bo", 2, 1),
@@ -103,7 +103,7 @@ test("a step is renamed, one inserted and a schema changed while runs sleep, and
   assert.match(await text("deployments", "since"), /charge-tax +can be deleted/);
 });
 
-test("runs whose version nobody serves are a problem, a metric and a list, until fitting code takes them", async () => {
+test("runs on an unavailable deployment show in health, metrics and a list until they move to compatible code", async () => {
   const napping = (options = {}) =>
     service("nap", options, { run: (ctx) => ctx.sleep("30d"), doze: (ctx) => ctx.sleep("30d") });
   const older = await served([napping()]);
@@ -123,7 +123,7 @@ test("runs whose version nobody serves are a problem, a metric and a list, until
   );
   assert.match(await text("deployments", "list"), /draining, unreachable +2 /);
   await text("deployments", "remove", deployment.id, "--force", "--yes");
-  // The suggested command, for one of the invocations.
+  // Run the suggested command for one of the invocations.
   const [, wayOut] = /was removed[^]*run: holdfast (.*)/.exec(await text("deployments", "unserved"));
   assert.equal(wayOut, `invocations move --deployment ${deployment.id} --resume`);
   await text(...wayOut.split(" "), "--service", "nap", "--handler", "doze", "--yes");

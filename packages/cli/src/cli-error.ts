@@ -4,15 +4,15 @@ export type CliErrorOptions = {
   readonly exitCode: ExitCode;
   readonly hint?: string;
   readonly details?: Readonly<Record<string, unknown>>;
-  /** An unknown word, and the valid ones: the closest becomes the hint. */
+  /** An unrecognized argument and the valid candidates. The closest candidate is suggested in the hint. */
   readonly meant?: { readonly word: string; readonly candidates: readonly string[] };
   readonly cause?: unknown;
 };
 
-/** An error that this program finds itself, not one that a server returns. */
+/** An error that the CLI detects locally, as opposed to one that a server returns. */
 export class CliError extends Error {
   override readonly name = "CliError";
-  /** Stable, like the codes of the error catalogue. */
+  /** A stable code, like those in the error catalog. */
   readonly code: string;
   readonly options: CliErrorOptions;
 
@@ -23,7 +23,7 @@ export class CliError extends Error {
   }
 }
 
-/** An error for a command line that is not valid. */
+/** Creates an error for an invalid command line. */
 export function usageError(message: string, options: Omit<CliErrorOptions, "exitCode"> = {}): CliError {
   return new CliError("usage", message, { exitCode: ExitCode.usage, ...options });
 }

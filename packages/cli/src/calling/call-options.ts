@@ -34,7 +34,7 @@ export function callOptions(verb: "call" | "send") {
   } as const satisfies OptionSpecs;
 }
 
-/** `given`: the options of the client's `call` or `send`. */
+/** Parses the target, input and options of a call. `given` holds the options for the client's `call` or `send`. */
 export async function readCall({ args, options, environment }: Context<ReturnType<typeof callOptions>>) {
   const target = callTarget(args[0] ?? "", options.key);
   const input = await readValue(args[1], "input", environment);

@@ -7,13 +7,13 @@ export const TARGET_HELP = "service/handler, or service/key/handler for objects 
 
 export type CallTarget = {
   readonly ref: HandlerRef<readonly unknown[], unknown>;
-  /** Arguments of the client's `call` and `send` between reference and input: the key, if there is one. */
+  /** The arguments that go between the reference and the input in the client's `call` and `send`: the key, if there is one. */
   readonly keyArgs: readonly string[];
   /** The address as the user wrote it. */
   readonly text: string;
 };
 
-/** A key may contain slashes: the service is the first part, the handler the last. */
+/** Parses a target. The first segment is the service and the last is the handler, so the key may contain slashes. */
 export function callTarget(text: string, keyOption: string | undefined): CallTarget {
   const parts = text.split("/");
   const [service = ""] = parts;

@@ -6,7 +6,7 @@ import { sampleOf } from "./sample.ts";
 const KEY = "some-key";
 const TAKES_JSON = /^(?:\*\/\*|application\/(?:\*|json))\s*(?:;|$)/i;
 
-/** A command to paste. Its body fits the handler's schema, if it has one. */
+/** Returns a command that is ready to paste. The body matches the handler's input schema, if it has one. */
 export function curlLine(
   ingressUrl: string,
   service: Pick<ServiceInfo, "name" | "kind">,
@@ -23,7 +23,7 @@ export function curlLine(
   return `curl ${url} -H ${header} --data-binary ${/\+json\b/i.test(type) ? shellQuoted(body) : "@FILE"}`;
 }
 
-/** Quotes a text, so that a POSIX shell takes it as one word. */
+/** Quotes a string so that a POSIX shell treats it as one argument. */
 export function shellQuoted(text: string): string {
   return `'${text.replaceAll("'", String.raw`'\''`)}'`;
 }

@@ -1,12 +1,12 @@
-/** Makes a text for a regular expression of the kind that schemas have. Lookarounds are passed over, so the caller checks the result. */
+/** Generates a string that matches a typical schema pattern. Lookarounds are ignored, so the caller must verify the result. */
 
-/** An escape, a class, the opening of a group, a quantifier, or one character. */
+/** Matches an escape, a character class, the start of a group, a quantifier or a single character. */
 const TOKEN =
   /\\[pPu]\{[^}]*\}|\\u\w{4}|\\x\w\w|\\.|\[(?:\\.|[^\]\\])*\]|\((?:\?<?[=!]|\?<\w+>|\?:)?|(?:[*+?]|\{\d+(?:,\d*)?\})\??|./gsu;
 const QUANTIFIER = /^(?:[*+?]|\{(\d+)(,\d*)?\})/;
 const SILENT = /^(?:[$^]|\\[bB])$/;
 const LOOKAROUND = /^\(\?<?[=!]/;
-/** In the order in which they are tried. */
+/** Candidate characters, in order of preference. */
 const CHARACTERS = [
   "a",
   "A",
@@ -15,12 +15,15 @@ const CHARACTERS = [
 ];
 const LENGTH_MAX = 1_000;
 
-/** `repeats`: how often a part occurs, as far as its quantifier allows. Throws for a pattern that JavaScript does not understand. */
+/**
+ * Returns a sample for `pattern`. Each quantified part occurs `repeats` times, within the bounds of its quantifier. Throws
+ * if JavaScript cannot parse the pattern.
+ */
 export function patternSample(pattern: string, repeats: number): string {
   return firstChoice([...(pattern.match(TOKEN) ?? [])], repeats);
 }
 
-/** Takes the tokens up to the end of the group. */
+/** Consumes the tokens up to the end of the group and returns a sample of its first alternative. */
 function firstChoice(tokens: string[], repeats: number): string {
   let text = "";
   let isFirst = true;

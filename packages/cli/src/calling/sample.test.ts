@@ -6,7 +6,7 @@ import { z } from "zod";
 import { curlLine, shellQuoted } from "./curl-line.ts";
 import { sampleOf } from "./sample.ts";
 
-test("a sample has what is required, and of the right types", () => {
+test("a sample has the required properties with the right types", () => {
   const schema = z.object({
     app: z.string(),
     replicas: z.number().int().min(2),
@@ -48,7 +48,7 @@ test("unions, tuples, references and intersections are followed", () => {
   assert.deepEqual(sampleOf(reference), { who: "whoxxx" });
 });
 
-test("patterns, bounds and lengths are kept", () => {
+test("samples respect patterns, bounds and lengths", () => {
   const patterns = [
     /^ord_[0-9a-f]{8}$/,
     /^[A-Z]{2}\d{2,}(?:-\w+)?$/,
@@ -84,7 +84,7 @@ test("patterns, bounds and lengths are kept", () => {
   assert.equal(sampleOf({ type: "string", pattern: "(?P<of>python" }), "text");
 });
 
-test("a handler that takes no JSON is called with its own content type", () => {
+test("a handler that does not accept JSON is called with its own content type", () => {
   const lineFor = (inputContentType) =>
     curlLine("http://h", { name: "s", kind: "service" }, { name: "go", inputContentType });
   assert.equal(
@@ -94,7 +94,7 @@ test("a handler that takes no JSON is called with its own content type", () => {
   assert.equal(lineFor("*/*"), "curl http://h/s/go --json '{}'");
 });
 
-test("a schema that refers to itself ends", () => {
+test("sampling a recursive schema terminates", () => {
   const node = { $ref: "#" };
   const tree = { type: "object", properties: { left: node, right: node }, required: ["left", "right"] };
   assert.equal(typeof sampleOf(tree), "object");
@@ -102,7 +102,7 @@ test("a schema that refers to itself ends", () => {
   assert.deepEqual(sampleOf({ $ref: "https://elsewhere" }), {});
 });
 
-test("schemas that say little or nothing still give something", () => {
+test("schemas with few or no constraints still produce a sample", () => {
   assert.deepEqual(sampleOf(true), {});
   assert.deepEqual(sampleOf({}), {});
   assert.equal(sampleOf({ type: ["null", "string"] }), "text");
@@ -112,7 +112,7 @@ test("schemas that say little or nothing still give something", () => {
   assert.equal(sampleOf(false), undefined);
 });
 
-test("a line for curl can be pasted into a shell", () => {
+test("the curl command can be pasted into a shell", () => {
   const handler = { name: "add", inputSchema: { const: "it's" } };
   assert.equal(
     curlLine("http://127.0.0.1:8080", { name: "counter", kind: "object" }, handler),

@@ -1,4 +1,4 @@
-/** Generates a small value that fits a JSON Schema, as an example of a handler's input. */
+/** Generates a small value that satisfies a JSON Schema, as an example of a handler's input. */
 import { patternSample } from "./pattern-sample.ts";
 
 type Schema = Readonly<Record<string, unknown>>;
@@ -21,7 +21,7 @@ const FORMATS: Readonly<Record<string, string>> = {
   uuid: "00000000-0000-4000-8000-000000000000",
 };
 
-/** Undefined if the schema allows no value. */
+/** Returns a sample value, or undefined if the schema allows no value. */
 export function sampleOf(schema: unknown): unknown {
   return new Sampler(schema).sample(schema, "", 0);
 }
@@ -33,9 +33,7 @@ class Sampler {
     this.#root = root;
   }
 
-  /**
-   * @param name Name of the property, used as an example text.
-   */
+  /** @param name The property name, which is used as the sample for a string. */
   sample(schema: unknown, name: string, depth: number): unknown {
     if (!isSchema(schema)) return schema === false ? undefined : {};
     const given = givenValue(schema);
@@ -46,7 +44,7 @@ class Sampler {
     }
     const choices = listOf(schema["anyOf"] ?? schema["oneOf"]);
     const choice = choices.find((each) => !isSchema(each) || each["type"] !== "null") ?? choices[0];
-    // What stands beside the choices holds for each of them.
+    // Keywords next to `anyOf` or `oneOf` apply to every alternative.
     const chosen = isSchema(choice) ? { ...schema, anyOf: undefined, oneOf: undefined, ...choice } : choice;
     if (chosen !== undefined) return this.sample(chosen, name, depth + 1);
     const parts = listOf(schema["allOf"]);
@@ -74,7 +72,7 @@ class Sampler {
     }
   }
 
-  /** The required properties, or all if none is required. */
+  /** Returns an object with the required properties, or with all properties if none is required. */
   #object(schema: Schema, depth: number): unknown {
     const properties = isSchema(schema["properties"]) ? schema["properties"] : {};
     const required = listOf(schema["required"]).map(String);
@@ -94,9 +92,9 @@ class Sampler {
     if (tuple.length > 0) return tuple.map((item) => this.sample(item, name, depth + 1));
     if (depth > DEPTH_MAX) return [];
     const least = numberOf(schema["minItems"]) ?? 0;
-    // A type that has a list of itself ends with an empty one.
+    // An empty array terminates a recursive type.
     const wanted = Math.max(least, depth < DEPTH_MAX - 2 ? 1 : 0);
-    // Lists in lists multiply, so the deeper ones stay short.
+    // The sizes of nested arrays multiply, so keep the deeper ones short.
     const length = Math.min(wanted, numberOf(schema["maxItems"]) ?? wanted, depth < 3 ? ITEMS_MAX : 3);
     const item = this.sample(schema["items"] ?? {}, name.replace(/s$/, ""), depth + 1);
     return Array.from({ length }, () => item);
@@ -120,7 +118,7 @@ class Sampler {
   }
 }
 
-/** A value that the schema itself contains. */
+/** Returns a value given in the schema itself: a constant, example, default or enum member. */
 function givenValue(schema: Schema): { readonly value: unknown } | undefined {
   if (schema["const"] !== undefined) return { value: schema["const"] };
   const [example] = listOf(schema["examples"]);
@@ -154,11 +152,11 @@ function sampleText(schema: Schema, name: string): string {
       each.length >= least && each.length <= most && expression.test(each);
     return [text, ...made].find(fits) ?? text;
   } catch {
-    return text; // The pattern is of another language.
+    return text; // The pattern uses another language's regex syntax.
   }
 }
 
-/** The first that fits of: 1, the whole numbers or multiples at the bounds, and the middle between them. */
+/** Returns the first valid candidate among 1, the integers or multiples nearest the bounds, and the midpoint of the bounds. */
 function sampleNumber(schema: Schema): number {
   const above = numberOf(schema["exclusiveMinimum"]) ?? Number.NEGATIVE_INFINITY;
   const below = numberOf(schema["exclusiveMaximum"]) ?? Number.POSITIVE_INFINITY;

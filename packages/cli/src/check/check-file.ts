@@ -1,4 +1,4 @@
-/** Judges journals against a services file. */
+/** Runs replay checks of journals against a services file. */
 import {
   CheckTally,
   conclude,
@@ -14,7 +14,10 @@ import type { Environment } from "../environment.ts";
 import type { Deferred, JournalSource } from "./journals.ts";
 import { JudgeProcess } from "./judge-process.ts";
 
-/** Most journals without a verdict, and most characters of them. Many, because the SDK waits a moment before some verdicts. */
+/**
+ * The maximum number and total length of journals that await a verdict. The limits are high because the SDK waits briefly
+ * before some verdicts.
+ */
 const OPEN_MAX = 500;
 const OPEN_LENGTH_MAX: number = 64 * 1024 * 1024;
 
@@ -26,14 +29,17 @@ export class FileCheck {
   readonly #tally = new CheckTally();
   readonly #open = new Map<string, JournalLine>();
   #openLength = 0;
-  /** Handlers that have cost a process. Each further invocation of them would cost another. */
+  /**
+   * Handlers that have crashed or hung the child process. Checking more of their invocations would cost another process each
+   * time.
+   */
   readonly #fatal = new Set<string>();
   #process: JudgeProcess;
-  /** Invocations that a lost process had, for the next one. */
+  /** Invocations that were pending in a lost process, to be sent to the next process. */
   #orphans: JournalLine[] | undefined;
-  /** Collects the lines that need a baseline, while the source can still be asked for one. */
+  /** The lines that need a baseline. Defined only while baselines can still be requested from the source. */
   #deferred: Deferred[] | undefined;
-  /** Of the lines whose trial is being repeated. */
+  /** The first verdict of each line whose replay check is being repeated. */
   readonly #firstVerdicts = new WeakMap<JournalLine, Verdict>();
   #seen = 0;
   #wake: () => void = () => {};
@@ -44,7 +50,10 @@ export class FileCheck {
     this.#process = this.#start();
   }
 
-  /** The current code runs only for the invocations whose verdict depends on it. Those are read and judged a second time. */
+  /**
+   * Checks all journals. The current code runs only for invocations whose verdict depends on it, and those are read and
+   * checked a second time.
+   */
   async run(
     { lines, withBaselines }: JournalSource,
     onProgress: (count: number) => void,
@@ -99,7 +108,8 @@ export class FileCheck {
         this.#wake();
       },
       onLost: (id, how) => {
-        // A timer of an earlier handler may have ended the process. One handler is always blamed, so that the check ends.
+        // A timer from an earlier handler may have crashed the process. Always blame one handler so that the check
+        // terminates.
         const [first] = this.#open.values();
         const culprit = this.#open.get(id ?? "") ?? first;
         this.#orphans = [...this.#open.values()].filter((line) => line !== culprit);

@@ -1,4 +1,4 @@
-/** A team renames a step, inserts one and changes a schema while runs sleep, and asks `holdfast check` first. */
+/** Tests `holdfast check` on a renamed step, an inserted step and a changed schema while runs are sleeping. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { before, describe, it } from "node:test";
@@ -67,7 +67,7 @@ describe("holdfast check", { concurrency: 2 }, () => {
     await asleep(5);
   });
 
-  it("says who stops, where and why, and executes no step", async () => {
+  it("reports which invocations are incompatible, where and why, without executing a step", async () => {
     const file = version(INSERTED, ["cents: z.number()", "cents: z.number(), currency: z.string()"]);
     const { code, stdout } = await run("check", file, "--against", harness.server.adminUrl);
     assert.equal(code, 1, stdout);
@@ -85,7 +85,7 @@ describe("holdfast check", { concurrency: 2 }, () => {
     assert.ok(!existsSync(EXECUTED));
   });
 
-  it("passes after the edits that it has named", async () => {
+  it("passes after the suggested edits", async () => {
     const guarded = ["// before", 'if (ctx.since("backup")) await ctx.run("backup", work);'];
     const file = version(guarded, [
       "cents: z.number()",
@@ -94,7 +94,7 @@ describe("holdfast check", { concurrency: 2 }, () => {
     assert.match(await text("check", file), /^5 open invocations: 5 compatible,/);
   });
 
-  it("reads an export, and reports unknown for runs that need a field which it has left out", async () => {
+  it("reads an export, and reports unknown for runs that need an omitted field", async () => {
     const exported = files.file("journals.jsonl");
     const written = await json("journals", "export", exported, "--omit", "email,e-mail");
     assert.deepEqual([written.invocations, written.omitted, written.notFound], [5, ["email"], ["e-mail"]]);
@@ -118,7 +118,7 @@ describe("holdfast check", { concurrency: 2 }, () => {
     await refused(4, "target-exists", "journals", "export", file);
   });
 
-  it("survives a handler that ends its process, and a file that cannot be loaded", async () => {
+  it("survives a handler that exits its process, and a file that cannot be loaded", async () => {
     const { stdout } = await run("check", version(["// before", "process.exit(3);"]), "--json");
     const { goOn, stop, cannotTell, groups } = JSON.parse(stdout);
     assert.deepEqual(

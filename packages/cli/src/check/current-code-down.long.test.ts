@@ -39,7 +39,7 @@ test("the check passes, an operator can move an invocation, and automatic moves 
   assert.equal((await run("check", file, "--strict")).code, 1);
 
   const { deployment } = await json("deployments", "register", newer.url, "--no-check");
-  // A request for this list waits for a round of automatic moves.
+  // Requesting this list waits for a round of automatic moves.
   await deployments.unserved();
   assert.equal((await invocations.get(automatic)).deployment, old.id);
   const remark = /without a full comparison of step values/;

@@ -1,6 +1,6 @@
 /**
- * Reads the journals of open invocations from a server or from an export. An export is lines of JSON in which people can read what it
- * holds: a head, one line for each invocation, and an end.
+ * Reads the journals of in-flight invocations from a server or an export. An export consists of human-readable JSON lines: a
+ * header, one line per invocation, and an end marker.
  */
 import { createReadStream, statSync } from "node:fs";
 import { createInterface } from "node:readline";
@@ -28,7 +28,7 @@ export type Deferred = Pick<JournalLine, "id" | "schedule">;
 
 export type JournalSource = {
   readonly lines: AsyncIterable<JournalLine>;
-  /** Absent if the lines already have their baselines. */
+  /** Reads the given lines again with their baselines. Absent if the lines already include baselines. */
   readonly withBaselines?: (wanted: readonly Deferred[]) => AsyncIterable<JournalLine>;
 };
 
@@ -66,10 +66,13 @@ export async function* journalsAt(
   });
 }
 
-/** Ids or names in one request. */
+/** The maximum number of ids or names per request. */
 const NAMED_MAX = 1_000;
 
-/** Reads these invocations and schedules again, with their baselines. An invocation that has ended since is left out. */
+/**
+ * Reads the given invocations and schedules again with their baselines. Omits invocations that have completed in the
+ * meantime.
+ */
 export async function* baselinesAt(
   client: Client,
   wanted: readonly Deferred[],
@@ -83,7 +86,7 @@ export async function* baselinesAt(
   }
 }
 
-/** Throws immediately if there is no such file. */
+/** Reads the journals in an export file. Throws immediately if the file does not exist. */
 export function journalsIn(path: string): AsyncGenerator<JournalLine, void, void> {
   const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory();
   if (isDirectory === false) return readExport(path);
@@ -125,7 +128,7 @@ async function* readExport(path: string): AsyncGenerator<JournalLine, void, void
   throw invalid("is incomplete");
 }
 
-/** The Start, and the journal. */
+/** Returns the Start message followed by the journal. */
 export function messagesOf({ frames }: JournalLine): Message[] {
   const bytes = new Uint8Array(Buffer.from(frames, "base64"));
   return new FrameDecoder(ANY_SIZE).push(bytes).map(({ type, body }) => decodeMessage(type, body));
@@ -139,7 +142,7 @@ export function exportLine(
     { ...invocation, messages },
     function (this: Record<string, unknown>, name, value: unknown) {
       if (typeof value === "bigint") return { $bigint: String(value) };
-      // A Buffer has been converted by now.
+      // Read the original property, because `toJSON` has already converted a Buffer in `value`.
       const bytes = this[name];
       if (!(bytes instanceof Uint8Array)) return value;
       const text = textOf(bytes);
@@ -155,7 +158,7 @@ function revived(_name: string, value: unknown): unknown {
   return $bigint === undefined ? value : BigInt($bigint);
 }
 
-/** Undefined if the bytes are not UTF-8. */
+/** Decodes the bytes as UTF-8. Returns undefined if they are not valid UTF-8. */
 export function textOf(bytes: Uint8Array): string | undefined {
   try {
     return utf8.decode(bytes);

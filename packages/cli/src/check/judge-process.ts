@@ -1,4 +1,7 @@
-/** The process in which `check` runs the user's services file. It may print, crash or never give its thread back. */
+/**
+ * Manages the child process in which `check` runs the user's services file. That code may print output, crash or block the
+ * event loop.
+ */
 import { spawn, type ChildProcess } from "node:child_process";
 
 import type { EndpointManifest, JournalLine, Verdict } from "@holdfast/protocol";
@@ -16,14 +19,17 @@ export type FromJudge =
   | { readonly kind: "begins"; readonly id: string }
   | { readonly kind: "verdict"; readonly id: string; readonly verdict: Verdict };
 
-/** Silence after which a handler counts as keeping the thread, ms. The SDK answers much earlier for one that only waits. */
+/**
+ * Milliseconds of silence after which a handler is considered to be blocking the event loop. If a handler is only waiting,
+ * the SDK responds much sooner.
+ */
 const SILENCE_MS_MAX = 10_000;
-/** How long the file may take to load, ms. */
+/** The timeout for loading the file, in milliseconds. */
 const LOAD_MS_MAX = 60_000;
 
 export type JudgeListener = {
   readonly onVerdict: (id: string, verdict: Verdict) => void;
-  /** The process has ended, or was ended. `id`: the invocation that it began last. */
+  /** Called when the process exits or is killed. `id` is the last invocation that it started. */
   readonly onLost: (id: string | undefined, how: string) => void;
 };
 
@@ -42,7 +48,7 @@ export class JudgeProcess {
     const child = spawn(program, [...args, "check-services", file], {
       cwd: environment.directory,
       env: environment.variables,
-      // What handlers print in a replay would bury the report.
+      // Output that handlers print during replay would bury the report.
       stdio: ["ignore", "ignore", "ignore", "ipc"],
     });
     this.#child = child;
@@ -84,7 +90,7 @@ export class JudgeProcess {
   judge(line: JournalLine): void {
     if (this.#open === 0) this.#timer.refresh();
     this.#open += 1;
-    // If the process has gone, "close" follows.
+    // Ignore send errors. If the process has exited, a "close" event follows.
     this.#child.send(line, () => {});
   }
 

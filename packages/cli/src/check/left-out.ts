@@ -1,4 +1,7 @@
-/** Fields that an export leaves out: a mark takes the place of each, and a check notices when the code reads one. */
+/**
+ * Handles fields that are omitted from an export. A marker replaces each field, and a check detects when the code reads a
+ * marker.
+ */
 import type { Message, StartMessage } from "@holdfast/protocol";
 
 import { textOf } from "./journals.ts";
@@ -6,15 +9,15 @@ import { textOf } from "./journals.ts";
 const MARK_NAME = "$leftOut";
 const MARK = { [MARK_NAME]: true };
 const MARK_TEXT = JSON.stringify(MARK);
-/** In the metadata of a failure, this stands before the name of an error's own field. */
+/** The prefix of an error's own fields in the metadata of a failure. */
 const ERROR_FIELD = "holdfast.field.";
 
 type Fields = Record<string, unknown>;
 type Pairs = ReadonlyArray<readonly [string, string]>;
 
-/** Leaves the fields with these names out of messages: of values at any depth, of errors, of headers and of state. */
+/** Omits the named fields from messages: from values at any depth, errors, headers and state. */
 export class Omission {
-  /** The names that something has had. */
+  /** The names that have matched at least one field. */
   readonly found: Set<string> = new Set();
   readonly #names: readonly string[];
   #count = 0;
@@ -79,10 +82,10 @@ export class Omission {
   }
 }
 
-/** For each stored value with a mark: what to call when the code reads one. */
+/** Maps each stored value that contains a marker to the callback to run when the code reads the marker. */
 const listeners = new WeakMap<Uint8Array, () => void>();
 
-/** Calls `onRead` when a replay of these messages reads what was left out. Its codec has to call `guardMarks`. */
+/** Calls `onRead` when a replay of these messages reads an omitted field. The replay's codec must call `guardMarks`. */
 export function watchMarks(part: object, onRead: () => void): void {
   for (const [name, value] of Object.entries(part) as Array<[string, unknown]>) {
     if (value instanceof Uint8Array) {
@@ -93,7 +96,7 @@ export function watchMarks(part: object, onRead: () => void): void {
   }
 }
 
-/** Returns `value`, which was decoded from `bytes`, with a getter in the place of each mark. */
+/** Returns `value`, which was decoded from `bytes`, with each marker replaced by a getter. */
 export function guardMarks(value: unknown, bytes: Uint8Array): unknown {
   const onRead = listeners.get(bytes);
   if (onRead === undefined) return value;
@@ -108,12 +111,12 @@ export function guardMarks(value: unknown, bytes: Uint8Array): unknown {
     }
   };
   visit(value);
-  // No getter can stand for the entry of a Map.
+  // A getter cannot replace a Map entry, so an unguarded marker counts as read.
   if (guarded < marksIn(bytes)) onRead();
   return value;
 }
 
-/** True if the text quotes a mark: as the difference of two payloads does, if the mark is where they differ. */
+/** Returns true if the text contains a marker. The diff of two payloads does if they differ at a marker. */
 export function quotesMark(text: string | Buffer | undefined): boolean {
   return text?.includes(MARK_NAME) === true;
 }

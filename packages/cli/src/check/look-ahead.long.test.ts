@@ -1,4 +1,7 @@
-/** `holdfast check` looks ahead, compares with the current code and checks schedules, against a server and against an export. */
+/**
+ * Tests that `holdfast check` looks ahead, compares with the current code and checks schedules, against both a server and an
+ * export.
+ */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { before, describe, it } from "node:test";
@@ -75,7 +78,7 @@ describe("holdfast check", { concurrency: 2 }, () => {
       assert.match(report, /1 compatible invocation was judged only up to a wait/);
     });
 
-    it(`reports an id that a completed step has used in another form, against ${source}`, async () => {
+    it(`reports an id that a completed step used in a different format, against ${source}`, async () => {
       const { code, stdout } = await run("check", version(["hold_", "hold-"]), "--strict", ...against);
       assert.equal(code, 1);
       assert.match(stdout, /1 unknown at `hold`: the step has completed with another value of `hold`/);
@@ -96,7 +99,7 @@ describe("holdfast check", { concurrency: 2 }, () => {
     });
   }
 
-  it("omits state and the messages of baselines from an export", async () => {
+  it("omits state and baseline messages from an export", async () => {
     const file = files.file("omitted.jsonl");
     await text("journals", "export", file, "--omit", "items,email");
     const contents = readFileSync(file, "utf8");
@@ -104,7 +107,7 @@ describe("holdfast check", { concurrency: 2 }, () => {
     assert.doesNotMatch(contents, /not approved|items\\":2|ada@|"hashes"/);
   });
 
-  it("fails if it could judge no invocation, because their service was renamed", async () => {
+  it("fails if no invocation could be checked because the service was renamed", async () => {
     const { code, stdout } = await run("check", version(['"carts"', '"baskets"']));
     assert.equal(code, 1);
     assert.match(stdout, /2 not checked\..*\n\nNot checked, .*: carts \(2 invocations\)/);
