@@ -1,4 +1,4 @@
-/** Converts a deployment to the form of Restate's admin API. */
+/** Converts a deployment to its representation in Restate's admin API. */
 
 import type { DeploymentRow } from "@holdfast/engine";
 import type { EndpointManifest } from "@holdfast/protocol";
@@ -6,7 +6,7 @@ import type { EndpointManifest } from "@holdfast/protocol";
 import { iso } from "../../base/shown-time.ts";
 
 export type RestateDeployment = {
-  /** All deployments with an address, including functions. */
+  /** "http" covers all deployments with an address, including serverless functions. */
   readonly type: "http";
   readonly id: string;
   readonly uri: string;
@@ -23,7 +23,7 @@ export type RestateDeployment = {
 
 /** Header values are hidden, because they may be credentials. */
 const HIDDEN = "(hidden)";
-/** Version of the native wire, for deployments that use it. */
+/** The version of the native protocol, for deployments that use it. */
 const NATIVE_WIRE_VERSION = 1;
 
 export function restateDeployment(row: Readonly<DeploymentRow>): RestateDeployment {

@@ -33,8 +33,8 @@ function assertRefusal(answer: Answer, status: number, code: string | null, mess
   assert.match(answer.json.message, message);
 }
 
-describe("a deployment that is registered as clients of Restate do it", () => {
-  it("is new once, then known, and has an address of its own", async () => {
+describe("a deployment registered by a Restate client", () => {
+  it("is created once, is recognized afterwards, and has its own location", async () => {
     serves("http://localhost:8001", plain("One", "a"));
     const first = await register({ uri: "http://localhost:8001/", force: false });
     assert.equal(first.status, 201, first.text);
@@ -57,7 +57,7 @@ describe("a deployment that is registered as clients of Restate do it", () => {
     assert.deepEqual([forced.status, forced.json.id], [200, id]);
   });
 
-  it("replaces by default in version 2 only, and there a known address without force is a conflict", async () => {
+  it("is replaced by default only in version 2, where a known address without force is a conflict", async () => {
     serves("http://localhost:8002", plain("Two", "a"));
     const { id } = (await register({ uri: "http://localhost:8002" }, "/v2")).json;
     serves("http://localhost:8002", plain("Two", "a", "b"));
@@ -69,7 +69,7 @@ describe("a deployment that is registered as clients of Restate do it", () => {
     assertRefusal(refused, 409, null, /is registered as dp_1/);
   });
 
-  it("may lack handlers that an older revision had, but not change the type of a service", async () => {
+  it("may remove handlers of an older revision, but may not change the type of a service", async () => {
     serves("http://localhost:8003", plain("Three", "a", "b"));
     serves("http://localhost:8004", plain("Three", "b"));
     serves("http://localhost:8005", {
@@ -85,7 +85,7 @@ describe("a deployment that is registered as clients of Restate do it", () => {
     assert.deepEqual([broken.status, broken.json.services[0].ty], [201, "VirtualObject"]);
   });
 
-  it("may be served behind a path and a query", async () => {
+  it("may have an address with a path and a query string", async () => {
     serves("http://localhost:8008/some/where?tenant=7", plain("Eight", "a"));
     const { status, json } = await register({ uri: "http://localhost:8008/some/where/?tenant=7" });
     assert.equal(status, 201, json.message);
@@ -93,7 +93,7 @@ describe("a deployment that is registered as clients of Restate do it", () => {
     assert.equal(shown.uri, "http://localhost:8008/some/where?tenant=7");
   });
 
-  it("is only described by a dry run, whose status says whether it would be new", async () => {
+  it("is not stored by a dry run, whose status shows whether it would be new", async () => {
     serves("http://localhost:8006", plain("Six", "a"));
     const dry = await register({ uri: "http://localhost:8006", dry_run: true });
     assert.deepEqual([dry.status, dry.json.services[0].revision], [201, 1]);
@@ -102,7 +102,7 @@ describe("a deployment that is registered as clients of Restate do it", () => {
     assert.equal((await register({ uri: "http://localhost:8006", dry_run: true })).status, 200);
   });
 
-  it("is asked over HTTP/1.1 and with more headers when that is wished, and their values are never shown", async () => {
+  it("is discovered over HTTP/1.1 and with extra headers on request, and header values are never shown", async () => {
     serves("http://localhost:8007", plain("Seven", "a"));
     const { id } = (
       await register({
@@ -150,14 +150,14 @@ describe("a deployment that is registered as clients of Restate do it", () => {
     ),
   ];
   for (const [what, body, status, code, message] of refusals) {
-    it(`is refused ${what}: ${status} ${code}`, async () => {
+    it(`is rejected ${what}: ${status} ${code}`, async () => {
       assertRefusal(await register(body as object), status, code, message);
     });
   }
 });
 
 describe("deployments", () => {
-  it("are listed and shown in Restate's form, under a version and beside ours without one", async () => {
+  it("are shown in Restate's format on versioned paths, and in both formats on unversioned paths", async () => {
     for (const prefix of ["/v2", "/v3", "/v4", "/v5", ""]) {
       const { json } = await harness.get(`${prefix}/deployments`);
       const shown = json.deployments.find(({ id }: { id: string }) => id === DEPLOYMENT);
@@ -176,7 +176,7 @@ describe("deployments", () => {
     assert.deepEqual([both.uri, both.url, both.status], [full.uri, full.uri, "active"]);
   });
 
-  it("can be reached elsewhere from now on, and serve something else if that is wished", async () => {
+  it("can change their address, and their handlers if overwrite is set", async () => {
     const [before, after] = ["http://localhost:8020", "http://localhost:8021"];
     serves(before, plain("Moved", "a", "b"));
     serves(after, plain("Moved", "a"));
@@ -218,8 +218,8 @@ describe("deployments", () => {
     assertRefusal(await patch({ overwrite: true }), 400, "META0016", /versions 1 to 1.* 5 to 7/);
   });
 
-  describe("that are changed by two at the same moment", () => {
-    /** Endpoints answer the next ones who ask when so many have asked. */
+  describe("that two clients change concurrently", () => {
+    /** Blocks the next `count` discovery requests until all of them have arrived. */
     function answersTogether(count: number): void {
       const { discover } = harness.engine;
       const waiting: Array<() => void> = [];
@@ -233,7 +233,7 @@ describe("deployments", () => {
       };
     }
 
-    it("keep what either said, and each is told what came of both or of its own", async () => {
+    it("keep both changes, and each response shows its own change or both", async () => {
       const [before, after] = ["http://localhost:8030", "http://localhost:8031"];
       for (const uri of [before, after]) serves(uri, plain("Pair", "a"));
       const { id } = (await register({ uri: before, additional_headers: { "x-old": "1" } })).json;
@@ -248,11 +248,11 @@ describe("deployments", () => {
       );
       const row = harness.engine.tables.deployments.get(id);
       assert.deepEqual([row?.url, row?.headers], [after, { "x-new": "1" }]);
-      // Whoever was second asked the endpoint as it is called now.
+      // The second change queried the endpoint with the updated address and headers.
       assert.deepEqual(harness.engine.discovered.at(-1)?.slice(0, 2), [after, { "x-new": "1" }]);
     });
 
-    it("keep a change of what a registration does not name", async () => {
+    it("keep a concurrent change to a field that a registration omits", async () => {
       const uri = "http://localhost:8032";
       serves(uri, plain("Kept", "a"));
       const { id } = (await register({ uri, additional_headers: { "x-old": "1" } })).json;
@@ -271,7 +271,7 @@ describe("deployments", () => {
       assert.equal(row?.manifest.services[0]?.handlers.length, 2);
     });
 
-    it("are refused to who is always the slower one", async () => {
+    it("reject a change that loses every race", async () => {
       const uri = "http://localhost:8033";
       serves(uri, plain("Busy", "a"));
       const { id } = (await register({ uri })).json;
@@ -290,7 +290,7 @@ describe("deployments", () => {
     });
   });
 
-  it("are removed when nothing runs on them, and by force", async () => {
+  it("are removed if nothing runs on them, or by force", async () => {
     serves("http://localhost:8010", plain("Ten", "a"));
     const { id } = (await register({ uri: "http://localhost:8010" })).json;
     await harness.invoke({ service: "Ten", handler: "a" });
@@ -306,12 +306,12 @@ describe("deployments", () => {
     assertRefusal(await harness.get("/v3/deployments/nonsense"), 400, null, /nonsense/);
   });
 
-  describe("that are removed together", () => {
+  describe("that are removed in bulk", () => {
     const UNKNOWN = "dp_10000000000000000000000";
     const remove = (body: unknown, prefix = ""): Promise<Answer> =>
       harness.send("POST", `${prefix}/deployments/bulk-delete`, body);
 
-    it("go each for itself, and what stays is told with its reason", async () => {
+    it("are removed independently, and each failure is reported with its reason", async () => {
       const deploy = async (uri: string): Promise<string> => {
         serves(uri, plain("Bulk", "a"));
         return (await register({ uri })).json.id;
@@ -349,7 +349,7 @@ describe("deployments", () => {
       ["a list", [DEPLOYMENT], /./],
     ];
     for (const [what, body, message] of refusals) {
-      it(`are all kept where ${what} is given`, async () => {
+      it(`are all kept if ${what} is given`, async () => {
         assertRefusal(await remove(body), 400, null, message);
         assert.equal((await harness.get(`/deployments/${DEPLOYMENT}`)).status, 200);
       });

@@ -1,4 +1,4 @@
-/** `/deployments` in Restate's form. */
+/** The `/deployments` routes of Restate's admin API. */
 
 import { deploymentAt, type DeploymentRow, type Tables } from "@holdfast/engine";
 import { isRestateEndpoint, type EndpointManifest, type ServiceManifest } from "@holdfast/protocol";
@@ -58,7 +58,7 @@ export async function registerDeployment(exchange: RestateExchange): Promise<Res
           metadata: given.metadata ?? known?.metadata ?? {},
           headers,
           force: given.force,
-          // In Restate, only another type of service is a breaking change. A newer revision may lack handlers.
+          // In Restate, only a change of service type is a breaking change. A newer revision may remove handlers.
           breaking: true,
           dryRun: given.dryRun,
         });
@@ -75,7 +75,7 @@ export async function registerDeployment(exchange: RestateExchange): Promise<Res
     ...protocolVersions(manifest),
     sdk_version: manifest.sdk,
   };
-  // Also for a dry run: Restate's CLI starts with one, and takes 200 as "nothing to register".
+  // This also applies to a dry run. Restate's CLI starts with one, and treats 200 as "nothing to register".
   const status = outcome.detail?.existed === true ? 200 : 201;
   return { status, body, headers: ["location", `deployments/${id}`] };
 }
@@ -110,7 +110,7 @@ function readRegistration(exchange: RestateExchange): Registration {
     if (given.auth !== undefined) throw notOffered('the field "auth" of a deployment');
     const { additional_headers: headers, metadata } = given;
     return {
-      // A query in the URL is allowed, and is sent with every request.
+      // A query string in the URL is allowed, and is sent with every request.
       url: readUrl(required(given.uri, "uri"), "uri", true),
       headers: headers === undefined ? undefined : readHeaders(headers),
       metadata: metadata === undefined ? undefined : Object.fromEntries(metadata),
@@ -157,7 +157,7 @@ function revisionOf(
   return { manifest, deployment: row.id, revision: row.revisions[manifest.name] ?? 0, usesRestateSdk };
 }
 
-/** Services that a dry run would register. */
+/** Returns the services that a dry run would register. */
 function servicesToBe(tables: Tables, manifest: EndpointManifest, deployment: string): unknown[] {
   const usesRestateSdk = isRestateEndpoint(manifest);
   return manifest.services.map((service) => {

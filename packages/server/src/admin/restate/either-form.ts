@@ -13,7 +13,7 @@ import { RestateRefusal } from "./refusal.ts";
 const registerAsRestates = asAdminRoute(registerRestates);
 const updateAsRestates = asAdminRoute(updateDeployment);
 
-/** Own requests have "url". Restate's have "uri", or "arn". */
+/** Holdfast requests have "url". Restate requests have "uri" or "arn". */
 export const registerInEitherForm: AdminRoute = (exchange) => {
   const given = jsonOf(exchange);
   const isRestates =
@@ -21,7 +21,7 @@ export const registerInEitherForm: AdminRoute = (exchange) => {
   return isRestates ? registerAsRestates(exchange) : registerDeployment(exchange);
 };
 
-/** Own requests have "url": they change the address, for invocations that cannot go on at the old one. */
+/** Holdfast requests have "url". They change the address, for invocations that cannot continue at the old one. */
 export const updateInEitherForm: AdminRoute = async (exchange) => {
   const body = jsonOf(exchange);
   if (typeof body !== "object" || body === null || !("url" in body)) return updateAsRestates(exchange);

@@ -1,10 +1,10 @@
-/** Handles requests and responses in the form of Restate's admin API. */
+/** Handles requests and responses in the format of Restate's admin API. */
 
 import { sendBytes, sendEmpty, sendJson } from "../../http/response.ts";
 import type { AdminExchange, AdminRoute } from "../exchange.ts";
 import { sendRefusal } from "./refusal.ts";
 
-/** Supported versions of Restate's admin API. Without one in the path, the newest applies. */
+/** The supported versions of Restate's admin API. An unversioned path uses the newest. */
 export const API_VERSIONS = [2, 3, 4, 5] as const;
 export type ApiVersion = (typeof API_VERSIONS)[number];
 export const NEWEST_API_VERSION: ApiVersion = 5;
@@ -14,7 +14,7 @@ export type RestateExchange = AdminExchange & { readonly apiVersion: ApiVersion 
 export type RestateAnswer =
   | {
       readonly status?: number;
-      /** Undefined: an empty response. */
+      /** If undefined, the response is empty. */
       readonly body?: unknown;
       readonly headers?: string[];
     }
@@ -22,7 +22,7 @@ export type RestateAnswer =
 
 export type RestateRoute = (exchange: RestateExchange) => RestateAnswer | Promise<RestateAnswer>;
 
-/** Adapts a route to the own API. It writes its responses and errors itself. */
+/** Adapts a Restate route to Holdfast's route type. The adapted route writes its own responses and errors. */
 export function asAdminRoute(route: RestateRoute, apiVersion: ApiVersion = NEWEST_API_VERSION): AdminRoute {
   return async (exchange) => {
     const { res, onDefect, onRefused } = exchange;
@@ -44,7 +44,7 @@ export function asAdminRoute(route: RestateRoute, apiVersion: ApiVersion = NEWES
   };
 }
 
-/** Splits "/v3/services" into version 3 and "/services". Undefined if the path has no version. */
+/** Splits "/v3/services" into version 3 and "/services". Returns undefined if the path has no version. */
 export function versionedPath(
   segments: readonly string[],
 ): { readonly apiVersion: ApiVersion | undefined; readonly segments: readonly string[] } | undefined {

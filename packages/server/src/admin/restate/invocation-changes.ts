@@ -1,4 +1,4 @@
-/** Restate's changes of invocations, with its statuses. They use the actions of the own API. */
+/** Implements Restate's invocation changes and status codes on top of the actions of Holdfast's admin API. */
 
 import type { Invocation } from "@holdfast/engine";
 import { HoldfastError, isCommandType, parseInvocationId, type InvocationAction } from "@holdfast/protocol";
@@ -21,19 +21,19 @@ export const CHANGES = [
 export type Change = (typeof CHANGES)[number];
 
 export type ChangeOptions = {
-  /** resume, restart-as-new: "keep", "latest" or an id. */
+  /** For resume and restart-as-new: "keep", "latest" or a deployment id. */
   readonly deployment?: string | undefined;
-  /** restart-as-new: last journal entry to keep. */
+  /** For restart-as-new: the last journal entry to keep. */
   readonly from?: number | undefined;
 };
 
 export type Changed = {
-  /** The change takes effect later, when the handler allows it. */
+  /** True if the change takes effect later, when the handler allows it. */
   readonly isPending: boolean;
   readonly newInvocationId?: string;
 };
 
-/** Spelling in Restate's OpenAPI documents up to 1.7, and in clients generated from them. */
+/** The spellings in Restate's OpenAPI documents up to 1.7, and in clients generated from them. */
 const SPELLED_OTHERWISE: ReadonlyMap<string, string> = new Map([
   ["Keep", "keep"],
   ["Latest", "latest"],
@@ -49,7 +49,7 @@ const ACTION_OF = {
   "restart-as-new": "restart",
 } as const satisfies Readonly<Record<Change, InvocationAction>>;
 
-/** The own action that corresponds to a change. */
+/** Returns the Holdfast action that corresponds to a change. */
 export function actionOf(change: Change): InvocationAction {
   return ACTION_OF[change];
 }
@@ -58,7 +58,7 @@ export function isChange(name: string): name is Change {
   return CHANGES.some((change) => change === name);
 }
 
-/** Finds an invocation by its full id. Unlike the own API, this one accepts no prefix. */
+/** Finds an invocation by its full id. Unlike Holdfast's API, this API does not accept a prefix. */
 export function invocationOf(engine: EngineAccess, id: string): Readonly<Invocation> {
   const invocationId = id.slice(0, 100);
   if (parseInvocationId(id) === undefined) throw new HoldfastError("invocation-id-invalid", { invocationId });
@@ -110,7 +110,10 @@ function requestOf(
   }
 }
 
-/** Restate counts all journal entries, the own API only commands. Keeps the commands up to that entry. */
+/**
+ * Converts a journal entry index to the index of the last command up to that entry. Restate counts all entries, whereas
+ * Holdfast's API counts only commands.
+ */
 function commandAt(engine: EngineAccess, row: Readonly<Invocation>, from: number): number {
   if (from === 0 || row.journalLength === 0) return 0;
   if (from >= row.journalLength) {
@@ -123,7 +126,7 @@ function commandAt(engine: EngineAccess, row: Readonly<Invocation>, from: number
   return kept.filter(({ type }) => isCommandType(type)).length - 1;
 }
 
-/** Converts refusals that have another status in Restate. */
+/** Converts errors that have a different status in Restate. */
 function asTold(change: Change, error: unknown): unknown {
   if (!(error instanceof HoldfastError)) return error;
   const isUnfit = error.code === "handler-not-found" || error.code === "deployment-id-invalid";

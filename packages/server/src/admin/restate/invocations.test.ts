@@ -18,7 +18,7 @@ before(async () => {
 });
 after(() => harness.close());
 
-/** To be called in each suite: hooks outside of one would serve the tests of every file. */
+/** Call this in each suite. Hooks outside a suite would apply to the tests of every file. */
 function freshForEachTest(): void {
   beforeEach(async () => {
     const key = `k${Math.random()}`;
@@ -40,9 +40,12 @@ function freshForEachTest(): void {
 const idOf = (state: string): string => ids[state] ?? UNKNOWN;
 const statusOf = (id: string): string | undefined => harness.engine.tables.invocations.get(id)?.status;
 
-describe("a change of an invocation", () => {
+describe("changing an invocation", () => {
   freshForEachTest();
-  /** Statuses for an invocation that is completed, running, queued, scheduled, paused, a killed workflow, unknown. */
+  /**
+   * The expected statuses for an invocation that is completed, running, queued, scheduled, paused, a killed workflow, or
+   * unknown.
+   */
   const table: ReadonlyArray<readonly [path: string, statuses: readonly number[]]> = [
     ["PATCH {id}/cancel", [409, 202, 200, 200, 202, 409, 404]],
     ["PATCH {id}/kill", [409, 200, 200, 200, 200, 409, 404]],
@@ -58,7 +61,7 @@ describe("a change of an invocation", () => {
   ];
   for (const [request, statuses] of table) {
     for (const [index, state] of [...STATES, "unknown"].entries()) {
-      it(`${request} of one that is ${state}: ${statuses[index]}`, async () => {
+      it(`${request} for an invocation that is ${state}: ${statuses[index]}`, async () => {
         const [method = "", path = ""] = request.split(" ");
         const answer = await harness.send(method, `/v3/invocations/${path.replace("{id}", idOf(state))}`);
         assert.equal(answer.status, statuses[index], answer.text);
@@ -68,7 +71,7 @@ describe("a change of an invocation", () => {
     }
   }
 
-  it("does what it says", async () => {
+  it("applies the requested change", async () => {
     await harness.send("PATCH", `/v3/invocations/${idOf("running")}/kill`);
     assert.equal(statusOf(idOf("running")), "completed");
     await harness.send("PATCH", `/invocations/${idOf("paused")}/resume?deployment=${DEPLOYMENT}`);
@@ -91,7 +94,7 @@ describe("a change of an invocation", () => {
     ["PATCH /v3/invocations/{completed}/explode", "a change that is none", 404],
   ];
   for (const [request, what, status] of refusals) {
-    it(`is refused for ${what}: ${request} ${status}`, async () => {
+    it(`is rejected for ${what}: ${request} ${status}`, async () => {
       const [method = "", path = ""] = request.split(" ");
       const answer = await harness.send(
         method,
@@ -106,7 +109,7 @@ describe("a change of an invocation", () => {
 describe("restarting as new", () => {
   freshForEachTest();
 
-  it("takes the deployment as either generation of Restate's clients writes it", async () => {
+  it("accepts the deployment as spelled by both generations of Restate's clients", async () => {
     for (const deployment of ["keep", "Keep", "latest", "Latest", DEPLOYMENT]) {
       const id = idOf("completed");
       const answer = await harness.send(
@@ -117,7 +120,7 @@ describe("restarting as new", () => {
     }
   });
 
-  it("keeps the journal up to an entry, whether that is a command or what came of one", async () => {
+  it("keeps the journal up to an entry, whether that is a command or a completion", async () => {
     const id = await harness.invoke({ service: "Greeter", handler: "hang" });
     await until(() => statusOf(id) === "running");
     harness.engine.send(id, 1, [
@@ -149,7 +152,7 @@ describe("changing many invocations", () => {
   const batch = (change: string, body: unknown) =>
     harness.send("POST", `/internal/invocations_batch_operations/${change}`, body);
 
-  it("tells for each whether it was done", async () => {
+  it("reports the result for each invocation", async () => {
     const asked = [idOf("running"), idOf("queued"), idOf("completed"), UNKNOWN, "nonsense"];
     const { status, json } = await batch("kill", { invocation_ids: asked });
     assert.equal(status, 200);
@@ -162,7 +165,7 @@ describe("changing many invocations", () => {
   });
 
   for (const change of ["cancel", "pause", "resume", "purge", "purge-journal", "restart-as-new"]) {
-    it(`knows ${change}`, async () => {
+    it(`supports ${change}`, async () => {
       const state = { purge: "completed", "purge-journal": "completed", "restart-as-new": "completed" }[
         change
       ];
@@ -175,7 +178,7 @@ describe("changing many invocations", () => {
     });
   }
 
-  /** One that called another and waits for it. */
+  /** Starts an invocation that calls another and waits for it. */
   async function calling(): Promise<readonly [caller: string, callee: string]> {
     const caller = await harness.invoke({ service: "Greeter", handler: "hang" });
     await until(() => statusOf(caller) === "running");
@@ -185,7 +188,7 @@ describe("changing many invocations", () => {
     return [caller, harness.engine.tables.invocations.get(caller)?.open.get(2)?.detail ?? assert.fail()];
   }
 
-  it("restarts no callee beside the caller that calls it again, and nothing a second time", async () => {
+  it("does not restart a callee together with a caller that calls it again, or any invocation twice", async () => {
     const [caller, callee] = await calling();
     const failure = { code: 500, message: "payments are down" };
     for (const id of [callee, caller])
@@ -207,7 +210,7 @@ describe("changing many invocations", () => {
     assert.equal(alone.status, 200, alone.text);
   });
 
-  it("cancels a callee once, when it is cancelled with its caller", async () => {
+  it("cancels a callee only once if it is cancelled together with its caller", async () => {
     const both = await calling();
     const { json } = await batch("cancel", { invocation_ids: both });
     assert.deepEqual(json, { succeeded: both, failed: [] });
@@ -218,7 +221,7 @@ describe("changing many invocations", () => {
     }
   });
 
-  it("takes a thousand at most, only changes that there are, and only what it can read", async () => {
+  it("rejects more than a thousand ids, unknown changes and malformed bodies", async () => {
     const many = Array.from({ length: 1_001 }, () => UNKNOWN);
     assert.equal((await batch("kill", { invocation_ids: many })).status, 400);
     assert.equal((await batch("explode", { invocation_ids: [] })).status, 404);
@@ -228,7 +231,7 @@ describe("changing many invocations", () => {
     assert.deepEqual([some.status, some.json.failed.length], [200, 1_000]);
   });
 
-  it("ends with the server's own trouble as a whole", async () => {
+  it("fails as a whole on a server error", async () => {
     harness.engine.refusal = new HoldfastError("disk-full", {});
     const answer = await batch("kill", { invocation_ids: [idOf("running")] });
     harness.engine.refusal = undefined;

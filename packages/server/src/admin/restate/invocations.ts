@@ -1,4 +1,4 @@
-/** Routes of `/invocations/{id}` in Restate's form, for single changes and batches. */
+/** The `/invocations/{id}` routes of Restate's admin API, for single changes and batches. */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 
@@ -22,9 +22,9 @@ import {
 import { messageOf } from "./refusal.ts";
 import { queryText, readRequest } from "./request.ts";
 
-/** Of one request. */
+/** The maximum number of invocations in one request. */
 const BATCH_MAX = 1_000;
-/** Proposed at a time, so that others are served in between. */
+/** The number of changes proposed at a time, so that other requests are served in between. */
 const SLICE = 50;
 const MODES = { cancel: "cancel", kill: "kill", purge: "purge" } as const satisfies Record<string, Change>;
 
@@ -49,7 +49,7 @@ export async function deleteInvocation(exchange: RestateExchange): Promise<Resta
   return { status: 202 };
 }
 
-/** `PATCH /invocations/{id}/{change}`, with all parameters in path and query. */
+/** `PATCH /invocations/{id}/{change}`, with all parameters in the path and the query string. */
 export function patchesInvocation(change: Change): RestateRoute {
   return async (exchange) => {
     const { engine } = exchange;
@@ -66,8 +66,9 @@ export function patchesInvocation(change: Change): RestateRoute {
 }
 
 /**
- * Changes each invocation separately, so that a refusal does not affect the others. No work is done twice: callees that are
- * reached through their callers are not changed again, and a callee is not restarted beside a caller that calls it again.
+ * Changes each invocation separately, so that one rejection does not affect the others. No work is duplicated. Callees that
+ * are reached through their callers are not changed again, and a callee is not restarted together with a caller that calls
+ * it again.
  */
 export async function changeMany(exchange: RestateExchange): Promise<RestateAnswer> {
   const { engine } = exchange;
@@ -84,7 +85,7 @@ export async function changeMany(exchange: RestateExchange): Promise<RestateAnsw
   if (ids.length > BATCH_MAX)
     throw invalid(`"invocation_ids" has ${ids.length} ids; at most ${BATCH_MAX} can be given at once`);
   const results = await changeAll(engine, ids, change, options);
-  // Invocations without a result of their own were reached through their caller.
+  // Invocations without their own result were reached through their caller.
   const told = ids.map((id) => results.get(id) ?? id);
   return { body: { succeeded: told.filter((each) => !isFailed(each)), failed: told.filter(isFailed) } };
 }
@@ -105,7 +106,7 @@ async function changeAll(
     // The request names each invocation.
     includeCancelled: true,
     keepsSends: false,
-    // Refusals are handled for each invocation when it is changed.
+    // Rejections are handled per invocation, when it is changed.
     isRefused: () => false,
     pause: () => (++looked % SLICE === 0 ? nextTurn() : undefined),
   });
@@ -123,7 +124,7 @@ async function changeAll(
     }
   };
   await changeEach(plan.alone);
-  // Their caller has ended by itself meanwhile, so end them directly.
+  // Their caller completed on its own in the meantime, so change these invocations directly.
   await changeEach(plan.through.filter(({ top }) => isFailed(results.get(top) ?? top)).map(({ id }) => id));
   return results;
 }
@@ -143,7 +144,7 @@ async function changeOne(
   }
 }
 
-/** An error of the server fails the whole batch. Completed changes stay, and can safely be requested again. */
+/** A server error fails the whole batch. Completed changes are kept, and can safely be requested again. */
 function reasonOf(error: unknown): string {
   if (error instanceof HoldfastError && error.status < 500 && error.code !== "overloaded")
     return messageOf(error);

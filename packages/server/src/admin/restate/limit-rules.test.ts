@@ -1,4 +1,4 @@
-/** Limits on scopes as Restate's tools set them. */
+/** Tests scope limits as Restate's tools set them. */
 
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
@@ -16,7 +16,7 @@ const put = (rules: unknown): Promise<Answer> => harness.send("PUT", "/limits/ru
 const remove = (rules: unknown): Promise<Answer> => harness.send("POST", "/limits/rules/bulk-delete", rules);
 
 describe("PUT /limits/rules", () => {
-  it("answers each rule as it is now", async () => {
+  it("returns each rule in its current state", async () => {
     const { status, json } = await put([
       { pattern: "a/", limits: { concurrency: 1 }, description: "one", disabled: true, color: "red" },
       { pattern: " b ", limits: { concurrency: null, color: "red" } },
@@ -36,7 +36,7 @@ describe("PUT /limits/rules", () => {
     assert.deepEqual(b, { pattern: "b", limits: {}, disabled: false, ...common });
   });
 
-  it("replaces a rule whole, and of one that is there twice takes the last", async () => {
+  it("replaces a whole rule, and uses the last of two with the same pattern", async () => {
     const { json } = await put([
       { pattern: "a", limits: { concurrency: 2 } },
       { pattern: "a", limits: { concurrency: 3 } },
@@ -49,7 +49,7 @@ describe("PUT /limits/rules", () => {
     assert.deepEqual((await put([])).json, []);
   });
 
-  it("changes all or nothing, where it is told what has to be there", async () => {
+  it("changes all rules or none, depending on the preconditions", async () => {
     const [{ version }] = (await put([{ pattern: "a", limits: { concurrency: 4 } }])).json;
     for (const precondition of [{ type: "does_not_exist" }, { type: "matches", version: version + 1 }]) {
       const refused = await put([{ pattern: "new" }, { pattern: "a", precondition }]);
@@ -78,7 +78,7 @@ describe("PUT /limits/rules", () => {
     ["a", /"\[0\]" must be an object/],
   ];
   for (const [rule, reason] of unreadable) {
-    it(`is 422 with ${JSON.stringify(rule)}`, async () => {
+    it(`returns 422 for ${JSON.stringify(rule)}`, async () => {
       for (const path of ["/limits/rules", "/v4/limits/rules"]) {
         const { status, json } = await harness.send("PUT", path, [rule]);
         assert.deepEqual([status, json.restate_code], [422, null]);
@@ -87,20 +87,20 @@ describe("PUT /limits/rules", () => {
     });
   }
 
-  it("is 422 with one rule that is in no list, where the version says whose form it is", async () => {
+  it("returns 422 for a single rule outside a list on a versioned path", async () => {
     assert.equal((await harness.send("PUT", "/v4/limits/rules", { pattern: "a" })).status, 422);
   });
 });
 
 describe("POST /limits/rules/bulk-delete", () => {
-  it("says which rules it has removed", async () => {
+  it("returns the rules that it removed", async () => {
     await put([{ pattern: "x" }, { pattern: "y" }]);
     const { status, json } = await remove([{ pattern: "x/" }, { pattern: "nobody" }, { pattern: "x" }]);
     assert.deepEqual([status, json], [200, ["x"]]);
     assert.deepEqual((await remove([])).json, []);
   });
 
-  it("removes none where one has another version", async () => {
+  it("removes no rule if one has a different version", async () => {
     const [{ version }] = (await put([{ pattern: "y" }, { pattern: "z" }])).json;
     const wrong = [{ pattern: "z" }, { pattern: "y", expected_version: version + 1 }];
     assert.equal((await remove(wrong)).status, 409);

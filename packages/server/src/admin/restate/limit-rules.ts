@@ -1,4 +1,4 @@
-/** Routes of `/limits/rules` in Restate's form: changes several rules at once, all or none. */
+/** The `/limits/rules` routes of Restate's admin API. They change several rules atomically. */
 
 import type { LimitRule, LimitRuleChange } from "@holdfast/engine";
 import { CONCURRENCY_MAX } from "@holdfast/protocol";
@@ -62,7 +62,7 @@ export async function deleteRules(exchange: RestateExchange): Promise<RestateAns
 
 const asRestates = asAdminRoute(upsertRules);
 
-/** `PUT /limits/rules` without a version in the path. The own API sends one rule, Restate's a list. */
+/** `PUT /limits/rules` without a version in the path. Holdfast's API takes one rule, and Restate's takes a list. */
 export const putRulesInEitherForm: AdminRoute = (exchange) =>
   Array.isArray(jsonOf(exchange)) ? asRestates(exchange) : putLimitRule(exchange);
 

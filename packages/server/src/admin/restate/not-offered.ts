@@ -1,4 +1,4 @@
-/** Answers routes of Restate that this server does not support, with the reason instead of 404. */
+/** Handles the Restate routes that this server does not support, by responding with the reason instead of 404. */
 
 import type { RestateRoute } from "./exchange.ts";
 import { RestateRefusal } from "./refusal.ts";

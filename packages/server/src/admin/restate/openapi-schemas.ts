@@ -1,4 +1,4 @@
-/** JSON Schemas of requests and responses of Restate's admin API. Tests check real responses against them. */
+/** JSON Schemas for the requests and responses of Restate's admin API. Tests check real responses against them. */
 
 export type Schema = Readonly<Record<string, unknown>>;
 type Properties = Readonly<Record<string, Schema>>;

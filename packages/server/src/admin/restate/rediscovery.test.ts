@@ -1,4 +1,4 @@
-/** Registration and change of a deployment whose endpoint is not ready yet, over the whole server. */
+/** Tests registering and changing a deployment whose endpoint is not ready yet, on a whole server. */
 
 import assert from "node:assert/strict";
 import { createServer, type Server } from "node:http";
@@ -15,12 +15,12 @@ import { startServer, type RunningServer } from "../../server/server.ts";
 const directory = new TemporaryDirectory().path;
 let server: RunningServer;
 let endpoint: Server;
-/** Statuses of its next answers to HTTP/1.1; then it answers with its manifest. */
+/** The statuses of the endpoint's next HTTP/1.1 responses. After those, it responds with its manifest. */
 let refusals: number[] = [];
 let asked = 0;
 
 before(async () => {
-  // Bytes of HTTP/2 are refused by the parser, and no request.
+  // The parser rejects HTTP/2 data, so it does not count as a request.
   endpoint = createServer((_request, response) => {
     asked += 1;
     const status = refusals.shift();
@@ -54,7 +54,7 @@ describe("an endpoint that is not ready", () => {
     asked = 0;
   });
 
-  it("an endpoint that fails twice is registered, in either form", async () => {
+  it("an endpoint that fails twice is still registered, through either API", async () => {
     refusals = [503, 502];
     const registered = await admin("POST", "/deployments", { uri: uri() });
     assert.deepEqual([registered.status, asked], [201, 3], registered.text);
@@ -63,7 +63,7 @@ describe("an endpoint that is not ready", () => {
     assert.deepEqual([again.status, asked], [200, 6], again.text);
   });
 
-  it("an endpoint that fails twice is asked anew for a change of its deployment", async () => {
+  it("discovery is retried for a deployment change if the endpoint fails twice", async () => {
     const { id } = (await admin("POST", "/deployments", { uri: uri() })).json;
     asked = 0;
     refusals = [504, 408];
@@ -71,7 +71,7 @@ describe("an endpoint that is not ready", () => {
     assert.deepEqual([changed.status, asked], [200, 3], changed.text);
   });
 
-  it("an endpoint that has nothing there is asked once, for a registration and for a change", async () => {
+  it("an endpoint that returns 404 is not retried, for a registration or a change", async () => {
     const { id } = (await admin("POST", "/deployments", { uri: uri() })).json;
     asked = 0;
     for (const [method, path, body] of [

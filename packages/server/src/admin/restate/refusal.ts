@@ -1,11 +1,11 @@
-/** Errors in the form of Restate's clients: a message, and a code for some kinds. */
+/** Errors in the format that Restate's clients expect: a message, and a code for some kinds. */
 
 import { HoldfastError, type ErrorCode } from "@holdfast/protocol";
 
 import type { HttpResponse } from "../../http/exchange.ts";
 import { RETRY_AFTER_S, sendJson } from "../../http/response.ts";
 
-/** A refusal that exists only in this API. */
+/** An error that exists only in this API. */
 export class RestateRefusal extends Error {
   override readonly name = "RestateRefusal";
   readonly status: number;
@@ -20,7 +20,7 @@ export class RestateRefusal extends Error {
 
 type Shown = { readonly status?: number; readonly restateCode?: string };
 
-/** Errors with another status or a code in Restate. All errors of discovery are 500 there. */
+/** Errors that have a different status, or a code, in Restate. Restate returns 500 for all discovery errors. */
 const SHOWN: Readonly<Partial<Record<ErrorCode, Shown>>> = {
   "deployment-unreachable": { status: 500, restateCode: "META0003" },
   "deployment-incompatible": { status: 500, restateCode: "META0013" },
@@ -53,7 +53,7 @@ function translated(error: HoldfastError): RestateRefusal {
   return new RestateRefusal(status, messageOf(error), typeof own === "string" ? own : restateCode);
 }
 
-/** Appends the hint to the message, because this form has no field for it. */
+/** Appends the hint to the message, because Restate's format has no field for it. */
 export function messageOf({ message, hint }: HoldfastError): string {
   if (hint === "") return message;
   return message.endsWith("?") ? `${message} ${hint}` : `${message}. ${hint}`;

@@ -1,4 +1,4 @@
-/** Reads requests of Restate's clients. Ignores unknown fields, like Restate, because newer clients send them. */
+/** Parses requests from Restate's clients. Like Restate, it ignores unknown fields, because newer clients send them. */
 
 import { HoldfastError, parseDuration } from "@holdfast/protocol";
 
@@ -9,7 +9,7 @@ import { messageOf, RestateRefusal } from "./refusal.ts";
 
 const UNPROCESSABLE = 422;
 
-/** Reads the fields in `shape` from the body and calls `then`. An error in either gives 422. */
+/** Reads the fields in `shape` from the body and calls `then`. A validation error in either results in 422. */
 export function readRequest<Shape extends Readonly<Record<string, Field<unknown>>>, T>(
   exchange: RestateExchange,
   shape: Shape,
@@ -18,7 +18,7 @@ export function readRequest<Shape extends Readonly<Record<string, Field<unknown>
   return orUnprocessable(() => then(known(shape)(jsonOf(exchange), "")));
 }
 
-/** Like `readRequest`, for a list. `then` gets the path of each item, for its errors. */
+/** Like `readRequest`, but for a list. `then` receives the path of each item, for use in errors. */
 export function readItems<Shape extends Readonly<Record<string, Field<unknown>>>, T>(
   exchange: RestateExchange,
   shape: Shape,
@@ -28,7 +28,7 @@ export function readItems<Shape extends Readonly<Record<string, Field<unknown>>>
   return orUnprocessable(() => list(item)(jsonOf(exchange), ""));
 }
 
-/** Reads only these fields of an object. */
+/** Reads only the fields in `shape` from an object, and ignores the rest. */
 export function known<Shape extends Readonly<Record<string, Field<unknown>>>>(
   shape: Shape,
 ): Field<FieldsOf<Shape>> {
@@ -51,14 +51,14 @@ function onlyKnown(value: unknown, shape: object): unknown {
   return Object.fromEntries(Object.entries(value).filter(([name]) => Object.hasOwn(shape, name)));
 }
 
-/** A duration as milliseconds: "1h 30m", "90s", "PT1H30M". */
+/** Parses a duration such as "1h 30m", "90s" or "PT1H30M" into milliseconds. */
 export function duration(value: unknown, path: string): number {
   const ms = parseDuration(text(value, path));
   if (ms === undefined) throw invalid(`"${path}" must be a duration such as 90s, 1h 30m or PT1H30M`);
   return ms;
 }
 
-/** Reads one query parameter. Ignores others. */
+/** Reads one query parameter, and ignores all others. */
 export function queryText(exchange: RestateExchange, name: string): string | undefined {
   return new URLSearchParams(exchange.query).get(name) ?? undefined;
 }

@@ -1,4 +1,4 @@
-/** Paths in every service's OpenAPI document: results of invocations, by id or by target. */
+/** The paths that every service's OpenAPI document has for fetching invocation results, by id or by target. */
 
 const JSON_TYPE = "application/json";
 const ERROR = { $ref: "#/components/responses/error" };
@@ -8,7 +8,7 @@ const RESULT = { description: "What the handler returned." };
 const text = { type: "string" };
 const ID = { name: "invocationId", in: "path", required: true, schema: text };
 
-/** By the segment behind `/restate`. */
+/** The operations, keyed by the path segment after `/restate`. */
 const QUESTIONS = {
   attach: {
     id: "attachInvocation",

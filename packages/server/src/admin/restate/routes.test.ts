@@ -20,15 +20,15 @@ after(async () => {
   await guarded.close();
 });
 
-it("docs/restate-admin.md has every route, and no other", () => {
+it("docs/restate-admin.md lists exactly the served routes", () => {
   const described = [...document.matchAll(/^\| `([A-Z]+ \/[^`]*)` \|/gm)].map(([, route]) => route);
   assert.deepEqual(new Set(described), new Set(restateRoutes.documented));
   assert.equal(described.length, restateRoutes.documented.length);
 });
 
-describe("the server as clients of Restate ask for it", () => {
+describe("the server, as seen by Restate clients", () => {
   for (const prefix of ["/v2", "/v3", "/v4", "/v5"]) {
-    it(`is healthy, of a version and a cluster under ${prefix}`, async () => {
+    it(`reports its health, version and cluster under ${prefix}`, async () => {
       const health = await harness.get(`${prefix}/health`);
       assert.deepEqual([health.status, health.text], [200, ""]);
       assert.deepEqual((await harness.get(`${prefix}/version`)).json, {
@@ -44,14 +44,14 @@ describe("the server as clients of Restate ask for it", () => {
     });
   }
 
-  it("tells its version in both forms where none is in the path", async () => {
+  it("reports its version in both formats on an unversioned path", async () => {
     const { json } = await harness.get("/version");
     assert.deepEqual([json.adminApi, json.min_admin_api_version, json.max_admin_api_version], [1, 2, 5]);
     assert.equal((await harness.get("/health")).status, 200);
     assert.deepEqual((await harness.get("/cluster-health")).json.metadata_cluster_health, { members: [1] });
   });
 
-  it("is not healthy once it has failed", async () => {
+  it("is unhealthy once it has failed", async () => {
     harness.engine.healthNow = { status: "failed", reason: "the disk is gone" };
     const health = await harness.get("/v3/health");
     harness.engine.healthNow = {};
@@ -75,7 +75,7 @@ describe("paths", () => {
     ["POST /vqueues/some/pause", 501],
   ];
   for (const [request, status] of rows) {
-    it(`${request} is ${status}, said in Restate's form`, async () => {
+    it(`${request} returns ${status} in Restate's format`, async () => {
       const [method = "", path = ""] = request.split(" ");
       const answer = await harness.send(method, path, method === "GET" ? undefined : {});
       assert.equal(answer.status, status, answer.text);
@@ -84,28 +84,28 @@ describe("paths", () => {
     });
   }
 
-  it("of subscriptions and of Kafka clusters list none, as there are none", async () => {
+  it("for subscriptions and Kafka clusters return empty lists", async () => {
     const { status, json } = await harness.get("/subscriptions");
     assert.deepEqual([status, json], [200, { subscriptions: [] }]);
     assert.deepEqual((await harness.get("/v4/kafka-clusters")).json, { clusters: [] });
   });
 
-  it("that neither API has are told in ours, with the methods of both", async () => {
+  it("that neither API supports return a Holdfast error, with the allowed methods of both APIs", async () => {
     assert.equal((await harness.get("/nonsense")).json.error, "not-found");
     const refused = await harness.send("PUT", "/services/Counter", {});
     assert.deepEqual([refused.status, refused.headers.get("allow")], [405, "GET, PATCH"]);
   });
 });
 
-describe("what protects the admin API protects these routes", () => {
-  it("a token, where there is one", async () => {
+describe("these routes have the same protections as the admin API", () => {
+  it("the token, if the server has one", async () => {
     const refused = await guarded.get("/v3/services");
     assert.deepEqual([refused.status, refused.headers.get("www-authenticate")], [401, "Bearer"]);
     const headers = { authorization: `Bearer ${TOKEN}` };
     assert.equal((await guarded.get("/v3/services", { headers })).status, 200);
   });
 
-  it("the origin of pages, and the content type of what they may send unasked", async () => {
+  it("the origin check, and the content type check for requests that need no preflight", async () => {
     const headers = { origin: "http://evil.example" };
     assert.equal((await harness.send("PATCH", "/v3/services/Counter", {}, { headers })).status, 403);
     const form = { body: "{}", headers: { "content-type": "text/plain" } };
@@ -117,7 +117,7 @@ describe("what protects the admin API protects these routes", () => {
       assert.equal((await harness.send("POST", path, undefined, form)).status, 415, path);
   });
 
-  it("the size of bodies", async () => {
+  it("the body size limit", async () => {
     const answer = await harness.send("POST", "/v3/deployments", { uri: "x".repeat(70_000) });
     assert.deepEqual([answer.status, answer.json.restate_code], [413, null]);
   });

@@ -21,7 +21,7 @@ function row(methods: string, pattern: string, answer: RestateRoute, about: Rout
   return { methods, pattern, answer, about };
 }
 
-/** Route for one change of an invocation. Responds with 202 if it takes effect later. */
+/** Defines the route for one kind of invocation change. It responds with 202 if the change takes effect later. */
 function change(
   name: Change,
   id: string,
@@ -32,7 +32,7 @@ function change(
   return row("PATCH", `/invocations/:id/${name}`, patchesInvocation(name), about);
 }
 
-/** Route that this server does not support. */
+/** Defines a route that this server does not support. */
 function lacking(methods: string, pattern: string, id: string, what: string): Row {
   return row(methods, pattern, refuses(what), {
     id,
@@ -246,7 +246,7 @@ const TABLE: readonly Row[] = [
   ...notOffered,
 ];
 
-/** Also part of Restate's API, but served by the own route, see `adminRoutes`. */
+/** Also part of Restate's API, but served by Holdfast's own route. See `adminRoutes`. */
 const QUERY: DescribedRoute = {
   methods: "POST",
   pattern: "/query",

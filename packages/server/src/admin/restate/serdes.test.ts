@@ -40,8 +40,8 @@ function convert(path: string, answer: Partial<WholeAnswer> = {}): Promise<Answe
   return harness.send("POST", `/internal/services/${path}`, { n: 1 });
 }
 
-describe("a value of a handler of Restate's SDK", () => {
-  it("is converted by the newest deployment of its service, or by the one that is asked for", async () => {
+describe("a value of a handler that uses Restate's SDK", () => {
+  it("is converted by the service's newest deployment, or by the requested one", async () => {
     for (const [query, id] of [
       ["", newer],
       [`?deployment=${older}`, older],
@@ -55,7 +55,7 @@ describe("a value of a handler of Restate's SDK", () => {
     }
   });
 
-  it("is found under every version, and by names that a path must escape", async () => {
+  it("can be converted under every API version, and with names that need URL escaping", async () => {
     harness.engine.asked.length = 0;
     for (const prefix of ["", "/v2", "/v3", "/v4"])
       await harness.send("POST", `${prefix}/internal/services/Theirs/serdes/decode/a%20b/%3F`, {});
@@ -63,7 +63,7 @@ describe("a value of a handler of Restate's SDK", () => {
     assert.deepEqual([harness.engine.asked.length, [...paths]], [4, ["/serdes/Theirs/decode/a%20b/%3F"]]);
   });
 
-  it("is never answered as something that a browser would show", async () => {
+  it("is never returned with a content type that a browser would render", async () => {
     const page = { headers: { "content-type": "text/html" } };
     const types = [
       [await convert("Theirs/serdes/encode/a", page), "application/octet-stream"],
@@ -96,7 +96,7 @@ describe("a value of a handler of Restate's SDK", () => {
     ["a service of ours", "Counter/serdes/decode/x", 200, 501, /no SDK of Restate's serves/],
   ];
   for (const [what, path, sdk, status, message] of refused) {
-    it(`is refused for ${what}`, async () => {
+    it(`is rejected for ${what}`, async () => {
       const answer = await convert(path, { status: sdk, body: Buffer.from("<secret>") });
       assert.equal(answer.status, status, answer.text);
       assert.match(answer.json.message, message);
@@ -104,7 +104,7 @@ describe("a value of a handler of Restate's SDK", () => {
     });
   }
 
-  it("is refused where the deployment does not answer", async () => {
+  it("is rejected if the deployment does not respond", async () => {
     harness.engine.answerAsked = () =>
       Promise.reject(
         new HoldfastError("deployment-unreachable", { url: "http://h", reason: "nobody is there" }),

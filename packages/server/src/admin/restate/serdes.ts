@@ -13,7 +13,7 @@ import { queryText } from "./request.ts";
 
 const JSON_TYPE = "application/json";
 const BYTES_TYPE = "application/octet-stream";
-/** Status of an SDK for data that its serde does not accept. */
+/** The status that an SDK returns for data that its serde does not accept. */
 const UNPROCESSABLE = 422;
 
 export async function convertValue(exchange: RestateExchange): Promise<RestateAnswer> {
@@ -27,7 +27,8 @@ export async function convertValue(exchange: RestateExchange): Promise<RestateAn
   const path = `/serdes/${service}/${direction}/${serde.map(encodeURIComponent).join("/")}`;
   const answer = await engine.askDeployment(deployment, path, body);
   if (answer.status !== 200) throw refusedBySdk(answer.status, `${service}/${serde.join("/")}`, direction);
-  // Only JSON or plain bytes, whatever the endpoint says, so that a browser never executes the response.
+  // Respond only as JSON or plain bytes, regardless of the endpoint's content type, so that a browser never executes the
+  // response.
   const isJson = direction === "decode" || answer.headers["content-type"] === JSON_TYPE;
   return { bytes: answer.body, contentType: isJson ? JSON_TYPE : BYTES_TYPE };
 }
@@ -40,7 +41,7 @@ function readSerde(name: string): string[] {
   return parts;
 }
 
-/** The requested deployment, or the newest one of the service. */
+/** Returns the requested deployment, or the service's newest deployment. */
 function deploymentOf(exchange: RestateExchange, service: string): string {
   const { tables } = exchange.engine;
   const known = tables.service(service);

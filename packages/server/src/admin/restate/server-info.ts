@@ -1,4 +1,4 @@
-/** Routes `/health`, `/version` and `/cluster-health` in Restate's form. */
+/** The `/health`, `/version` and `/cluster-health` routes of Restate's admin API. */
 
 import { HoldfastError } from "@holdfast/protocol";
 
@@ -15,7 +15,7 @@ export function getHealth({ engine }: RestateExchange): RestateAnswer {
   return {};
 }
 
-/** Fields that Restate's clients read. Two of them determine which version of the admin API they use. */
+/** Returns the fields that Restate's clients read. Two of them determine which admin API version the clients use. */
 export function restateVersion({ version }: AdminSettings): Readonly<Record<string, unknown>> {
   return {
     version: version.version,

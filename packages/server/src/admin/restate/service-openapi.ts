@@ -1,6 +1,6 @@
 /**
- * Generates the OpenAPI document of a service, for client generators and API browsers. Paths and operation names are those of
- * Restate, so that a regenerated client has the same functions.
+ * Generates the OpenAPI document of a service, for client generators and API browsers. Paths and operation names match
+ * Restate's, so that a regenerated client has the same functions.
  */
 
 import type { HandlerManifest } from "@holdfast/protocol";
@@ -58,7 +58,7 @@ function pathsOf(row: ServiceRevision, handler: HandlerManifest): Path[] {
     [`/restate/scope/{scope}/call/${target}`, { post: scoped(call) }],
     [`/restate/scope/{scope}/send/${target}`, { post: scoped(send) }],
   ];
-  // Results of other handlers are available, too, but Restate's clients do not request them.
+  // The results of other workflow handlers are also available, but Restate's clients do not request them.
   if (kind === "workflow" && handler.kind !== "run") return calls;
   const run =
     kind === "workflow" ? `/restate/workflow/${service}` : `/restate/invocation/${target}/{idempotencyKey}`;
@@ -151,7 +151,7 @@ function outputOf({ usesRestateSdk }: ServiceRevision, { outputRule, outputSchem
   return { description, content };
 }
 
-/** Schemas keep their dialect inside the document. A value that is no schema is left out. */
+/** Schemas keep their dialect inside the document. A value that is not a schema is omitted. */
 function schemaOf(schema: Schema): Schema {
   return typeof schema === "object" && schema !== null ? schema : {};
 }

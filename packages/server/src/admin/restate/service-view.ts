@@ -1,4 +1,4 @@
-/** Converts services and handlers to the form of Restate's admin API, with all effective options. */
+/** Converts services and handlers to their representation in Restate's admin API, with all effective options. */
 
 import type { HandlerSettings, ServiceRow, Tables } from "@holdfast/engine";
 import {
@@ -13,7 +13,7 @@ import {
 type RestateRetryPolicy = {
   readonly initial_interval: string;
   readonly exponentiation_factor: number;
-  /** Absent: unlimited. */
+  /** Absent if the number of attempts is unlimited. */
   readonly max_attempts?: number;
   readonly max_interval: string;
   readonly on_max_attempts: "Pause" | "Kill";
@@ -26,7 +26,7 @@ type Options = {
   readonly inactivity_timeout: string;
   readonly abort_timeout: string;
   readonly enable_lazy_state: boolean;
-  /** State that is sent at the start of an attempt: all of it, or these keys. */
+  /** The state that is sent at the start of an attempt: either all of it, or the listed keys. */
   readonly state_preload_policy: "All" | { readonly Partial: readonly string[] };
   readonly retry_policy: RestateRetryPolicy;
 };
@@ -61,7 +61,7 @@ const SERVICE_TYPES = {
   workflow: "Workflow",
 } as const satisfies Record<ServiceKind, RestateService["ty"]>;
 
-/** Types of handlers. Those of plain services have none. */
+/** Restate's handler types. Handlers of plain services have no type. */
 const HANDLER_TYPES = {
   plain: undefined,
   exclusive: "Exclusive",
@@ -160,7 +160,7 @@ function retryPolicy(policy: RetryPolicy): RestateRetryPolicy {
   };
 }
 
-/** Restate's format, with "0s" for zero. */
+/** Formats a duration as Restate does, with "0s" for zero. */
 function shownDuration(ms: number): string {
   return ms === 0 ? "0s" : formatDuration(ms);
 }

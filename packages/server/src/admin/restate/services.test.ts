@@ -11,7 +11,7 @@ before(async () => {
 });
 after(() => harness.close());
 
-/** What a service has that says nothing otherwise. */
+/** The options of a service that sets none of its own. */
 const DEFAULTS = {
   idempotency_retention: "1d",
   journal_retention: "1d",
@@ -29,8 +29,8 @@ const DEFAULTS = {
 };
 const ANY = { input_description: "JSON or nothing", output_description: "JSON or nothing" };
 
-describe("services in Restate's form", () => {
-  it("have their type, their revision and every option that is in force", async () => {
+describe("services in Restate's format", () => {
+  it("include their type, their revision and all effective options", async () => {
     const { status, json } = await harness.get("/v3/services/Counter");
     assert.equal(status, 200);
     assert.deepEqual(json, {
@@ -49,7 +49,7 @@ describe("services in Restate's form", () => {
     assert.deepEqual(names, ["Counter", "Deploy", "Foreign", "Greeter", "Secret"]);
   });
 
-  it("tell a workflow's retention, and no type for handlers of a plain service", async () => {
+  it("include a workflow's retention, and omit the type for handlers of a plain service", async () => {
     const deploy = (await harness.get("/v4/services/Deploy")).json;
     assert.equal(deploy.workflow_completion_retention, "1d");
     const [run, status] = deploy.handlers;
@@ -67,7 +67,7 @@ describe("services in Restate's form", () => {
     );
   });
 
-  it("come beside our form where no version is in the path", async () => {
+  it("are merged with Holdfast's format on an unversioned path", async () => {
     const both = (await harness.get("/services/Counter")).json;
     assert.deepEqual([both.kind, both.ty], ["object", "VirtualObject"]);
     assert.deepEqual([both.deployment, both.deployment_id], [DEPLOYMENT, DEPLOYMENT]);
@@ -80,7 +80,7 @@ describe("services in Restate's form", () => {
     assert.equal(list.items.length, list.services.length);
   });
 
-  it("that are unknown are 404 in the form that was asked for", async () => {
+  it("return 404 in the requested format if they are unknown", async () => {
     const theirs = await harness.get("/v3/services/Nobody");
     assert.deepEqual([theirs.status, theirs.json.restate_code], [404, null]);
     assert.match(theirs.json.message, /"Nobody" is not registered/);
@@ -104,7 +104,7 @@ describe("a service's OpenAPI document", () => {
   ): Promise<Record<string, { readonly post: Operation; readonly get?: Operation }>> => {
     const { json } = await harness.get(`/services/${service}/openapi`);
     assert.deepEqual([json.openapi, json.servers], ["3.1.0", [{ url: "http://localhost:8080" }]]);
-    // Everything that is referred to is there.
+    // Every reference resolves.
     for (const [, path = ""] of JSON.stringify(json).matchAll(/"\$ref":"#\/([^"]*)"/g)) {
       let at = json;
       for (const name of path.split("/")) at = at[name];
@@ -113,7 +113,7 @@ describe("a service's OpenAPI document", () => {
     return json.paths;
   };
 
-  it("has the calls and sends of what is public, with the schemas of their inputs, and their results", async () => {
+  it("lists the calls, sends and results of public handlers, with their input schemas", async () => {
     const paths = await operations("Greeter");
     const names = ["echo", "fail", "greet", "hang"].flatMap((name) => [
       `/restate/call/Greeter/${name}`,
@@ -137,7 +137,7 @@ describe("a service's OpenAPI document", () => {
     ]);
   });
 
-  it("asks for the key of an object, and for no idempotency key of a workflow's run", async () => {
+  it("requires the key for an object, and has no idempotency key for a workflow's run", async () => {
     const refs = (operation: Operation | undefined) =>
       operation?.parameters.map(({ $ref }) => $ref.split("/").at(-1));
     const counter = await operations("Counter");
@@ -152,8 +152,8 @@ describe("a service's OpenAPI document", () => {
   });
 });
 
-describe("services of Restate's SDKs", () => {
-  it("are shown with the rules for what they take and give", async () => {
+describe("services that use Restate's SDKs", () => {
+  it("are shown with their input and output rules", async () => {
     const uri = "http://localhost:8100";
     const rules = {
       inputRule: { isRequired: true, contentType: "text/plain", jsonSchema: { type: "string" } },
@@ -203,7 +203,7 @@ describe("services of Restate's SDKs", () => {
 });
 
 describe("changing a service", () => {
-  it("opens a private one, and closes it again, for all its handlers", async () => {
+  it("makes a private service public and private again, for all its handlers", async () => {
     const opened = await harness.send("PATCH", "/services/Secret", { public: true });
     assert.deepEqual([opened.status, opened.json.public, opened.json.handlers[0].public], [200, true, true]);
     assert.equal((await harness.get("/services/Secret")).json.public, true);
@@ -211,7 +211,7 @@ describe("changing a service", () => {
     assert.deepEqual([closed.json.public, closed.json.handlers[0].public], [false, false]);
   });
 
-  it("sets durations in either way of writing them, and leaves the others as they are", async () => {
+  it("accepts durations in both formats, and leaves the other options unchanged", async () => {
     await harness.send("PATCH", "/v3/services/Deploy", {
       workflow_completion_retention: "PT2H",
       public: false,
@@ -259,7 +259,7 @@ describe("changing a service", () => {
     ["a service that is not there", "/services/Nobody", { public: true }, 404, /not registered/],
   ];
   for (const [what, path, body, status, message] of refusals) {
-    it(`is refused for ${what}: ${status}`, async () => {
+    it(`is rejected for ${what}: ${status}`, async () => {
       const answer = await harness.send("PATCH", path, body);
       assert.deepEqual([answer.status, answer.json.restate_code], [status, null]);
       assert.match(answer.json.message, message);
@@ -272,7 +272,7 @@ describe("replacing state", () => {
   const replace = (body: unknown, service = "Counter") =>
     harness.send("POST", `/services/${service}/state`, body);
 
-  it("takes the bytes of each value, and all of the old state is gone", async () => {
+  it("stores the bytes of each value, and removes all of the old state", async () => {
     const first = await replace({ object_key: "a", new_state: { total: bytes("1"), name: bytes('"x"') } });
     assert.deepEqual([first.status, first.text], [202, ""]);
     assert.deepEqual((await harness.get("/services/Counter/state/a")).json.entries, { total: 1, name: "x" });
@@ -296,7 +296,7 @@ describe("replacing state", () => {
     ["a scope that cannot be one", { object_key: "a", new_state: {}, scope: "a b" }, "Counter", 400],
   ];
   for (const [what, body, service, status] of refusals) {
-    it(`is refused for ${what}: ${status}`, async () => {
+    it(`is rejected for ${what}: ${status}`, async () => {
       const answer = await replace(body, service);
       assert.deepEqual([answer.status, answer.json.restate_code], [status, null], answer.text);
     });

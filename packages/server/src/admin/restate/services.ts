@@ -1,4 +1,4 @@
-/** Routes of `/services` in Restate's form: lists services and changes their options. */
+/** The `/services` routes of Restate's admin API, which list services and change their options. */
 
 import type { ServiceOverrides, ServiceRow } from "@holdfast/engine";
 
@@ -46,7 +46,7 @@ export function getOpenApi(exchange: RestateExchange): RestateAnswer {
   return { body: serviceOpenApi(serviceOf(exchange), exchange.settings.version.ingressUrl) };
 }
 
-/** Sets options for the newest revision of the service and all its handlers, in place of the manifest's. */
+/** Overrides the manifest's options for the newest revision of the service and all its handlers. */
 export async function patchService(exchange: RestateExchange): Promise<RestateAnswer> {
   const { engine } = exchange;
   const service = serviceOf(exchange).manifest.name;

@@ -1,4 +1,4 @@
-/** `POST /services/{service}/state` in Restate's form: replaces the whole state of an object or workflow. */
+/** `POST /services/{service}/state` in Restate's admin API: replaces the whole state of an object or workflow. */
 
 import { HoldfastError } from "@holdfast/protocol";
 
@@ -10,11 +10,11 @@ import { param } from "../exchange.ts";
 import type { RestateAnswer, RestateExchange } from "./exchange.ts";
 import { readRequest } from "./request.ts";
 
-/** In the record: applies to any version of the state. */
+/** The expected version with which a record applies to any version of the state. */
 const ANY_VERSION = -1;
 const BYTE_MAX = 255;
 
-/** Unlike Restate, applies the change before responding, so that a refusal can be reported. */
+/** Unlike Restate, this applies the change before responding, so that a rejection can be reported. */
 export async function modifyState(exchange: RestateExchange): Promise<RestateAnswer> {
   const { engine, settings } = exchange;
   const service = param(exchange, "service");
@@ -44,7 +44,7 @@ export async function modifyState(exchange: RestateExchange): Promise<RestateAns
   return { status: 202 };
 }
 
-/** Restate's clients compute a version from the contents. An unknown one must not match by accident. */
+/** Restate's clients compute a version from the contents. Such a version must not match by accident. */
 function versionOf(given: string): number {
   const version = /^\d{1,15}$/.test(given) ? Number(given) : Number.NaN;
   if (Number.isNaN(version)) {
@@ -56,7 +56,7 @@ function versionOf(given: string): number {
   return version;
 }
 
-/** Bytes as a list of numbers, or as text. */
+/** Parses bytes given as a list of numbers or as a string. */
 const bytes: Field<Uint8Array> = (value, path) =>
   typeof value === "string" ? Buffer.from(value) : Uint8Array.from(list(byte)(value, path));
 
