@@ -1,11 +1,11 @@
 /**
- * The role that each route needs, for the own API and for that of Restate, with any version in front. A route that is not here needs an
- * admin, and fails a test.
+ * The role that each route requires, in both Holdfast's and Restate's API, with any version prefix. A route that is not
+ * listed here requires the admin role, and fails a test.
  */
 
 import { HoldfastError, roleCovers, type Identity, type Role } from "@holdfast/protocol";
 
-/** What it shows is without payloads for viewers: see `payloads.ts`, and `hidesPayloads` of queries. */
+/** These routes hide payloads from viewers. See `payloads.ts`, and `hidesPayloads` for queries. */
 const VIEWER = [
   "GET /health",
   "GET /metrics",
@@ -66,7 +66,7 @@ const OPERATOR = [
   "POST /limits/rules/pause",
   "POST /limits/rules/resume",
   "POST /limits/rules/bulk-delete",
-  // It sends journals to an address.
+  // A check sends journals to an address.
   "POST /check",
   "POST /journals",
   "PUT /tags",
@@ -91,7 +91,7 @@ const OPERATOR = [
   "POST /awakeables/{id}/{verb}",
   "POST /services/{service}/promises/{key}/{name}/{verb}",
   "POST /internal/services/{service}/serdes/{direction}/{serde}",
-  // The row of an action may ask for more.
+  // An action's entry in the action table may require a higher role.
   "POST /invocations/bulk",
   "DELETE /invocations/bulk/{id}",
   "POST /invocations/{id}/{action}",
@@ -115,11 +115,11 @@ const OPERATOR = [
 ] as const;
 
 const ADMIN = [
-  // It holds every payload, and the key that requests to handlers are signed with.
+  // A backup contains every payload, and the key that signs requests to handlers.
   "GET /backup",
-  // How long results are kept, and who may call a service.
+  // This controls how long results are kept, and who may call a service.
   "PATCH /services/{service}",
-  // `force` is in the body, where only the route sees it.
+  // `force` is in the body, which only the route can see.
   "POST /deployments/bulk-delete",
 ] as const;
 
@@ -132,13 +132,13 @@ const ROLES_OF: ReadonlyMap<string, Role> = new Map<string, Role>([
 /** With `force`, invocations lose the deployment that they need. */
 const NEEDS_ADMIN_BY_FORCE = "DELETE /deployments/{id}";
 
-/** `operation`: as `Router.operations` has it. Undefined if nobody has decided. */
+/** `operation` has the format of `Router.operations`. Returns undefined if the route has no assigned role. */
 export function decidedRole(operation: string): Role | undefined {
   // A query has the same body in every version.
   return ROLES_OF.get(operation.replace(/ \/v\d+(?=\/)/, " "));
 }
 
-/** `query`: that of the request. */
+/** `query` is the request's query string. */
 export function roleFor(operation: string, query: string): Role {
   const isForced =
     operation === NEEDS_ADMIN_BY_FORCE &&

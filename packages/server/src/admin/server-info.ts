@@ -1,4 +1,4 @@
-/** Routes `/health`, `/version`, `/whoami`, `/limits` and `/config`. */
+/** The `/health`, `/version`, `/whoami`, `/limits` and `/config` routes. */
 
 import type { HealthInfo, Identity, InvocationStatus } from "@holdfast/protocol";
 
@@ -17,7 +17,7 @@ export async function getHealth(exchange: AdminExchange): Promise<AdminAnswer> {
   const health = engine.health();
   const disk = settings.disk?.();
   const body: HealthInfo = {
-    // Says nothing about handlers and clocks: who restarts an unhealthy server would only interrupt what it does.
+    // The status ignores handler and clock problems, because restarting the server for those would only interrupt its work.
     status: health.status,
     startedAt: iso(settings.startedAt),
     partitions: [

@@ -7,7 +7,7 @@ import { listenOptions } from "../ingress/testing/ingress-harness.ts";
 import { createAdmin } from "./admin.ts";
 import { adminSettings } from "./testing/admin-harness.ts";
 
-test("a request that finds the store closed is a defect, unless the server is shutting down", async (t) => {
+test("a request that finds the store closed is reported as an internal error, except during shutdown", async (t) => {
   const holdfast = await createTestEngine({ services: [] });
   t.after(() => holdfast.close());
   const [closing, defects] = [new AbortController(), []];

@@ -1,4 +1,4 @@
-/** Routes of `/services/{service}/state`: reads and repairs the state of objects and workflows. */
+/** The `/services/{service}/state` routes, which read and repair the state of objects and workflows. */
 
 import { objectKey, objectKeyOf, splitObjectKey, type ObjectRow } from "@holdfast/engine";
 import {
@@ -29,11 +29,11 @@ type Address = { readonly service: string; readonly key: string; readonly scope?
 
 const PAGE_DEFAULT = 100;
 const PAGE_MAX = 1_000;
-/** Most attempts to change some keys, if the state keeps changing meanwhile. */
+/** The maximum number of attempts to apply a change if the state keeps changing concurrently. */
 const TRIES_MAX = 5;
 /** The log stores version + 1, which must still be a safe integer. */
 const STATE_VERSION_MAX = Number.MAX_SAFE_INTEGER - 1;
-/** Field for bytes that are not JSON, in requests and responses. */
+/** The field that carries non-JSON bytes in requests and responses. */
 const RAW_FIELD = "$raw";
 
 export async function listState(exchange: AdminExchange): Promise<AdminAnswer> {
@@ -43,7 +43,7 @@ export async function listState(exchange: AdminExchange): Promise<AdminAnswer> {
   requireState(exchange, service);
   requireScope(scope);
   const pageSize = Math.max(1, queryCount(limit, "limit", PAGE_DEFAULT, PAGE_MAX));
-  // Start right after the last key of the previous page: no text sorts between it and the same text with a NUL appended.
+  // Start right after the last key of the previous page. No string sorts between a key and that key with a NUL appended.
   const from =
     cursor === undefined ? objectKey(service, "", scope) : `${objectKey(service, cursor, scope)}\u0000`;
   const items: StateKeyInfo[] = [];
@@ -55,7 +55,7 @@ export async function listState(exchange: AdminExchange): Promise<AdminAnswer> {
   return { body: { items } };
 }
 
-/** The values are sent as they are stored: parsed, they would take many times their size. */
+/** Sends the values as they are stored, because parsing them would multiply their size in memory. */
 export async function getState(exchange: AdminExchange): Promise<undefined> {
   const address = requireAddress(exchange, readQuery(exchange, "scope"));
   const row = stateRow(exchange, address);
@@ -67,7 +67,7 @@ export async function getState(exchange: AdminExchange): Promise<undefined> {
   };
   const show = seesPayloads(exchange.operator) ? shown : hidden;
   const pieces: Uint8Array[] = [Buffer.from(`${JSON.stringify(rest).slice(0, -1)},"entries":{`)];
-  // A copy, because the state may change during a pause.
+  // Iterate over a copy, because the state may change during a pause.
   for (const [index, [name, value]] of Array.from(row?.state ?? []).entries()) {
     pieces.push(Buffer.from(`${index === 0 ? "" : ","}${JSON.stringify(name)}:`), show(value));
     await exchange.engine.pause();
@@ -121,7 +121,7 @@ function stateVersion(value: unknown, path: string): number {
   return version;
 }
 
-/** Computes the new state from the present one, and proposes it for exactly that version. */
+/** Computes the new state from the current state, and proposes it for exactly that version. */
 async function change(
   exchange: AdminExchange,
   address: Address,
@@ -180,7 +180,7 @@ export function keyInfo(key: string, row: Readonly<ObjectRow>): StateKeyInfo {
   };
 }
 
-/** What is not JSON was written by an SDK that stores something else. */
+/** Wraps a non-JSON value as base64. Such a value was written by an SDK that uses another encoding. */
 function shown(value: Uint8Array): Uint8Array {
   if (isJson(value)) return value;
   const base64 = Buffer.from(value.buffer, value.byteOffset, value.length).toString("base64");

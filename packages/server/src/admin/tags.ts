@@ -1,4 +1,4 @@
-/** `/tags`: where the tags of new invocations come from, and the paths that operators set. */
+/** The `/tags` routes, which show the sources of the tags on new invocations, and manage the tag paths that operators set. */
 
 import type { Tables } from "@holdfast/engine";
 import {
@@ -40,7 +40,7 @@ export async function putTags(exchange: AdminExchange): Promise<AdminAnswer> {
   return change(exchange, service, handler, Object.fromEntries(paths));
 }
 
-/** Also for a service that is gone. */
+/** Also works for a service that has been removed. */
 export async function deleteTag(exchange: AdminExchange): Promise<AdminAnswer> {
   const given = readQuery(exchange, "service", "handler", "name");
   const [service, name] = [required(given.service, "service"), required(given.name, "name")];
@@ -55,7 +55,7 @@ export async function deleteTag(exchange: AdminExchange): Promise<AdminAnswer> {
   });
 }
 
-/** Answers with all tags of the service. */
+/** Responds with all tags of the service. */
 async function change(
   { engine }: AdminExchange,
   service: string,

@@ -5,12 +5,12 @@ import type { ValuePreview } from "@holdfast/protocol";
 import { decodeUtf8, excessOf } from "../base/strict-json.ts";
 
 const JSON_BYTES_MAX = 64 * 1024;
-/** `JSON.stringify` needs stack for each level. */
+/** `JSON.stringify` uses stack space for each level of nesting. */
 const JSON_DEPTH_MAX = 500;
 const TEXT_LENGTH_MAX = 1_024;
 const BASE64_BYTES_MAX = 768;
 
-/** `isBrief`: also of JSON, only the beginning is shown. */
+/** If `isBrief` is true, JSON is also truncated to the length limit for text. */
 export function previewOf(bytes: Uint8Array, isBrief = false): ValuePreview {
   if (bytes.length === 0) return { bytes: 0 };
   const text = decodeUtf8(

@@ -1,4 +1,4 @@
-/** Restate's admin API over the real engine, as a test harness of Restate drives it: register, call, change, watch. */
+/** Tests Restate's admin API on the real engine, as a Restate test harness drives it: register, call, change and observe. */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -65,7 +65,7 @@ const call = (path: string, json?: unknown): Promise<Answer> =>
 const admin = (method: string, path: string, json?: unknown): Promise<Answer> =>
   send(server.adminUrl + path, { method, ...(json === undefined ? {} : { json }) });
 
-describe("a harness of Restate", () => {
+describe("a Restate test harness", () => {
   it("finds the server ready and registers its services", async () => {
     assert.equal((await admin("GET", "/health")).status, 200);
     assert.equal((await send(`${server.ingressUrl}/restate/health`, { method: "GET" })).status, 200);
@@ -81,7 +81,7 @@ describe("a harness of Restate", () => {
     assert.equal(deployments[0].uri, uri);
   });
 
-  it("registers them as the one for Rust does: over HTTP/2 without TLS, with fields that are null", async () => {
+  it("registers services as the Rust harness does, over HTTP/2 without TLS and with null fields", async () => {
     const session = connect(server.adminUrl);
     const headers = { ":method": "POST", ":path": "/deployments", "content-type": "application/json" };
     const stream = session.request(headers);
@@ -99,7 +99,7 @@ describe("a harness of Restate", () => {
     assert.equal((await call("/Counter/a/add", 2)).json, 42);
   });
 
-  it("opens a private service, for this life of the server and the next", async () => {
+  it("makes a private service public, which persists across a server restart", async () => {
     const refused = await call("/Hidden/greet");
     assert.deepEqual([refused.status, refused.json.error], [400, "service-private"]);
     const patched = await admin("PATCH", "/services/Hidden", { public: true, journal_retention: "0s" });
@@ -111,7 +111,7 @@ describe("a harness of Restate", () => {
     assert.equal((await admin("GET", "/v3/services/Hidden")).json.journal_retention, "0s");
   });
 
-  it("cancels, kills and restarts what runs", async () => {
+  it("cancels, kills and restarts invocations", async () => {
     const status = async (id: string): Promise<string> =>
       (await admin("GET", `/invocations/${id}`)).json.status;
     const started = await Promise.all([

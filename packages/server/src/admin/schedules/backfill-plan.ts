@@ -23,7 +23,7 @@ import { moment } from "../../schedules/schedule-check.ts";
 import { coversOf } from "../../schedules/schedule-plan.ts";
 import type { RelatedPeriod } from "./related-schedules.ts";
 
-/** An instant, or for a date without a time, the wall time at which that day begins. */
+/** An instant or, for a date without a time, the wall-clock time at which that day starts. */
 type Bound = { readonly time: number; readonly isDate: boolean };
 type Occurrence = Omit<DueTime, "id">;
 type Request = {
@@ -95,13 +95,13 @@ function occurrencesIn(row: Readonly<ScheduleRow>, request: Request, now: number
   return dues.map((due) => ({ due, covers: coversOf(settings, calendar, due) }));
 }
 
-/** From this time on, the schedule's own timer gives occurrences their outcome. */
+/** Returns the time from which the schedule's own timer handles occurrences. */
 function firstPending({ next, earlier, ended, since }: Readonly<ScheduleRow>): number {
   if (ended !== undefined && earlier === undefined) return Number.POSITIVE_INFINITY;
   return next?.due ?? (earlier?.[0]?.after ?? since) + 1;
 }
 
-/** Throws if one of the occurrences lies in a period with runs, and the history cannot show that it was not among them. */
+/** Throws if an occurrence falls in a period that had runs, and the history cannot show that the occurrence did not run. */
 function requireKnown(
   row: Readonly<ScheduleRow>,
   history: ReadonlyArray<Readonly<ScheduleEntryRow>>,
@@ -110,11 +110,11 @@ function requireKnown(
   now: number,
 ): void {
   const isComplete = row.entries <= SCHEDULE_ENTRIES_MAX;
-  // An entry that was dropped is for an earlier time than the oldest regular entry that is left.
+  // Every dropped entry is for an earlier time than the oldest remaining regular entry.
   const listedFrom = isComplete
     ? 0
     : (history.findLast(({ by }) => by === undefined)?.due ?? Number.POSITIVE_INFINITY);
-  // A complete history lists all runs of earlier editions, but not the timing that they had.
+  // A complete history lists all runs under earlier settings, but not the timing of those settings.
   const isLegacyListed = isComplete && row.since === row.createdAt;
   const periods = [
     ...coveredPeriods(row, now).filter(({ isLegacy }) => !(isLegacy === true && isLegacyListed)),

@@ -1,4 +1,4 @@
-/** Warns of declared schedules that outlive the release that replaces their code. */
+/** Warns about declared schedules that keep running after a release replaces their code. */
 
 import { type ScheduleRow, type Tables } from "@holdfast/engine";
 import type { EndpointManifest } from "@holdfast/protocol";
@@ -6,9 +6,10 @@ import type { EndpointManifest } from "@holdfast/protocol";
 import { calendarId } from "../../schedules/schedule-plan.ts";
 
 /**
- * A service stays on its deployment when a release omits it, and so do its schedules. If the release renamed the service, both the old
- * and the new schedule fire. Returns a warning for each active schedule of an omitted service that shares a deployment with a service
- * of the release, or that looks like a new schedule of the release. `replaced`: the deployment that the release overwrites.
+ * A service stays on its deployment when a release omits it, and so do its schedules. If the release renamed the service,
+ * both the old and the new schedule fire. Returns a warning for each active schedule of an omitted service if that service
+ * shares a deployment with a service in the release, or if the schedule resembles a new schedule in the release. `replaced`
+ * is the deployment that the release overwrites.
  */
 export function schedulesLeftRunning(
   tables: Tables,
@@ -32,7 +33,7 @@ export function schedulesLeftRunning(
   });
 }
 
-/** The warnings for a service that a rollback leaves on the newer deployment. */
+/** Returns the warnings for a service that a rollback leaves on the newer deployment. */
 export function schedulesOfService(tables: Tables, service: string): string[] {
   return [...tables.schedules.all(`${service}/`)].flatMap((row) => warningOf(tables, row));
 }

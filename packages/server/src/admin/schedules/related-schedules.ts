@@ -1,6 +1,7 @@
 /**
- * Finds other schedules that may do the same work as a schedule. Nothing tells the engine that a schedule was renamed, so it compares
- * profiles. Existing and deleted schedules are compared in the same way, and the order of two backfills does not matter.
+ * Finds other schedules that may do the same work as a given schedule. The engine is not told when a schedule is renamed, so
+ * it compares schedule profiles. Existing and deleted schedules are compared in the same way, and the order of two backfills
+ * does not matter.
  */
 
 import { profileOf, type CoveredPeriod, type ScheduleProfile, type ScheduleRow } from "@holdfast/engine";
@@ -10,7 +11,7 @@ import { calendarId } from "../../schedules/schedule-plan.ts";
 
 type Period = Pick<CoveredPeriod, "from" | "until">;
 
-/** A period in which another schedule may have run the occurrences, and a sentence that says so. */
+/** A period in which another schedule may have run the occurrences, with an explanatory message. */
 export type RelatedPeriod = Period & { readonly reason: string };
 
 type Candidate = ScheduleProfile & {
@@ -20,7 +21,7 @@ type Candidate = ScheduleProfile & {
   readonly pause?: Period;
 };
 
-/** The scan yields to other work. */
+/** Returns the related periods. The scan yields to other work. */
 export async function relatedPeriods(
   engine: EngineAccess,
   row: Readonly<ScheduleRow>,
@@ -41,7 +42,7 @@ export async function relatedPeriods(
   return periods;
 }
 
-/** Only a declared schedule is compared with the existing run-time schedules, which can be many. */
+/** Only a declared schedule is compared with the existing runtime schedules, which can be numerous. */
 function* othersOf(engine: EngineAccess, own: Candidate): Iterable<readonly [Candidate, string]> {
   const { schedules } = engine.tables;
   for (const row of own.isDeclared ? schedules.all() : schedules.declared())
@@ -50,7 +51,7 @@ function* othersOf(engine: EngineAccess, own: Candidate): Iterable<readonly [Can
     yield [candidateOf(engine, profile), "deleted schedule"];
 }
 
-/** The periods in which `other` may have done the work of `own`. */
+/** Returns the periods in which `other` may have done the work of `own`. */
 function sharedPeriods(own: Candidate, other: Candidate): readonly Period[] {
   if (areTwins(own, other)) return other.runs;
   if (!mayBeRenamed(own, other)) return [];
@@ -82,7 +83,10 @@ function isSameCall(a: Candidate, b: Candidate): boolean {
   return isSameHandler && a.argumentsHash === b.argumentsHash;
 }
 
-/** Symmetric. The cases are listed in docs/schedules.md. */
+/**
+ * Returns true if one schedule may be a renamed version of the other. The relation is symmetric. The cases are listed in
+ * docs/schedules.md.
+ */
 function mayBeRenamed(a: Candidate, b: Candidate): boolean {
   const areDeclared = a.isDeclared && b.isDeclared;
   if (areDeclared && (wasReplacedBy(a, b) || wasReplacedBy(b, a))) return true;
@@ -93,12 +97,13 @@ function mayBeRenamed(a: Candidate, b: Candidate): boolean {
     return wasRemoved && a.isDeclared !== b.isDeclared && a.settings.service === b.settings.service;
   if (a.createdAt === b.createdAt) return false;
   if (wasRemoved) return true;
-  // A renamed service keeps its schedules. Workflows share their handler's name, so for them only a pause indicates a rename.
+  // A renamed service keeps its schedules. All workflows have the same handler name, so for them only a pause indicates a
+  // rename.
   const older = a.createdAt < b.createdAt ? a : b;
   return a.settings.handler === b.settings.handler && (!a.isWorkflow || older.pause !== undefined);
 }
 
-/** True if one release dropped `old`, and added or restored `next`. */
+/** Returns true if a single release removed `old`, and added or restored `next`. */
 function wasReplacedBy(old: Candidate, next: Candidate): boolean {
   const starts = new Set([next.createdAt, ...next.absences.map(({ until }) => until)]);
   return old.absences.some(({ from }) => starts.has(from));
@@ -118,7 +123,7 @@ function candidateOf({ tables }: EngineAccess, profile: ScheduleProfile): Candid
   return { ...profile, calendar: calendarId(profile.settings), isWorkflow };
 }
 
-/** Warns if an active run-time schedule duplicates an active declared one. */
+/** Warns if an active runtime schedule duplicates an active declared one. */
 export function twinWarnings(engine: EngineAccess, row: Readonly<ScheduleRow>): string[] {
   if (row.declared !== undefined || !isActive(row)) return [];
   const own = candidateOfRow(engine, row);

@@ -1,4 +1,4 @@
-/** Everything that can be done with schedules, for the admin API and for an engine inside a program. Requests are unchecked JSON. */
+/** All schedule operations, for both the admin API and an embedded engine. Requests are unvalidated JSON. */
 
 import {
   newScheduleRow,
@@ -146,7 +146,7 @@ export class ScheduleOperations {
     return withDateWarnings(await this.#change(name, { op: "update", set, unset }), request);
   }
 
-  /** `reason` holds if the request has none. */
+  /** `reason` is the default if the request has none. */
   async pause(name: string, request: unknown, reason = ""): Promise<ScheduleInfo> {
     return this.#change(name, {
       op: "pause",
@@ -172,7 +172,7 @@ export class ScheduleOperations {
     const { times } = await this.#change(name, { op: "run", times: [time], ...given });
     const due = iso(time.due);
     const asked = times.filter((each) => each.by === "run" && each.due === due);
-    // Without an entry, a backfill has pushed it out of the history already.
+    // If there is no entry, a backfill has already pushed it out of the history.
     return (
       asked.find(({ invocationId }) => invocationId === time.id) ??
       asked[0] ?? { due, at: due, outcome: "waiting", by: "run" }
@@ -200,7 +200,7 @@ export class ScheduleOperations {
     return this.#durable({ times: dues.map(iso), leftOut: total - dues.length });
   }
 
-  /** Refuses what every run would be refused for. */
+  /** Rejects settings with which every run would be rejected. */
   #check(settings: ScheduleSettings): void {
     const { service, input } = settings;
     const handler = findHandler(findService(this.#engine.tables, service), settings.handler);
@@ -235,7 +235,7 @@ export class ScheduleOperations {
   }
 }
 
-/** Only the request shows that a bound was a date: the schedule stores it as a time. */
+/** Only the request shows that a bound was a date, because the schedule stores it as a time. */
 function withDateWarnings(info: ScheduleInfo, request: unknown): ScheduleInfo {
   return withWarnings(info, dateWarnings(info, request ?? {}));
 }

@@ -1,4 +1,4 @@
-/** `/schedules`. */
+/** The `/schedules` routes. */
 
 import type { ScheduleInfo } from "@holdfast/protocol";
 
@@ -14,7 +14,7 @@ import {
 import { seesPayloads } from "../payloads.ts";
 import { SCHEDULE_PAGE_DEFAULT, SCHEDULE_PAGE_MAX, ScheduleOperations } from "./schedule-operations.ts";
 
-/** A route of one schedule. */
+/** Creates a route that acts on one schedule. */
 function ofOne(
   act: (
     operations: ScheduleOperations,

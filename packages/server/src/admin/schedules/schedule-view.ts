@@ -1,4 +1,4 @@
-/** Schedules and their histories, as the admin API shows them. */
+/** Converts schedules and their histories to their admin API representation. */
 
 import {
   SCHEDULE_RUNS_MAX,
@@ -67,7 +67,7 @@ function reasonOf({ ended, paused }: Readonly<ScheduleRow>): string | undefined 
 
 function nextTimes(row: Readonly<ScheduleRow>, count: number): string[] {
   if (row.ended !== undefined) return [];
-  // A list needs no calendar.
+  // A list shows only the next time, which is stored, so no calendar is needed.
   if (row.next !== undefined && count === 1) return [iso(row.next.due)];
   const times: string[] = [];
   try {
@@ -75,7 +75,7 @@ function nextTimes(row: Readonly<ScheduleRow>, count: number): string[] {
     for (let time = plan.first(); time !== undefined && times.length < count; time = plan.after(time.due))
       times.push(iso(time.due));
   } catch {
-    // This machine does not know the zone. The schedule ends with that reason when its timer is due.
+    // This machine does not know the time zone. The schedule ends with that reason when its timer fires.
   }
   return times;
 }

@@ -82,7 +82,7 @@ export class AdminHarness {
       readonly idempotencyKey?: string;
       readonly input?: unknown;
       readonly scope?: string;
-      /** Id of the invocation that calls it. Default: it comes from outside. */
+      /** The id of the calling invocation. By default, the call comes from the ingress. */
       readonly caller?: string;
     } = {},
   ): Promise<string> {

@@ -1,4 +1,4 @@
-/** Finds the invocations that failed permanently on the releases that a rollback leaves, and have to be restarted. */
+/** Finds the invocations that failed permanently on the releases being rolled back, and that need a restart. */
 
 import { restartOf, type Invocation, type Tables } from "@holdfast/engine";
 import { shortText, TagTally, withoutValues, type RollBack } from "@holdfast/protocol";
@@ -10,10 +10,10 @@ import { failureOf } from "../restart/history.ts";
 import { Sends, whyCalledOff } from "../restart/left-out.ts";
 import type { Leg } from "./roll-back-legs.ts";
 
-/** As many as one filter takes. */
+/** The maximum number of ids that one filter accepts. */
 const IDS_MAX = 1_000;
 const MESSAGE_LENGTH_MAX = 200;
-/** Distinct errors that are counted, and those that are reported. */
+/** The maximum number of distinct errors that are counted, and that are reported. */
 const ERRORS_COUNTED = 1_000;
 const ERRORS_REPORTED = 5;
 
@@ -55,7 +55,7 @@ export async function failedSinceRelease(
   };
 }
 
-/** For each source deployment, the time from which it has run code that is newer than the target. */
+/** Returns, for each source deployment, the time since which it has run code that is newer than the target. */
 function periodsOf({
   history,
   target,
@@ -66,14 +66,15 @@ function periodsOf({
     const later = releases.find(
       ({ stored }) => stored.deployment === deployment && stored.number > target.stored.number,
     );
-    // Without one, this undoes a rollback, and only the failures since that rollback count.
+    // If there is no later release, this undoes a rollback, and only the failures since that rollback count.
     return { service, deployment, since: later?.stored.registeredAt ?? changes.at(-1)?.at ?? 0 };
   });
 }
 
 /**
- * The topmost caller that has failed with it, because a callee that is run again alone charges for an order that stays failed. Undefined
- * if a caller has dealt with the failure, or is not kept any more, or if it has been run again.
+ * Returns the topmost caller that failed with the invocation. Restarting only the callee could, for example, charge for an
+ * order that stays failed. Returns undefined if a caller handled the failure, is no longer retained, or has already been
+ * restarted.
  */
 function toRunAgain(
   tables: Tables,

@@ -1,7 +1,7 @@
 /**
- * Moves open invocations to a deployment, as far as its code says that they go on there. Each move is a record that names the journal
- * and the code of its verdict, so an invocation that has gone on meanwhile stays where it is. A crash in between leaves each
- * invocation on one deployment or the other.
+ * Moves in-flight invocations to a deployment if a replay check finds them compatible with its code. Each move is a record
+ * that identifies the journal and the code that were checked, so an invocation that has made progress in the meantime is not
+ * moved. After a crash, each invocation is on one deployment or the other.
  */
 
 import { setTimeout as wait } from "node:timers/promises";
@@ -14,27 +14,30 @@ import { checkInvocations, type CheckOptions } from "../check/check.ts";
 import { requireDeployment } from "../deployments/deployment-lookup.ts";
 import { hasStoppedAtCode } from "./unserved.ts";
 
-/** Waits before those that were running, or have gone on since their verdict, are judged again, ms. */
+/** The delays, in milliseconds, before rechecking invocations that were running or have made progress since their verdict. */
 const AGAIN_MS = [50, 250, 1_000];
 
 export type MoveOptions = CheckOptions & {
-  /** Whether a paused invocation goes on after its move. Default: if it was paused for want of fitting code. */
+  /**
+   * Returns true if a paused invocation should resume after its move. By default, it resumes if it was paused for lack of
+   * compatible code.
+   */
   readonly resumes?: (row: Readonly<Invocation>) => boolean;
-  /** Whether an invocation moves with this verdict. Default: if it goes on. */
+  /** Returns true if an invocation with this verdict should move. By default, only compatible invocations move. */
   readonly takes?: (row: Readonly<Invocation>, verdict: Verdict) => boolean;
 };
 
 export type Moves = {
-  /** The first verdicts. What does not go on is left untouched. */
+  /** The verdicts of the first pass. Incompatible invocations are left unchanged. */
   readonly report: CheckReport;
   readonly moved: number;
-  /** Those that fit, and were executing a step whenever they could have moved. Moving again may get them. */
+  /** Compatible invocations that were executing a step at every opportunity to move. A later move may succeed. */
   readonly busy: readonly string[];
 };
 
 /**
- * Leaves out invocations that are bound to no deployment, because they start on the newest. Of those on this deployment, it resumes the
- * ones that had stopped at its earlier code.
+ * Skips invocations that are not bound to a deployment, because they start on the newest one. Invocations that are already
+ * on this deployment are resumed if its earlier code had stopped them.
  */
 export async function moveInvocations(
   engine: EngineAccess,
@@ -82,7 +85,7 @@ async function moveOnce(engine: EngineAccess, to: string, options: MoveOptions):
       if (row === undefined || options.isStopped?.() === true) return;
       if (!(options.takes?.(row, judged.verdict) ?? judged.verdict.kind === "goes-on")) return;
       const done: Promise<void> = move(row, judged.journalLength)
-        // An engine that is overloaded takes the record later.
+        // If the engine is overloaded, the move is retried later.
         .catch(
           (error: unknown) =>
             void (error instanceof HoldfastError ? busy.push(row.id) : failures.push(error)),

@@ -14,13 +14,13 @@ import {
 export type Leg = {
   readonly history: ServiceReleases;
   readonly target: JudgedRelease;
-  /** Releases whose deployments give up their open invocations, newest first. */
+  /** The releases whose in-flight invocations move to the target, newest first. */
   readonly sources: readonly JudgedRelease[];
 };
 
 /**
- * The named service first. Another service of the target deployment comes along if it is on a deployment that the named service leaves.
- * A service that has moved to an unrelated deployment stays there.
+ * Returns the legs, starting with the named service. Another service of the target deployment is included if it is on a
+ * deployment that the named service is leaving. A service that has moved to an unrelated deployment stays there.
  */
 export function legsOf(
   engine: ReleaseSource,
@@ -35,7 +35,7 @@ export function legsOf(
     const own = other?.releases.findLast(({ info }) => info.deployment === to.id);
     if (other === undefined) return [];
     const leg = legOf(other, own ?? target);
-    // If it went back with an earlier rollback, invocations may have stayed behind.
+    // If an earlier rollback already moved the service, some of its invocations may have been left behind.
     const isAlong =
       other.current === own
         ? leg.sources.some(({ info }) => left.has(info.deployment))
@@ -56,18 +56,21 @@ export function legOf(history: ServiceReleases, target: JudgedRelease): Leg {
   return { history, target, sources };
 }
 
-/** The release that the service leaves, or has left already. */
+/** Returns the release that the service is leaving, or has already left. */
 export function leftBy({ history: { current, previous }, target }: Omit<Leg, "sources">): JudgedRelease {
   return current === target ? (previous ?? current) : current;
 }
 
-/** The time at which new calls last stopped going to the target, epoch ms. 0 if the history no longer has it. */
+/**
+ * Returns the time at which new calls last stopped going to the target, in epoch milliseconds, or 0 if the history no longer
+ * includes it.
+ */
 export function replacedAt({ history: { changes }, target }: Leg): number {
   const last = changes.findLastIndex(({ release }) => release === target.stored.number);
   return last < 0 ? 0 : (changes[last + 1]?.at ?? 0);
 }
 
-/** Oldest release first, so that each service ends where it was. */
+/** Returns the steps that undo the rollback, oldest release first, so that each service ends up where it was. */
 export function undoOf(legs: readonly Leg[]): RollBack["undo"] {
   const undo = new Map<string, { readonly service: string; readonly left: JudgedRelease }>();
   for (const leg of legs) {

@@ -10,10 +10,10 @@ import { AdminHarness } from "../testing/admin-harness.ts";
 import { orderDocument } from "./roll-back-order.ts";
 import { RollBacks } from "./roll-backs.ts";
 
-/** Written by the code of release 0.1.0. It must never change. */
+/** An order written by release 0.1.0. It must never change. */
 const VERSION_1 = readFileSync(new URL("fixtures/order-1.txt", import.meta.url), "utf8");
 
-test("an order of release 0.1.0 is read whole, and survives a round trip in the current version", () => {
+test("an order from release 0.1.0 is read in full, and survives a round trip in the current version", () => {
   const order = orderDocument.read("roll-back/1", VERSION_1);
   assert.deepEqual(order, { ...JSON.parse(VERSION_1), services: ["billing", "mail"], newestReleases: {} });
   assert.equal(JSON.parse(orderDocument.write(order)).version, 2);

@@ -1,4 +1,4 @@
-/** The stored order of a rollback, and the interface of the part that carries it out. */
+/** The stored form of a rollback request (an order), and the interface of the component that executes it. */
 
 import type { RecordBody } from "@holdfast/engine";
 import type { AuditEntry, RollBack } from "@holdfast/protocol";
@@ -6,10 +6,10 @@ import type { AuditEntry, RollBack } from "@holdfast/protocol";
 import { shape, StoredDocument } from "../../base/stored-document.ts";
 import type { Operator } from "../operators.ts";
 
-/** The open invocations of `service` on the deployment `from`. */
+/** The in-flight invocations of `service` on the deployment `from`. */
 export type Source = { readonly service: string; readonly from: string };
 export type Wanted = {
-  /** ID of the target deployment. */
+  /** The id of the target deployment. */
   readonly to: string;
   readonly services: readonly string[];
   readonly sources: readonly Source[];
@@ -18,8 +18,8 @@ export type Wanted = {
 export type Order = Wanted & {
   readonly audit: AuditEntry;
   /**
-   * By service, the number of its newest release when the order was given. The order ends if a newer release replaces the target's
-   * code. Empty in orders of version 1.
+   * The number of each service's newest release when the order was placed. The order ends if a newer release replaces the
+   * target's code. Empty in version 1 orders.
    */
   readonly newestReleases: Readonly<Record<string, number>>;
 };
@@ -48,7 +48,7 @@ export const orderDocument: StoredDocument<Order> = new StoredDocument<Order>({
 });
 
 export interface RollBackRunner {
-  /** Resolves when the order is durable. `registration`: absent if new calls go to the deployment already. */
+  /** Resolves when the order is durable. `registration` is absent if new calls already go to the deployment. */
   begin(wanted: Wanted, operator: Operator, registration: RecordBody | undefined): Promise<Order>;
   /** Moves the invocations that can move now, and continues with the rest in the background. */
   carryOut(order: Order): Promise<Judged>;

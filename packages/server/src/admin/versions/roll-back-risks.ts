@@ -1,4 +1,4 @@
-/** Finds the known ways in which a rollback could break handlers that work now. */
+/** Finds the known ways in which a rollback could break handlers that currently work. */
 
 import { releaseHistory, type Tables } from "@holdfast/engine";
 import { declaredScheduleName } from "@holdfast/protocol";
@@ -15,7 +15,7 @@ const CHANGE_TEXTS: Readonly<Record<BreakingChange, string>> = {
 };
 const NAMES_SHOWN = 20;
 
-/** One text for each risk, the most serious first. A service that is already on its target has none. */
+/** Returns one message per risk, most serious first. A service that is already on its target has no risks. */
 export function risksOf(engine: ReleaseSource, legs: readonly Leg[]): readonly string[] {
   const { tables } = engine;
   const moving = legs.filter(
@@ -43,7 +43,7 @@ function affectedHandlers(legs: readonly Leg[]): readonly string[] {
     : [`The rollback also replaces handlers whose last calls succeeded: ${listOf(names)}.`];
 }
 
-/** The handlers that have succeeded on the current release, and are not failing there. */
+/** Returns the handlers that have succeeded on the current release, and are not failing there. */
 function workingHandlers({ history }: Leg): readonly string[] {
   return history.current.handlers
     .filter(
@@ -56,7 +56,7 @@ function workingHandlers({ history }: Leg): readonly string[] {
 function repairedHandlers(leg: Leg): readonly string[] {
   const { history, target } = leg;
   const working = workingHandlers(leg);
-  // Terminal errors can be business results, unless they began with an earlier rollback to the target.
+  // Terminal errors can be business outcomes, so they count only if they started with an earlier rollback to the target.
   const returnedAt = history.changes.findLast(({ release }) => release === target.stored.number)?.at ?? 0;
   const hasReturned = returnedAt > history.current.stored.registeredAt;
   return target.handlers
@@ -83,7 +83,7 @@ function changedContracts(tables: Tables, leg: Leg): readonly string[] {
   });
 }
 
-/** The plan reports separately the schedules that the target lacks. */
+/** Schedules that the target lacks are reported separately by the plan. */
 function changedSchedules(tables: Tables, { history: { service, current }, target }: Leg): readonly string[] {
   return (serviceOn(tables, current, service)?.handlers ?? []).flatMap(({ name: handler, schedules = [] }) =>
     schedules.flatMap((now) => {
@@ -98,7 +98,10 @@ function changedSchedules(tables: Tables, { history: { service, current }, targe
   );
 }
 
-/** The target was written against the other services as they were when it was replaced. */
+/**
+ * Reports other services that have changed since the target was replaced, because the target was written against their
+ * earlier versions.
+ */
 function changedCallees(engine: ReleaseSource, legs: readonly Leg[]): readonly string[] {
   const [named] = legs;
   if (named === undefined) return [];
@@ -132,10 +135,10 @@ function changesSince(engine: ReleaseSource, service: string, since: number): re
   });
 }
 
-/** Later releases may have changed the shape of the state. State that a failed or stalled call has written stays too. */
+/** Later releases may have changed the shape of the state. State written by a failed or stalled call also persists. */
 function writtenState(tables: Tables, { history: { service, releases }, target }: Leg): readonly string[] {
   const handlers = tables.service(service)?.handlers;
-  // A run's own state is covered by its replay. Only a shared handler reads it apart from that.
+  // A workflow run's own state is covered by its replay check. Only a shared handler reads that state independently.
   const hasReader = [...(handlers?.values() ?? [])].some(({ kind }) => kind === "shared");
   const mayHaveWritten = releases
     .filter(({ stored, info }) => stored.number > target.stored.number && info.health !== "rolled-back")

@@ -1,20 +1,20 @@
-/** The services of a shop, and the releases that its week brings. */
+/** The services of a sample shop, and the releases that are deployed during its simulated week. */
 import { handler, object, service, TerminalError, workflow, type Context } from "@holdfast/sdk";
 
 export type Order = { readonly id: string; readonly customer: string; readonly cents: number };
 type OfCustomer = { readonly customer: string };
 
-/** What the shop's steps work on. */
+/** The external systems that the shop's steps use. */
 export type World = {
-  /** Takes this long, ms, or until the signal aborts. */
+  /** Waits for `ms` milliseconds, or until the signal aborts. */
   readonly work: (ms: number, signal?: AbortSignal) => Promise<void>;
-  /** What the bank has charged: the order's id by idempotency key. */
+  /** The bank's charges, as order ids by idempotency key. */
   readonly charged: Map<string, string>;
 };
 
 const MONTH_MS = 30 * 86_400_000;
 const KEPT = { journalRetention: "14d", workflowRetention: "14d" } as const;
-/** About three and a half hours. */
+/** A retry policy that lasts about three and a half hours. */
 const PATIENT = { attempts: 45, initial: "10s", max: "5m" } as const;
 
 const tags = (input: OfCustomer) => ({ customer: input.customer });
@@ -23,7 +23,7 @@ function step(world: World, ctx: Context, name: string, ms: number): Promise<voi
   return ctx.run(name, ({ signal }) => world.work(ms, signal));
 }
 
-/** The broken release sends a key that the gateway does not know. */
+/** The broken release sends an API key that the gateway does not know. */
 export function billingOf(world: World, isBroken: boolean) {
   const charge = async (ctx: Context, order: Order): Promise<string> => {
     await step(world, ctx, "find the card", 20);
@@ -43,14 +43,14 @@ export function searchOf(world: World, ms: number) {
   });
 }
 
-/** Its process was switched off, although reminders for it are on their way. */
+/** A service whose process is shut down while reminders for it are still scheduled. */
 export function remindersOf(world: World) {
   return service("reminders", KEPT, {
     remind: handler({ tags }, (ctx, _to: OfCustomer) => step(world, ctx, "send", 50)),
   });
 }
 
-/** The services that have no release in this week. */
+/** The services that get no new release during the week. */
 export function shopOf(world: World) {
   const billing = billingOf(world, false);
   const stock = object("stock", KEPT, {

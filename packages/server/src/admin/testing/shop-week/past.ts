@@ -16,7 +16,7 @@ import { auditedEngine } from "../../audit/audited-engine.ts";
 import { longestQueuesOf } from "../../objects.ts";
 
 const HOUR_MS = 3_600_000;
-/** Turns of the event loop without a record, after which handlers are taken to wait for the clock. */
+/** The number of event-loop ticks without a record after which handlers are assumed to be waiting for the clock. */
 const QUIET_TURNS = 5;
 
 export class Past {
@@ -32,14 +32,17 @@ export class Past {
   readonly #endpoints = new Map<string, HandlerEndpoint>();
   #opened = new AsyncDisposableStack();
 
-  /** Without `dir`, the data stays in memory. That saves about a second at each start, in which a directory starts its threads. */
+  /**
+   * Without `dir`, the data stays in memory. That saves about a second per start, which a data directory needs to start its
+   * threads.
+   */
   constructor(start: number, disk: () => { freeBytes: number; usedBytes: number }, dir?: string) {
     this.clock = new VirtualClock(start);
     this.#dir = dir;
     this.#disk = disk;
   }
 
-  /** Adds a deployment, whose services take over from older ones. The engine starts again for that. */
+  /** Adds a deployment whose services replace older ones. This restarts the engine. */
   async release(name: string, services: readonly Servable[]): Promise<void> {
     await this.close();
     const { clock } = this;
@@ -80,7 +83,7 @@ export class Past {
     return { log, store, noteEnd: () => {}, close: () => Promise.all([log.close(), store.close()]) };
   }
 
-  /** A release that is served at an address from now on. */
+  /** Moves an in-process release to a network address. */
   async moveTo(name: string, url: string): Promise<string> {
     const [[id]] = [...this.engine.tables.deployments.loaded()].filter(
       ([, row]) => row?.url === `in-process:${name}`,
@@ -90,7 +93,7 @@ export class Past {
     return id;
   }
 
-  /** The engine as somebody with the role admin acts on it. */
+  /** Returns the engine as used by an operator with the admin role. */
   as(name: string, reason: string) {
     const audit = new AuditLog(this.engine, { keptMs: Infinity, entriesMax: Infinity });
     return auditedEngine(this.engine, audit, { name, role: "admin", reason }, () => {});
@@ -101,7 +104,7 @@ export class Past {
     while (this.clock.step(time));
   }
 
-  /** Steps that wait for the clock do not count as work. */
+  /** Waits until the engine is idle. Steps that are waiting for the clock do not count as work. */
   async #settle(): Promise<void> {
     for (let quiet = 0, seen = -1; quiet < QUIET_TURNS; quiet++) {
       await turn();

@@ -1,4 +1,4 @@
-/** What happens to the shop in the seven days before the bad morning. */
+/** Simulates the shop's events in the seven days that lead up to the morning of the incidents. */
 import assert from "node:assert/strict";
 
 import { Alerts } from "../../../alerts/alerts.ts";
@@ -15,7 +15,7 @@ export const CUSTOMERS = "ada bo cy di eli fay gus hal ida jo kit lou max ned oz
 );
 export const UNPAID_ORDERS = 90;
 export const BEHIND_APPROVAL = 38;
-/** More frequent checks for incidents would only take time. */
+/** More frequent incident checks would only slow the simulation down. */
 const CHECK_MS = 10 * MINUTE;
 
 type Event = readonly [agoMs: number, happen: () => Promise<unknown>];
@@ -31,7 +31,7 @@ export async function liveThroughWeek(past: Past, world: World): Promise<void> {
   const events: Event[] = [
     ...routine(past, world, shop),
     ...troubles(past, world, shop),
-    // After the last restart, and before the import hangs. Checks see only the calls in a checkpoint.
+    // Start watching after the last restart and before the import hangs. Checks see only the calls in a checkpoint.
     [BROKEN_FOR_MS + 1, async () => watching.adopt(watchIncidents(past), (watch) => watch.close())],
     [3 * CHECK_MS, () => past.engine.checkpoint()],
   ];
@@ -42,7 +42,10 @@ export async function liveThroughWeek(past: Past, world: World): Promise<void> {
   await past.advanceTo(end);
 }
 
-/** Stores the incidents, as the server of that week would have. Otherwise the next server does not know for how long a step has hung. */
+/**
+ * Stores the incidents, as a server running during that week would have. Otherwise the next server would not know how long a
+ * step has been hanging.
+ */
 function watchIncidents({ engine, history }: Past): IncidentWatch {
   const common = { consoleUrl: "http://localhost/", onDefect: assert.ifError };
   return new IncidentWatch(engine, {
@@ -55,7 +58,7 @@ function watchIncidents({ engine, history }: Past): IncidentWatch {
   });
 }
 
-/** `count` events, evenly from one time to another. */
+/** Returns `count` events, evenly spaced between two times. */
 function spread(
   count: number,
   fromAgo: number,
@@ -75,7 +78,7 @@ function order(past: Past, { orders }, id: string, customer: string, cents: numb
 function routine(past: Past, world: World, shop: ReturnType<typeof shopOf>): Event[] {
   const customer = (n: number): string => CUSTOMERS[n % CUSTOMERS.length];
   const search = searchOf(world, 0);
-  // More orders in the afternoon than at night. One in fifty is refused.
+  // There are more orders in the afternoon than at night. One in fifty is rejected.
   const orders = Array.from({ length: 7 * 24 - 3 }, (_, hour) =>
     spread(
       Math.round(2 + 1.5 * Math.sin((hour / 12) * Math.PI)),

@@ -1,4 +1,4 @@
-/** Writes a shop's week into a data directory, up to now. */
+/** Writes the shop's simulated week, ending at the current time, to a data directory. */
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { serve } from "@holdfast/sdk";
@@ -8,12 +8,12 @@ import { billingOf, remindersOf, searchOf, shopOf, type World } from "./company.
 import { Past } from "./past.ts";
 import { liveThroughWeek, SLOW_SEARCH_MS, WEEK_MS } from "./week.ts";
 
-/** At the rate of the week, the disk is full after this time, ms. */
+/** The time until the disk is full at the week's rate of growth, in milliseconds. */
 const DISK_LASTS_MS = 20 * 86_400_000;
-/** Longest time that Node's timers can count. */
+/** The maximum delay of Node's timers. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** Returns the ids of the deployments by their names, and what the bank has charged. They are served until `opened` ends. */
+/** Returns the deployment ids by name, and the bank's charges. The deployments are served until `opened` is disposed. */
 export async function writeWeek(opened: AsyncDisposableStack, data: string) {
   const present: World = {
     charged: new Map(),
