@@ -1,7 +1,9 @@
 /**
- * Agreement between engine and SDK. SDK-1: neither reports a protocol violation of the other, a replay of an unchanged program
- * never differs from its journal, and attempts only fail with errors that their program throws. SDK-2: steps are undone in the
- * reverse order of their starts.
+ * Checks that the engine and the SDK agree.
+ *
+ * - SDK-1: Neither reports a protocol violation by the other. A replay of an unchanged program never diverges from its
+ *   journal. Attempts fail only with errors that their program throws.
+ * - SDK-2: Steps are undone in the reverse order of their starts.
  */
 
 import { isCommandType, MessageType, type Result } from "@holdfast/protocol";
@@ -10,23 +12,23 @@ import type { Account, DurableFold, Step } from "./durable-fold.ts";
 import { endOf, messageOf } from "./entries.ts";
 import type { Judge, Monitor } from "./monitor.ts";
 
-/** By which the SDK takes a step back: the name of that step follows. */
+/** The name prefix of an undo step. The name of the step that it undoes follows. */
 const UNDO = "undo ";
-/** Metadata field in which the SDK lists the steps that it could not undo, a line for each with the reason. */
+/** The metadata field in which the SDK lists the steps that it could not undo, one per line with the reason. */
 const NOT_UNDONE = "holdfast.not-undone";
-/** Of an attempt that ended because the handler, or one of its steps, threw. */
+/** The error code of an attempt that ended because the handler or one of its steps threw. */
 const USER_ERROR = 500;
 /** Part of the error message of every simulated step that cannot be undone. */
 const IRREVERSIBLE = "cannot undo";
 
-/** Where one invocation is in taking back its steps. */
+/** The progress of one invocation in undoing its steps. */
 type Undoing = {
   readonly account: Account;
-  /** Commands of its journal that were read. */
+  /** The number of journal entries that have been read. */
   read: number;
-  /** Steps that were started, by name. */
+  /** The journal index at which each step started, by name. */
   readonly started: Map<string, number>;
-  /** Start of the step that was taken back last. */
+  /** The start index of the most recently undone step. */
   last: number;
 };
 
@@ -78,7 +80,10 @@ export class AgreementMonitor implements Monitor {
     }
   }
 
-  /** What is left done was refused by its own program: nothing else, no second cancel either, keeps a step from being taken back. */
+  /**
+   * Checks that a step is left not undone only if its own program refused the undo. Nothing else may prevent an undo, not
+   * even a second cancel.
+   */
   #checkUndone(id: string, result: Result): void {
     const metadata = result.kind === "failure" ? result.failure.metadata : undefined;
     const left = metadata?.find(([name]) => name === NOT_UNDONE)?.[1].split("\n") ?? [];

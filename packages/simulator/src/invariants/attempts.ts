@@ -1,6 +1,10 @@
 /**
- * Attempts as handlers get them and report on them: INV-6 (only the newest is served), INV-7 (one that does not match its journal
- * records nothing), INV-8 (it goes on counting the failures of a step), INV-10 (a replay repeats the order of notifications).
+ * Checks attempts from the handlers' point of view.
+ *
+ * - INV-6: Only the newest attempt receives messages.
+ * - INV-7: An attempt that does not match its journal records nothing.
+ * - INV-8: A new attempt continues the failure count of a step.
+ * - INV-10: A replay repeats the order of notifications.
  */
 
 import type { RecordBody } from "@holdfast/engine";
@@ -11,10 +15,10 @@ import { endOf, nameOf, notificationNames, notificationOf } from "./entries.ts";
 import type { Judge, Monitor } from "./monitor.ts";
 import type { EventOf, WorldEvent } from "./world-event.ts";
 
-/** Error code by which the SDK says that the code no longer does what the journal says. */
+/** The error code that the SDK reports when the code no longer matches the journal. */
 const JOURNAL_MISMATCH = 570;
 
-/** The newest attempt that a handler was sent, and the notifications that followed. */
+/** The newest attempt that was sent to a handler, and the notifications that followed it. */
 type Session = { readonly attempt: number; readonly knownEntries: number; readonly told: string[] };
 
 type Messages = Extract<RecordBody, { readonly kind: "attempt-messages" }>;
@@ -24,7 +28,7 @@ export class AttemptMonitor implements Monitor {
   readonly #judge: Judge;
   readonly #fold: DurableFold;
   readonly #sessions = new Map<string, Session>();
-  /** Failures that handlers have reported of each step, by its completion id. */
+  /** The number of failures that handlers have reported for each step, by completion id. */
   readonly #failures = new Map<Account, Map<number, number>>();
 
   constructor(judge: Judge, fold: DurableFold) {
@@ -76,7 +80,7 @@ export class AttemptMonitor implements Monitor {
     if (notification !== undefined) this.#tell(event, nameOf(notification));
   }
 
-  /** A new attempt must get the notifications of the one before again, in the same order and from the same place on. */
+  /** A new attempt must receive the previous attempt's notifications again, in the same order and from the same position. */
   #start({ invocation, attempt, knownEntries, journal }: EventOf<"attempt-started">): void {
     const before = this.#sessions.get(invocation);
     this.#sessions.set(invocation, { attempt, knownEntries, told: [] });
@@ -87,7 +91,7 @@ export class AttemptMonitor implements Monitor {
       () => `attempt ${attempt} of ${invocation} was sent after attempt ${before.attempt}`,
     );
     const replayed = notificationNames(journal.slice(before.knownEntries));
-    // What is missing is INV-4's business; what is there must be in order.
+    // INV-4 covers missing notifications. This checks only the order of those that are present.
     const present = new Set(replayed);
     const told = before.told.filter((name) => present.has(name));
     this.#judge.holds(
@@ -106,7 +110,7 @@ export class AttemptMonitor implements Monitor {
       attempt === session.attempt,
       () => `${kind} to attempt ${attempt} of ${invocation}, after attempt ${session.attempt} was sent`,
     );
-    // A step's result that is proposed twice is acknowledged twice, and takes its place once.
+    // A step result that is proposed twice is acknowledged twice, but appears only once in the order.
     if (kind === "delivered" || !session.told.includes(name)) session.told.push(name);
   }
 }

@@ -1,6 +1,7 @@
 /**
- * CAN-4: a cancellation takes effect. An attempt that has received one is retried only for the failure of a step, or because its replay
- * did not reach a step that may have to be undone. An invocation that ends as cancelled has begun the undo of each such step.
+ * CAN-4: A cancellation takes effect. An attempt that has received one is retried only if a step failed, or if its replay
+ * did not reach a step that may have to be undone. An invocation that ends as cancelled has started the undo of every such
+ * step.
  */
 
 import { isCancel } from "@holdfast/engine";
@@ -10,7 +11,7 @@ import type { Account, DurableFold, Step } from "./durable-fold.ts";
 import { endOf, messageOf } from "./entries.ts";
 import type { Judge, Monitor } from "./monitor.ts";
 
-/** Of an attempt that ended because the handler, or one of its steps, threw. */
+/** The error code of an attempt that ended because the handler or one of its steps threw. */
 const USER_ERROR = 500;
 
 export class CancellationMonitor implements Monitor {
@@ -19,7 +20,7 @@ export class CancellationMonitor implements Monitor {
   readonly #fold: DurableFold;
   readonly #accidents: RegExp | undefined;
 
-  /** `accidents`: the errors that programs throw; undefined if they may also differ from their journals. */
+  /** `accidents` matches the errors that programs throw. It is undefined if programs may also diverge from their journals. */
   constructor(judge: Judge, fold: DurableFold, accidents: RegExp | undefined) {
     this.#judge = judge;
     this.#fold = fold;
@@ -49,9 +50,10 @@ export class CancellationMonitor implements Monitor {
   #checkEnd({ id, entries }: Account, { metadata }: Failure): void {
     const fields = new Map(metadata);
     if (fields.get("holdfast.name") !== "CancelledError") return;
-    // A cancellation also ends a replay that differs from its journal, which would otherwise go unnoticed.
+    // A cancellation also ends a replay that diverges from its journal, so check the cause. The mismatch would otherwise be
+    // hidden.
     const cause = fields.get("holdfast.cause");
-    // After an attempt has failed and begun to undo, a replay that does not fail there meets the recorded undo step.
+    // If an attempt failed and started to undo, a replay that does not fail at that point runs into the recorded undo step.
     const meetsUndo = cause?.includes(`recorded: run \\"${UNDO_PREFIX}`) === true;
     this.#judge.holds(
       "CAN-4",

@@ -5,7 +5,7 @@ import { test } from "node:test";
 const ROOT = new URL("../../../../", import.meta.url);
 const page = readFileSync(new URL("docs/hacking.md", ROOT), "utf8");
 
-test("docs/hacking.md lists the invariants that the simulator checks, and no other", () => {
+test("docs/hacking.md lists exactly the invariants that the simulator checks", () => {
   const source = new URL("packages/simulator/src/", ROOT);
   const checked = readdirSync(source, { recursive: true, encoding: "utf8" })
     .filter((path) => path.endsWith(".ts") && !path.endsWith(".test.ts"))

@@ -1,6 +1,6 @@
 /**
- * A second instance of the fold, which is fed only durable batches. It equals a replay of the whole log from the start, and
- * everything that the engine sends must follow from a record that this instance has applied.
+ * A second instance of the state machine that is fed only durable batches. It is equivalent to a replay of the whole log
+ * from the start. Everything that the engine sends must follow from a record that this instance has applied.
  */
 
 import {
@@ -18,21 +18,21 @@ import { decodeMessage, isCommandType, MessageType, parseAwakeableId, type Resul
 
 import { MemoryRows } from "../../../engine/src/testing/memory-rows.ts";
 
-/** What is known of an invocation from its creation on, also when its row is gone. */
+/** The history of an invocation since its creation. It is kept even after the invocation's row is removed. */
 export type Account = {
   readonly id: string;
   readonly target: Target;
   readonly source: InvocationSource;
   readonly idempotencyKey: string | undefined;
-  /** The whole journal, also when retention removed it. */
+  /** The whole journal, even if retention has removed it. */
   readonly entries: JournalEntry[];
-  /** Newest attempt that the log says was started. */
+  /** The newest attempt that was started according to the log. */
   attempt: number;
   outcome: { readonly result: Result; readonly position: number; readonly at: number } | undefined;
   isRemoved: boolean;
 };
 
-/** One durable record, and what it came to. */
+/** One durable record and the result of applying it. */
 export type Step = {
   readonly position: number;
   readonly record: LogRecord;
@@ -40,9 +40,12 @@ export type Step = {
   readonly effects: readonly Effect[];
   readonly created: readonly Account[];
   readonly removed: readonly Account[];
-  /** Entries that were appended to the journals of the invocations that the record concerns, since they were last looked at. */
+  /** The entries appended to the journals of the affected invocations since those journals were last read. */
   readonly appended: ReadonlyArray<{ readonly account: Account; readonly entry: JournalEntry }>;
-  /** The batch became durable while its engine ran, which therefore acts on it. Found by a recovery otherwise. */
+  /**
+   * True if the batch became durable while its engine was running, so that the engine acts on it. False if recovery found
+   * it.
+   */
   readonly isLive: boolean;
 };
 
@@ -59,7 +62,7 @@ const NAMING: ReadonlySet<number> = new Set([
 ]);
 
 export class DurableFold {
-  /** What the present record has created. It may also end it, and then nothing of it may be kept. */
+  /** The invocations that the current record created. The same record may also complete one and retain nothing of it. */
   readonly #born = new Map<string, Readonly<Invocation>>();
   readonly #partition = new Partition(new Tables(new MemoryRows()), {
     created: (row) => this.#born.set(row.id, row),
@@ -105,7 +108,7 @@ export class DurableFold {
     return { position, record, outcome, effects, created, removed, appended, isLive };
   }
 
-  /** Ids of invocations that the record concerns, as far as they are known only before it is applied. */
+  /** Returns the ids of the affected invocations that can be determined only before the record is applied. */
   #namedBefore({ body }: LogRecord): string[] {
     if (body.kind === "timers-fired") {
       const ids = body.keys.map((key) => this.tables.timers.get(key)?.id);
@@ -121,7 +124,7 @@ export class DurableFold {
     return mayCancel ? this.#treeOf(body.id) : [];
   }
 
-  /** The runs that the record may start or end. */
+  /** Returns the schedule runs that the record may start or end. */
   #ofSchedules(body: RecordBody & { readonly kind: "schedules-due" | "change-schedule" }): string[] {
     const given = body.kind === "schedules-due" ? body.ticks : "times" in body.change ? [body.change] : [];
     const known = [...this.tables.schedules.all()].flatMap(({ running, waiting }) => [
@@ -131,15 +134,18 @@ export class DurableFold {
     return [...given.flatMap(({ times }) => times), ...known].flatMap(({ id }) => this.#treeOf(id));
   }
 
-  /** A run that ended before it began is removed by the next call of its workflow, which has another id. */
+  /**
+   * Returns a workflow's current run. If that run ended before it started, the workflow's next call removes it, and that
+   * call has a different id.
+   */
   #runOf(workflow: ObjectName): string[] {
     const run = runOf(this.tables, workflow);
     return run === undefined ? [] : [run.id];
   }
 
   /**
-   * Ids of the other invocations that a handler's message concerns. Messages that name an invocation by its target take the next
-   * id.
+   * Returns the ids of the other invocations that a handler's message affects. A message that addresses an invocation by its
+   * target consumes the next id from `ids`.
    */
   #addressedBy({ type, body, message }: SessionMessage, ids: string[]): string[] {
     if (TAKING_ID.has(type)) {
@@ -151,7 +157,7 @@ export class DurableFold {
     const command = message ?? decodeMessage(type, body);
     switch (command.type) {
       case MessageType.SendSignal:
-        // It may be a cancel, which goes on to the callees.
+        // The signal may be a cancel, which propagates to the callees.
         return this.#treeOf(command.target);
       case MessageType.Reschedule:
         return [command.target];
@@ -164,7 +170,7 @@ export class DurableFold {
     }
   }
 
-  /** An invocation and the callees that it waits for, theirs included. */
+  /** Returns an invocation and, recursively, the callees that it is waiting for. */
   #treeOf(root: string): string[] {
     const ids = new Set([root]);
     for (const id of ids) {
@@ -189,7 +195,7 @@ export class DurableFold {
       }
       return undefined;
     }
-    // The id of one that is gone may come again: it follows from an idempotency key.
+    // The id of a removed invocation can be reused, because it is derived from an idempotency key.
     if (known !== undefined && !known.isRemoved) {
       if (!isAnother(known, row)) return known;
       known.isRemoved = true;
@@ -217,7 +223,7 @@ export class DurableFold {
   ): void {
     const row = this.tables.invocations.get(account.id);
     if (row === undefined || row.journalLength <= account.entries.length) return;
-    // No checkpoint is ever taken of these tables: the whole journal is in the row.
+    // These tables are never checkpointed, so the whole journal is in the row.
     for (let place = account.entries.length; place < row.tail.length; place++) {
       const entry = row.tail[place] as JournalEntry;
       account.entries.push(entry);
@@ -225,7 +231,10 @@ export class DurableFold {
     }
   }
 
-  /** Where nothing is kept, the last commands are gone in the record that brings them, and have taken effect all the same. */
+  /**
+   * Reads the final commands from the record itself. With no retention, the record that contains them also removes the
+   * journal, but the commands have still taken effect.
+   */
   #readUnkept(
     { body, at }: LogRecord,
     id: string,
@@ -255,14 +264,14 @@ export class DurableFold {
 }
 
 /**
- * True if the row is another invocation than the account's. An invocation that ended before it began gives its id to the next
- * call with the same key. Both happen in one record, so the row was never missing.
+ * Returns true if the row belongs to a different invocation than the account. An invocation that ended before it started
+ * passes its id to the next call with the same key. Both happen in one record, so the row is never missing.
  */
 function isAnother({ outcome }: Account, { status, completedAt }: Readonly<Invocation>): boolean {
   return outcome !== undefined && (status !== "completed" || completedAt !== outcome.at);
 }
 
-/** Its id, if it has one, is a deployment's. */
+/** Returns true for a deployment record. Its id, if it has one, is a deployment id. */
 function isOfDeployment({ kind }: RecordBody): boolean {
   return kind.endsWith("-deployment");
 }

@@ -1,4 +1,4 @@
-/** Reading journal entries. */
+/** Helpers for reading journal entries. */
 
 import type { JournalEntry, RecordBody } from "@holdfast/engine";
 import {
@@ -21,7 +21,7 @@ export function messageOf(entry: JournalEntry): Message {
   return decodeMessage(entry.type, entry.body);
 }
 
-/** The notification in an entry; `undefined` for a command. */
+/** Returns the notification in an entry, or `undefined` if the entry is a command. */
 export function notificationOf(entry: JournalEntry): Notification | undefined {
   return isNotificationType(entry.type) ? (messageOf(entry) as Notification) : undefined;
 }
@@ -32,7 +32,7 @@ export function nameOf(notification: Notification): string {
   return `signal ${notification.index ?? notification.signalName ?? ""}`;
 }
 
-/** Names of the notifications among entries, in order. */
+/** Returns the names of the notifications among the entries, in order. */
 export function notificationNames(entries: readonly JournalEntry[]): string[] {
   const notifications = entries.map(notificationOf).filter((each) => each !== undefined);
   return notifications.map(nameOf);
@@ -40,7 +40,7 @@ export function notificationNames(entries: readonly JournalEntry[]): string[] {
 
 const ENDS: ReadonlySet<number> = new Set([MessageType.Suspension, MessageType.Error, MessageType.End]);
 
-/** How an attempt ended with this record, if it did: what is behind the first such message counts no more. */
+/** Returns the message that ended the attempt in this record, if any. Anything after the first such message is ignored. */
 export function endOf({ messages }: RecordBody & { readonly kind: "attempt-messages" }): Message | undefined {
   const end = messages.find(({ type }) => ENDS.has(type));
   return end === undefined ? undefined : (end.message ?? decodeMessage(end.type, end.body));

@@ -5,7 +5,7 @@ import { MessageType } from "@holdfast/protocol";
 
 import { ExecutionMonitor } from "./executions.ts";
 
-test("the steps of a failed call hold up those of the key's next call, and not each other", () => {
+test("the steps of a failed call block the steps of the key's next call, but not each other", () => {
   const target = { kind: "exclusive", service: "cart", key: "ada" };
   const accounts = { failed: { target, outcome: { result: { kind: "failure" } } }, next: { target } };
   const broken = [];
@@ -25,7 +25,7 @@ test("the steps of a failed call hold up those of the key's next call, and not e
       0,
     );
   };
-  // The first attempt was lost, and arrives only now.
+  // The first attempt was lost and arrives only now.
   begin("failed", 1);
   begin("failed", 2);
   assert.deepEqual(broken, []);

@@ -1,8 +1,12 @@
 /**
- * Executions of steps, some of which continue after they were aborted. INV-5: no step is executed twice at the same time, neither
- * in one process nor in two behind one address that the engine can reach. EXT-1: a step is not executed again without a reason.
- * SDK-4: an undo waits for the end of the step that it undoes, and steps of an object's next call wait for those of a failed one.
- * SDK-5: fencing tokens increase. Only an undo may wait longer than a step allows. SDK-6: a process that stops begins no step.
+ * Checks step executions, some of which keep running after they are aborted.
+ *
+ * - INV-5: No step runs twice concurrently, either in one process or in two reachable processes behind one address.
+ * - EXT-1: A step is not executed again without a reason.
+ * - SDK-4: An undo waits for the step that it undoes to finish. The steps of an object's next call wait for those of a
+ *   failed call.
+ * - SDK-5: Fencing tokens increase. Only an undo may wait longer than a step allows.
+ * - SDK-6: A process that is stopping starts no step.
  */
 
 import { MessageType } from "@holdfast/protocol";
@@ -14,21 +18,21 @@ import type { Judge, Monitor } from "./monitor.ts";
 import { TokenOrder } from "./token-order.ts";
 import type { EventOf, WorldEvent } from "./world-event.ts";
 
-/** By which the SDK takes a step back: the name of that step follows. */
+/** The name prefix of an undo step. The name of the step that it undoes follows. */
 const UNDO = "undo ";
-/** What the SDK stops an execution for whose result no attempt has asked for in a quarter of an hour. */
+/** The reason that the SDK gives for stopping an execution whose result no attempt has requested for 15 minutes. */
 const FORGOTTEN = "no attempt has asked for the result of this execution";
-/** Of an attempt that ended because the handler, or one of its steps, threw. */
+/** The error code of an attempt that ended because the handler or one of its steps threw. */
 const USER_ERROR = 500;
-/** Virtual time has fractions, and sums of them are not exact. */
+/** A tolerance for rounding errors, because virtual time is fractional and its sums are inexact. */
 const ROUNDING_MS = 0.01;
 
-/** By both clocks, ms: a wait may end by either of them. */
+/** A time on both clocks, in milliseconds. Either clock may end a wait. */
 type Moment = { readonly elapsed: number; readonly at: number };
 
 type Execution = {
   readonly begun: EventOf<"step-began">;
-  /** The invocation that it belongs to: another may have the same id later. */
+  /** The invocation that the execution belongs to. The id alone is not enough, because it may be reused later. */
   readonly account: Account | undefined;
   stopped: (EventOf<"step-stopped"> & Moment) | undefined;
   end: "open" | "done" | "failed";
@@ -39,20 +43,20 @@ export class ExecutionMonitor implements Monitor {
   readonly #judge: Judge;
   readonly #fold: DurableFold;
   readonly #tokens = new TokenOrder();
-  /** Those of processes that live, by number. */
+  /** The executions in live processes, by execution number. */
   readonly #executions = new Map<number, Execution>();
-  /** The newest of each step in each process, by process and key. */
+  /** The newest execution of each step in each process, by process and key. */
   readonly #newest = new Map<string, Execution>();
-  /** From here on two processes may not have been reached at the same time. */
+  /** True once the engine may have been unable to reach two processes at the same time. */
   #isDivided = false;
   readonly #stopping = new Set<number>();
-  /** They had no attempt when their process began to stop, and the engine can send it none. */
+  /** Executions that had no attempt when their process started to stop. The engine cannot send that process a new attempt. */
   readonly #unreachable = new WeakSet<Execution>();
-  /** Executing now. */
+  /** The executions that are currently running. */
   readonly #open = new Set<Execution>();
-  /** Attempts that ended because something in them failed, by invocation. */
+  /** The attempts that ended because the handler or a step threw, by invocation. */
   readonly #failed = new Map<Account, Set<number>>();
-  /** Invocations whose handler ended in a failure. */
+  /** The invocations whose handler completed with a failure. */
   readonly #refused = new Set<Account>();
 
   constructor(judge: Judge, fold: DurableFold) {
@@ -83,7 +87,7 @@ export class ExecutionMonitor implements Monitor {
         return;
       case "step-stopped": {
         const execution = this.#executions.get(event.execution);
-        // The stop of an execution that has failed follows from the failure, and needs no check.
+        // If an execution has already failed, its stop follows from the failure and needs no check.
         if (execution !== undefined && execution.end !== "failed") execution.stopped ??= { ...event, at };
         return;
       }
@@ -156,8 +160,9 @@ export class ExecutionMonitor implements Monitor {
   }
 
   /**
-   * Executions of killed or completed invocations delay no other. A lost attempt may arrive when its own invocation has failed: its steps
-   * do not wait for each other.
+   * Returns true if `other` belongs to an earlier, failed call of the same object key. Executions of killed or successful
+   * invocations delay no other execution. A lost attempt may arrive after its own invocation has failed, and its steps do
+   * not wait for each other.
    */
   #isOfLastCall(other: Execution, account: Account): boolean {
     if (other.account === undefined || other.account === account || !this.#refused.has(other.account))
@@ -168,13 +173,16 @@ export class ExecutionMonitor implements Monitor {
     );
   }
 
-  /** It had failed, or was given up for more than the failure of something else. */
+  /**
+   * Checks that a re-execution is justified: the previous execution failed, or it was abandoned for a reason other than a
+   * failure elsewhere in its attempt.
+   */
   #checkReason(execution: Execution, last: Execution): void {
     const { begun, stopped, end } = last;
     const isOwn =
       stopped === undefined ? end === "failed" : stopped.hasTimedOut || stopped.reason.includes(FORGOTTEN);
     const failed = last.account === undefined ? undefined : this.#failed.get(last.account);
-    // What the engine had sent before it died may arrive when a newer attempt has ended.
+    // An attempt that the engine sent before it died may arrive after a newer attempt has ended.
     let isLost = begun.attempt > execution.begun.attempt;
     for (let attempt = begun.attempt; attempt < execution.begun.attempt; attempt++)
       if (failed?.has(attempt) !== true) isLost = true;
@@ -186,7 +194,10 @@ export class ExecutionMonitor implements Monitor {
     );
   }
 
-  /** What the steps of an invocation write to, if they write to one row each time: that of its key, where it is alone there. */
+  /**
+   * Returns the external row that an invocation's steps are assumed to write to: the row of its key if the invocation is
+   * exclusive, and otherwise a row of its own.
+   */
   #rowOf(invocation: string): string {
     const account = this.#fold.account(invocation);
     return account?.target.kind === "exclusive" ? objectName(account.target) : invocation;
@@ -202,7 +213,10 @@ export class ExecutionMonitor implements Monitor {
   }
 }
 
-/** Whether what follows an execution may begin beside it: it was stopped, and did not end in the time that it had for that. */
+/**
+ * Returns true if a later step may start while this execution is still running, because the execution was stopped and did
+ * not finish within its stop timeout.
+ */
 function hasHadItsTime({ begun, stopped }: Execution, { elapsed, at }: Moment): boolean {
   if (stopped === undefined) return false;
   const { stopTimeoutMs, timeoutMs = 0 } = begun;

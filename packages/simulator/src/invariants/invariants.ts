@@ -1,8 +1,9 @@
 /**
- * The invariants as online monitors. They receive every event of a world, and report which invariant was violated, and when.
+ * Implements the invariants as online monitors. They receive every event of a world and report which invariant was violated
+ * and when.
  *
- * What the fold makes of a record is judged by the reference model (MODEL-1). The other monitors judge what the model cannot see:
- * the log, what leaves the engine, what handlers and clients observe, and that all work comes to an end.
+ * The reference model checks how the state machine applies each record (MODEL-1). The other monitors check what the model
+ * cannot see: the log, what the engine sends, what handlers and clients observe, and that all work eventually finishes.
  */
 
 import { ModelMonitor } from "../model/model-monitor.ts";
@@ -26,11 +27,11 @@ import { TimerMonitor } from "./timers.ts";
 import type { WorldEvent } from "./world-event.ts";
 
 export type InvariantsOptions = {
-  /** Codes of failures that no attempt can end with in this run. */
+  /** The failure codes that no attempt may end with in this run. */
   readonly impossible: readonly string[];
-  /** Messages of failures that are retried in this run. */
+  /** Matches the messages of the failures that are retried in this run. */
   readonly accidents: RegExp;
-  /** One more monitor, which sees the same events. */
+  /** Creates an additional monitor that sees the same events. */
   readonly further: (fold: DurableFold) => Monitor;
 };
 
@@ -38,7 +39,7 @@ export class Invariants {
   readonly #tally: Tally;
   readonly #log: LogMonitor;
   readonly #fold: DurableFold;
-  /** The most precise monitors come first, because one fault may break several invariants. */
+  /** The most specific monitors come first, because one fault may violate several invariants. */
   readonly #monitors: readonly Monitor[];
   #sequence = 0;
 
@@ -72,17 +73,17 @@ export class Invariants {
     for (const { ids } of [this.#log, ...this.#monitors]) this.#tally.add(ids);
   }
 
-  /** Number of times that each invariant was checked. One that stays at 0 over a batch of seeds proves nothing. */
+  /** The number of times that each invariant was checked. An invariant that stays at 0 over a batch of seeds is untested. */
   get checks(): ReadonlyMap<string, number> {
     return this.#tally.checks;
   }
 
-  /** The newest invocation with this id that the durable log knows. */
+  /** Returns the newest invocation with this id in the durable log. */
   account(id: string): Account | undefined {
     return this.#fold.account(id);
   }
 
-  /** `at`: the engine's clock, epoch milliseconds. Throws an InvariantViolation. */
+  /** Checks an event. `at` is the engine's time in epoch milliseconds. Throws an `InvariantViolation`. */
   observe(event: WorldEvent, at: number): void {
     this.#sequence += 1;
     this.#tally.sequence = this.#sequence;
@@ -97,7 +98,10 @@ export class Invariants {
     for (const monitor of this.#monitors) monitor.observe?.(event, at, this.#sequence);
   }
 
-  /** Everything is healed, time went on, nothing is left to do. Throws an InvariantViolation. */
+  /**
+   * Runs the final checks, once all faults are resolved, time has passed and no work is left. Throws an
+   * `InvariantViolation`.
+   */
   atRest(facts: RestFacts): void {
     this.#sequence += 1;
     this.#tally.sequence = this.#sequence;

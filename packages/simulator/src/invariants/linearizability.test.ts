@@ -12,7 +12,7 @@ import {
   type Operation,
 } from "./linearizability.ts";
 
-/** As a program makes it. */
+/** Generates records with an ordinary prototype, as a program would create them. */
 function record<T>(fields: { [Name in keyof T]: fc.Arbitrary<T[Name]> }): fc.Arbitrary<T> {
   return fc.record(fields, { noNullPrototype: true }) as fc.Arbitrary<T>;
 }
@@ -31,7 +31,10 @@ const anyOperation: fc.Arbitrary<ObjectOperation> = fc.oneof(
   record({ object: fc.constant("ada"), kind: fc.constant("get" as const) }),
 );
 
-/** A history in which the n-th operation happened at the moment 10 n, and was called and answered a while around it. */
+/**
+ * A history in which the nth operation takes effect at time 10n, with its call shortly before and its response shortly
+ * after.
+ */
 const anyHistory = fc
   .array(fc.tuple(anyOperation, fc.nat(25), fc.nat(25)), { minLength: 1, maxLength: 12 })
   .map((steps) => {
@@ -43,7 +46,7 @@ const anyHistory = fc
     });
   });
 
-test("a history that was made in some order is linearizable", () => {
+test("a history generated from a sequential order is linearizable", () => {
   fc.assert(
     fc.property(anyHistory, (history) => {
       assert.equal(checkLinearizable(objectModel, history), "linearizable");
@@ -51,7 +54,7 @@ test("a history that was made in some order is linearizable", () => {
   );
 });
 
-test("a history is judged as trying every order judges it", () => {
+test("the verdict matches a brute-force search over all orders", () => {
   const anyAnswer = fc.constantFrom("null", "0", "1", "2", "3", undefined);
   const small = fc.array(fc.tuple(anyOperation, fc.nat(30), fc.nat(20), anyAnswer), { maxLength: 5 });
   fc.assert(
@@ -69,7 +72,7 @@ test("a history is judged as trying every order judges it", () => {
   );
 });
 
-/** As slow as it is plain. */
+/** A simple but slow reference implementation. */
 function inSomeOrder(left: ReadonlyArray<Operation<ObjectOperation>>, state: string | undefined): boolean {
   if (left.every(({ result }) => result === undefined)) return true;
   return left.some((operation) => {
@@ -81,7 +84,7 @@ function inSomeOrder(left: ReadonlyArray<Operation<ObjectOperation>>, state: str
   });
 }
 
-test("the search gives up rather than go on for ever", () => {
+test("the search gives up instead of running forever", () => {
   const history = Array.from({ length: 40 }, (_, index) => ({
     op: { object: "ada", kind: "add", amount: 2 ** index } as const,
     called: 0,
@@ -92,7 +95,7 @@ test("the search gives up rather than go on for ever", () => {
   assert.equal(checkLinearizable(objectModel, [...unknown, ...history.slice(0, 1)], 1_000), "undecided");
 });
 
-test("what a call does to an object reads back from its text", () => {
+test("an object operation round-trips through its string form", () => {
   fc.assert(
     fc.property(anyOperation, (operation) => {
       assert.deepEqual(parseObjectOperation(describeObjectOperation(operation)), operation);

@@ -1,28 +1,29 @@
 /**
- * Checks linearizability: if a history of concurrent operations on one object can be explained by an order in which each took
- * effect at one moment between its call and its answer. Uses the search of Wing and Gong, with a cache of visited states.
+ * Checks linearizability: whether a history of concurrent operations on one object can be explained by an order in which
+ * each operation took effect at a single point between its call and its response. Uses the Wing and Gong search with a cache
+ * of visited states.
  */
 
-/** An operation whose answer was not learned has `returned` infinite and `result` undefined; it may have happened or not. */
+/** An operation without a known response has an infinite `returned` and an undefined `result`. It may or may not have run. */
 export type Operation<Op> = {
   readonly op: Op;
   readonly called: number;
   readonly returned: number;
-  /** `undefined`: unknown. */
+  /** `undefined` if the result is unknown. */
   readonly result: string | undefined;
 };
 
-/** One object by itself. */
+/** The sequential specification of one object. */
 export interface SequentialModel<Op, State> {
   readonly initial: State;
-  /** The state as text: two that are equal are the same. */
+  /** Serializes a state. States with equal strings are considered identical. */
   key(state: State): string;
   apply(state: State, op: Op): { readonly state: State; readonly result: string };
 }
 
 export type Verdict = "linearizable" | "not-linearizable" | "undecided";
 
-/** Steps after which the search gives up. */
+/** The number of steps after which the search gives up. */
 const STEPS_MAX = 200_000;
 
 export function checkLinearizable<Op, State>(
@@ -56,13 +57,13 @@ export function checkLinearizable<Op, State>(
   }
 }
 
-/** Operations that may come next: called before any of those that are left was answered. */
+/** Returns the operations that may come next: those that were called before any remaining operation returned. */
 function candidates<Op>(operations: ReadonlyArray<Operation<Op>>, done: bigint): number[] {
   const left: number[] = [];
   let firstAnswer = Number.POSITIVE_INFINITY;
   for (let index = 0; index < operations.length; index++) {
     const operation = operations[index] as Operation<Op>;
-    // In order of their calls: nothing from here on was called in time.
+    // The operations are sorted by call time, so all remaining ones were called too late.
     if (operation.called > firstAnswer) break;
     if (((done >> BigInt(index)) & 1n) === 1n) continue;
     left.push(index);
@@ -71,9 +72,9 @@ function candidates<Op>(operations: ReadonlyArray<Operation<Op>>, done: bigint):
   return left.filter((index) => (operations[index] as Operation<Op>).called <= firstAnswer).reverse();
 }
 
-// -- the objects whose calls are judged ----------------------------------------------------------------------------------
+// -- The objects whose calls are checked --
 
-/** What a call does to an object that clients can check: a counter answers its new value, a register the value it holds. */
+/** An operation on an object whose result clients can check. A counter returns its new value, and a register its current one. */
 export type ObjectOperation =
   | { readonly object: string; readonly kind: "add"; readonly amount: number }
   | { readonly object: string; readonly kind: "set"; readonly value: string }
@@ -81,14 +82,14 @@ export type ObjectOperation =
 
 const OBJECT_OPERATION = /^object (\S+) (?:add (-?\d+)|set (.*)|(get))$/s;
 
-/** As the `detail` of a client's operation. The name of an object has no spaces. */
+/** Formats an operation as the `detail` of a client operation. Object names contain no spaces. */
 export function describeObjectOperation(operation: ObjectOperation): string {
   const { object, kind } = operation;
   if (kind === "add") return `object ${object} add ${operation.amount}`;
   return kind === "set" ? `object ${object} set ${operation.value}` : `object ${object} get`;
 }
 
-/** `undefined` for any other text. */
+/** Parses the output of `describeObjectOperation`. Returns `undefined` for any other string. */
 export function parseObjectOperation(detail: string): ObjectOperation | undefined {
   const [, object, amount, value] = OBJECT_OPERATION.exec(detail) ?? [];
   if (object === undefined) return undefined;
@@ -97,8 +98,8 @@ export function parseObjectOperation(detail: string): ObjectOperation | undefine
 }
 
 /**
- * Counter and register in one: holds a JSON text. An object that was never written holds "0" for `add` and answers "null" to
- * `get`. `set` answers what it was given.
+ * A combined counter and register that holds a JSON string. An object that has never been written counts as "0" for `add`
+ * and returns "null" for `get`. `set` returns the value that it was given.
  */
 export const objectModel: SequentialModel<ObjectOperation, string | undefined> = {
   initial: undefined,

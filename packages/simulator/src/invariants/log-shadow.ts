@@ -1,4 +1,4 @@
-/** Model of the log: every batch that was ever appended, and whether it must, may or must not be stored. */
+/** A model of the log. It tracks every batch that was ever appended, and whether the batch must, may or must not be stored. */
 
 import type { LogRecord } from "@holdfast/engine";
 
@@ -6,28 +6,28 @@ import type { EventOf, LoggedBatch } from "./world-event.ts";
 
 export type ShadowBatch = LoggedBatch & {
   readonly life: number;
-  /** The log said ok, or a recovery found it: it must be there from now on. */
+  /** True if the log acknowledged the batch or a recovery found it. From then on, the batch must not be lost. */
   isDurable: boolean;
 };
 
-/** A batch of an earlier life that a recovery did not find. */
+/** A batch from an earlier incarnation of the engine that a recovery did not find. */
 export type LostBatch = {
   readonly hash: string;
-  /** Life whose recovery did not find it. */
+  /** The incarnation whose recovery did not find the batch. */
   readonly missedBy: number;
 };
 
 export class LogShadow {
-  /** Newest batch at each position. */
+  /** The newest batch at each position. */
   readonly #batches = new Map<number, ShadowBatch>();
   readonly #lost = new Map<number, LostBatch[]>();
-  /** Lives in which the log said ok to anything. */
+  /** The incarnations in which the log acknowledged at least one batch. */
   readonly #acknowledging = new Set<number>();
-  /** Every position up to this one is durable, and was passed on by `takeDurable`. */
+  /** Every position up to this one is durable and has been returned by `takeDurable`. */
   #taken = 0;
   life = 0;
   epoch = 0;
-  /** Highest position that was handed to the log in this life, or found by its recovery. */
+  /** The highest position that was appended in this incarnation or found by its recovery. */
   tail = 0;
 
   at(position: number): ShadowBatch | undefined {
@@ -43,7 +43,7 @@ export class LogShadow {
     return this.#lost.get(position) ?? [];
   }
 
-  /** True if the log has confirmed a position to this life or a later one. */
+  /** Returns true if the log has acknowledged a position in this incarnation or a later one. */
   hasAcknowledgedSince(life: number): boolean {
     for (const each of this.#acknowledging) if (each >= life) return true;
     return false;
@@ -61,7 +61,7 @@ export class LogShadow {
     this.#acknowledging.add(batch.life);
   }
 
-  /** What a recovery found is durable; what it did not find, and needed not to, is lost. */
+  /** Marks the batches that a recovery found as durable. Unacknowledged batches that it did not find are marked as lost. */
   recover({ life, epoch, batches, checkpointPosition }: EventOf<"recovered">): void {
     const tail = Math.max(checkpointPosition, batches.at(-1)?.position ?? 0);
     for (const batch of batches) this.#find(batch, life);
@@ -77,7 +77,7 @@ export class LogShadow {
     this.tail = tail;
   }
 
-  /** It may be one that an earlier recovery did not find, as long as nothing was accepted since. */
+  /** Records a recovered batch. It may be one that an earlier recovery missed, provided that nothing was acknowledged since. */
   #find(batch: LoggedBatch, life: number): void {
     const { position, hash } = batch;
     if (position <= this.#taken) return;
@@ -95,7 +95,7 @@ export class LogShadow {
     this.#lost.set(position, [...this.lostAt(position), { hash, missedBy }]);
   }
 
-  /** Batches that became durable and were not taken yet, in order, none left out. */
+  /** Yields the durable batches that have not been taken yet, in order and without gaps. */
   *takeDurable(): IterableIterator<ShadowBatch> {
     for (;;) {
       const next = this.#batches.get(this.#taken + 1);

@@ -1,4 +1,4 @@
-/** The invariants of the log that no seeded bug breaks first. */
+/** Tests the log invariants that are not the first to be violated by any seeded bug. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -33,7 +33,7 @@ const BROKEN = [
 ] as const;
 
 for (const [id, when, events] of BROKEN) {
-  test(`${id} is broken when ${when}`, () => {
+  test(`${id} is violated when ${when}`, () => {
     const monitor = new LogMonitor(new Tally());
     for (const event of events.slice(0, -1)) monitor.observe(event);
     assert.throws(() => monitor.observe(events.at(-1)), { message: new RegExp(`^${id}: `) });

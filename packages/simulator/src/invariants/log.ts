@@ -1,4 +1,4 @@
-/** The log and its checkpoints: LOG-1, LOG-2, LOG-3, LOG-7, LOG-8, LOG-9, LOG-11. */
+/** Checks the invariants of the log and its checkpoints: LOG-1, LOG-2, LOG-3, LOG-7, LOG-8, LOG-9 and LOG-11. */
 
 import { kindsOf, LogShadow } from "./log-shadow.ts";
 import type { Judge, Monitor } from "./monitor.ts";
@@ -8,17 +8,17 @@ export class LogMonitor implements Monitor {
   readonly ids = ["LOG-1", "LOG-2", "LOG-3", "LOG-7", "LOG-8", "LOG-9", "LOG-11"];
   readonly shadow = new LogShadow();
   readonly #judge: Judge;
-  /** Positions that a checkpoint reflects, and that the log let go of. */
+  /** The position that the newest checkpoint reflects, and the position up to which the log was trimmed. */
   #checkpointed = 0;
   #trimmed = 0;
-  /** The newest life that appended anything. */
+  /** The newest incarnation that has appended anything. */
   #appending = 0;
 
   constructor(judge: Judge) {
     this.#judge = judge;
   }
 
-  /** Judges the event by what was known before it, then notes it. */
+  /** Checks the event against the prior state, and then records it. */
   observe(event: WorldEvent): void {
     switch (event.kind) {
       case "appended":
@@ -43,7 +43,7 @@ export class LogMonitor implements Monitor {
   #append(event: EventOf<"appended">): void {
     const { life, position, epoch, hash, records } = event;
     const { shadow } = this;
-    // The first life of a world may begin without a recovery: there is nothing to recover.
+    // A world's first incarnation may start without a recovery, because there is nothing to recover.
     if (shadow.life === 0) {
       shadow.life = life;
       shadow.epoch = epoch;
@@ -64,7 +64,7 @@ export class LogMonitor implements Monitor {
     }
     const known = shadow.at(position);
     if (position <= shadow.tail && known?.life === life) {
-      // Whether the first try arrived is not known: only the very same may be tried again.
+      // The outcome of the first append is unknown, so a retry must contain exactly the same batch.
       this.#judge.holds(
         "LOG-11",
         known.hash === hash,
@@ -76,7 +76,8 @@ export class LogMonitor implements Monitor {
     const goesOn = position === shadow.tail + 1;
     const what = (): string =>
       `life ${life} appended position ${position}, and the log ends with ${shadow.tail}`;
-    // Whatever the life before did not know the end of is found or gone, and a new one goes on behind what it found.
+    // Recovery has either found or lost every append with an unknown outcome. A new incarnation continues after what it
+    // found.
     if (this.#appending !== life) this.#judge.holds("LOG-11", goesOn, what);
     else if (!goesOn) this.#judge.breaks("LOG-11", what());
     this.#appending = life;
@@ -137,7 +138,7 @@ export class LogMonitor implements Monitor {
     }
   }
 
-  /** What was found must be what was written there last. */
+  /** A recovered batch must be the one that was last written at its position. */
   #checkFound({ position, hash, records }: LoggedBatch): void {
     const { shadow } = this;
     const known = shadow.at(position);

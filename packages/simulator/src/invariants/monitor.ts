@@ -1,11 +1,14 @@
-/** Interface of a monitor: it receives events, and reports violated invariants. */
+/** The interface of a monitor, which receives events and reports violated invariants. */
 
 import type { Tables } from "@holdfast/engine";
 
 import type { Step } from "./durable-fold.ts";
 import type { WorldEvent } from "./world-event.ts";
 
-/** A promise of the product was broken. `id` is the invariant's, `event` the sequence number of the event that showed it. */
+/**
+ * A product guarantee was violated. `id` identifies the invariant, and `event` is the sequence number of the event that
+ * revealed the violation.
+ */
 class InvariantViolation extends Error {
   override readonly name = "InvariantViolation";
 
@@ -14,42 +17,48 @@ class InvariantViolation extends Error {
   }
 }
 
-/** Holds what was seen against one invariant. Counts; throws an InvariantViolation when it does not hold. */
+/** Checks an observation against an invariant. Counts each check, and throws an `InvariantViolation` if it fails. */
 export interface Judge {
   holds(id: string, condition: boolean, otherwise: () => string): asserts condition;
-  /** Reports a violation. For conditions that are checked all the time, so that counting the checks would prove nothing. */
+  /**
+   * Reports a violation without counting a check. Use it for conditions that are checked so often that a count is
+   * meaningless.
+   */
   breaks(id: string, what: string): never;
 }
 
-/** How the world stands once it is healed, time went on, and nothing is left to do. */
+/** The state of the world once all faults are resolved, time has passed and no work is left. */
 export type RestFacts = {
-  /** Of the engine that is up. */
+  /** The tables of the running engine. */
   readonly tables: Tables;
-  /** The engine's clock, epoch milliseconds. */
+  /** The engine's time, in epoch milliseconds. */
   readonly now: number;
-  /** How late a timer may be. Milliseconds. */
+  /** How late a timer may fire, in milliseconds. */
   readonly timerSlackMs: number;
-  /** How long something may stay whose retention is over. Milliseconds. */
+  /** How long a row may remain after its retention has ended, in milliseconds. */
   readonly retentionSlackMs: number;
 };
 
 export interface Monitor {
-  /** What it checks. */
+  /** The ids of the invariants that the monitor checks. */
   readonly ids: readonly string[];
-  /** An event, after those of its records that became durable by it were followed. O(1) amortised, save for recoveries. */
+  /**
+   * Called for each event, after `follow` has been called for the records that the event made durable. Takes amortized
+   * constant time, except for recoveries.
+   */
   observe?(event: WorldEvent, at: number, sequence: number): void;
-  /** A record that is durable, with what it came to. In log order, each once. */
+  /** Called once for each durable record and its result, in log order. */
   follow?(step: Step): void;
   atRest?(facts: RestFacts): void;
 }
 
-/** Counts how often each invariant was held against something. */
+/** Counts how often each invariant was checked. */
 export class Tally implements Judge {
   readonly checks = new Map<string, number>();
-  /** Of the event that is being judged. */
+  /** The sequence number of the event that is being checked. */
   sequence = 0;
 
-  /** These are to be checked, and were not yet. */
+  /** Registers invariants that are expected to be checked, with an initial count of zero. */
   add(ids: readonly string[]): void {
     for (const id of ids) this.checks.set(id, this.checks.get(id) ?? 0);
   }

@@ -1,7 +1,10 @@
 /**
- * Restarts: OPS-1 (a callee is not restarted beside a caller whose restart calls it again; a workflow is, because its caller joins the
- * newest run), OPS-2 (a restart from the failed step keeps neither the failure that ended the run, nor a step that was undone), OPS-4
- * (a restart of many leaves out what was cancelled or killed).
+ * Checks restarts by operators.
+ *
+ * - OPS-1: A callee is not restarted together with a caller whose restart calls it again. A workflow is the exception,
+ *   because its caller joins the newest run.
+ * - OPS-2: A restart from the failed step keeps neither the failure that ended the run nor a step that was undone.
+ * - OPS-4: A bulk restart skips invocations that were cancelled or killed.
  */
 
 import type { JournalEntry } from "@holdfast/engine";
@@ -16,7 +19,7 @@ export class OperatorMonitor implements Monitor {
   readonly ids = ["OPS-1", "OPS-2", "OPS-4"];
   readonly #judge: Judge;
   readonly #fold: DurableFold;
-  /** Operations that ask for a bulk action, or how far it is. */
+  /** The client operations that request a bulk action or its progress. */
   readonly #asked = new Set<number>();
 
   constructor(judge: Judge, fold: DurableFold) {
@@ -24,7 +27,7 @@ export class OperatorMonitor implements Monitor {
     this.#fold = fold;
   }
 
-  /** Operators give no number of a command, so a restart that keeps commands and their results is from the failed step. */
+  /** Simulated operators never specify a command index, so a restart that keeps commands and results is from the failed step. */
   follow({ record: { body }, outcome }: Step): void {
     if (body.kind !== "restart" || !outcome.ok || body.fromCommand === 0 || body.result !== undefined) return;
     const account = this.#fold.account(body.id);
@@ -76,7 +79,7 @@ export class OperatorMonitor implements Monitor {
   }
 }
 
-/** A restart from the failed step does not send again. */
+/** Returns true if the invocation was started by a one-way call, which a restart from the failed step does not repeat. */
 function wasSent(entries: readonly JournalEntry[], id: string): boolean {
   const messages = entries.map(messageOf);
   const sends = messages
@@ -97,7 +100,7 @@ type RunStep = {
   readonly hasSucceeded: boolean;
 };
 
-/** Commands behind the input; those that are no steps have no name. A failure with no effect is one that needs no undo. */
+/** Returns the commands after the input. Commands that are not steps have no name. A failure with no effect needs no undo. */
 function stepsOf(entries: readonly JournalEntry[]): readonly RunStep[] {
   const messages = entries.map(messageOf);
   return messages.slice(1).flatMap((message) => {

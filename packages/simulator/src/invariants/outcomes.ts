@@ -1,6 +1,11 @@
 /**
- * An invocation as its clients see it: INV-1 (it ends), INV-2 (they get its outcome), INV-3 (one for each idempotency key), INV-11
- * (it is removed in time), CAN-3 and SIG-2 (the answers to a cancel, a kill and a signal are true).
+ * Checks invocations from the clients' point of view.
+ *
+ * - INV-1: Every invocation completes.
+ * - INV-2: Clients receive its recorded outcome.
+ * - INV-3: There is one invocation per idempotency key.
+ * - INV-11: An invocation is removed on time.
+ * - CAN-3 and SIG-2: The responses to a cancel, a kill and a signal are accurate.
  */
 
 import { decodeMessage, MessageType, type CompletionResponse } from "@holdfast/protocol";
@@ -13,13 +18,13 @@ import type { EventOf, WorldEvent } from "./world-event.ts";
 
 const SUBMIT_VERBS = new Set(["call", "send"]);
 const RESULT_VERBS = new Set(["call", "attach", "output"]);
-/** Status of the answer to a cancel or kill that came after the end. */
+/** The response status for a cancel or kill that arrives after the invocation has completed. */
 const HAS_COMPLETED = 409;
-/** The answer to a signal for an invocation that does not exist. */
+/** The response to a signal for an invocation that does not exist. */
 const IGNORED = JSON.stringify({ status: "ignored" } satisfies CompletionResponse);
 
 type Sent = Pick<EventOf<"client-sent">, "verb" | "idempotencyKey" | "invocation">;
-/** The outcome that the first client got. */
+/** The outcome that the first client received. */
 type ToldOutcome = { readonly account: Account; readonly outcome: string; readonly body: string };
 
 export class OutcomeMonitor implements Monitor {
@@ -27,13 +32,13 @@ export class OutcomeMonitor implements Monitor {
   readonly #judge: Judge;
   readonly #fold: DurableFold;
   readonly #sent = new Map<number, Sent>();
-  /** Invocations whose acceptance a client has been told. */
+  /** The invocations whose acceptance was reported to a client. */
   readonly #accepted = new Set<string>();
   readonly #told = new Map<string, ToldOutcome>();
-  /** The invocation that an idempotency key stands for, by target and key: as created, and as clients were told. */
+  /** The invocation for each target and idempotency key: first as created, then as reported to clients. */
   readonly #byKey = new Map<string, Account>();
   readonly #toldByKey = new Map<string, Account>();
-  /** Ids of invocations that have ended, and that were killed. An id may belong to another one before a client hears of it. */
+  /** The ids of completed and of killed invocations. An id may be reused before a client receives its response. */
   readonly #ended = new Set<string>();
   readonly #killed = new Set<string>();
 
@@ -66,7 +71,7 @@ export class OutcomeMonitor implements Monitor {
     this.#byKey.set(key, account);
   }
 
-  /** An idempotency key belongs to one request. Another request with it must not get the first one's outcome. */
+  /** An idempotency key belongs to one request. A different request with the same key must not get the first one's outcome. */
   #checkSameRequest({ record: { body }, outcome }: Step): void {
     if (body.kind !== "invoke" || body.idempotencyKey === undefined || !outcome.ok) return;
     const { id = "", existed } = outcome.detail ?? {};
@@ -167,8 +172,8 @@ export class OutcomeMonitor implements Monitor {
   }
 
   /**
-   * An accepted invocation has its outcome, or waits for an event from outside: a timer, a person, a signal, a promise or another
-   * invocation.
+   * Checks that an accepted invocation either has an outcome or is waiting for an external event: a timer, an operator, a
+   * signal, a promise or another invocation.
    */
   #checkEnded(id: string, { tables }: RestFacts): void {
     const account = this.#fold.account(id);

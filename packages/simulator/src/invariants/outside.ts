@@ -1,8 +1,9 @@
 /**
- * What clients see: EXT-2 (acknowledged changes stay), EXT-3 (an object is linearizable). EXT-1 is checked with the steps.
+ * Checks what clients observe: acknowledged changes persist (EXT-2), and objects are linearizable (EXT-3). EXT-1 is checked
+ * by the step monitors.
  *
- * Submissions with one idempotency key form a register that is written once. The answers can be ordered if, and only if, all are
- * equal. That is INV-3, so it is not checked again here.
+ * Submissions with the same idempotency key form a write-once register. Their responses are linearizable if and only if they
+ * are all equal. INV-3 already requires that, so it is not checked again here.
  */
 
 import type { Account, DurableFold } from "./durable-fold.ts";
@@ -20,13 +21,16 @@ const SUBMIT_VERBS = new Set(["call", "send"]);
 const RESULT_VERBS = new Set(["call", "attach", "output"]);
 const QUERY_VERBS = new Set(["attach", "output", "status"]);
 
-/** Operations on one object that are judged: the search's worst case grows beyond all bounds. The first ones count. */
+/** Only this many of an object's first operations are checked, because the search's worst-case time explodes with more. */
 const OPERATIONS_MAX = 400;
 
 type Sent = {
   readonly event: EventOf<"client-sent">;
   readonly called: number;
-  /** The invocation that the request is about, if it was acknowledged before. `ended`: a client already knew of its end. */
+  /**
+   * The invocation that the request refers to, if it was already acknowledged. `ended` is true if a client had already seen
+   * it complete.
+   */
   readonly acknowledged: Account | undefined;
   readonly ended: boolean;
 };
@@ -82,7 +86,8 @@ export class OutsideMonitor implements Monitor {
   }
 
   /**
-   * An acknowledged invocation can be found until it is removed. Once a client knows of its end, no client may see it unfinished.
+   * An acknowledged invocation must be found until it is removed. Once a client has seen it complete, no client may see it
+   * as unfinished.
    */
   #checkStays(
     { acknowledged: account, ended, event: { verb } }: Sent,
@@ -91,7 +96,7 @@ export class OutsideMonitor implements Monitor {
     if (account === undefined || account.isRemoved || outcome === "unknown") return;
     this.#judge.holds(
       "EXT-2",
-      // An outcome may have status 404 as well, if the handler requested something that does not exist.
+      // An outcome can also have status 404, if the handler requested something that does not exist.
       outcome !== "refused" || status !== 404,
       () => `${account.id} was acknowledged, and whoever asks for its ${verb} is told that there is none`,
     );
@@ -141,7 +146,10 @@ function listIn<Value>(lists: Map<string, Value[]>, name: string): Value[] {
   return created;
 }
 
-/** One that was refused did nothing. Of any other that did not come to a value it is not known whether it did, and when. */
+/**
+ * A rejected operation had no effect. For any other operation without a value, it is unknown whether and when it took
+ * effect.
+ */
 function operationOf({ sent, told, returned }: Answered): Operation<ObjectOperation> {
   const op = parseObjectOperation(sent.event.detail);
   if (op === undefined) throw new Error(`no operation on an object: ${sent.event.detail}`);

@@ -1,4 +1,7 @@
-/** Recovery: LOG-5 (from the start of the log), LOG-6 (from a checkpoint), and the consistency of the tables: INV-9. */
+/**
+ * Checks recovery from the start of the log (LOG-5) and from a checkpoint (LOG-6), and the consistency of the tables
+ * (INV-9).
+ */
 
 import { checkTables, type Tables } from "@holdfast/engine";
 
@@ -14,9 +17,9 @@ import type { Judge, Monitor, RestFacts } from "./monitor.ts";
 import { isSameValue } from "./same-value.ts";
 import type { WorldEvent } from "./world-event.ts";
 
-/** Every so many recoveries the recovered tables are looked through row by row. */
+/** The recovered tables get a row-by-row consistency check on one in this many recoveries. */
 const CHECK_EVERY = 4;
-/** Differences that a message lists. */
+/** The maximum number of differences that an error message lists. */
 const SHOWN_MAX = 5;
 
 export class RecoveryMonitor implements Monitor {
@@ -67,7 +70,10 @@ export class RecoveryMonitor implements Monitor {
   }
 }
 
-/** Whether two instances hold the same, without telling what differs: several times faster than comparing them as texts. */
+/**
+ * Returns true if two instances hold the same data. It reports no differences, but is several times faster than comparing
+ * dumps.
+ */
 function isSame(a: Tables, b: Tables): boolean {
   if (!isSameValue(a.meta, b.meta) || !isSameRows(a.deployments, b.deployments)) return false;
   if (!isSameValue(a.limitRules, b.limitRules) || !isSameRows(bucketsOf(a), bucketsOf(b))) return false;
@@ -93,7 +99,7 @@ function bucketsOf(tables: Tables): Rows {
   return { all: () => bucketRows(tables) };
 }
 
-/** With their journals, wherever the entries lie. */
+/** Returns the invocations with their journals, regardless of where the entries are stored. */
 function invocationsOf(tables: Tables): Rows {
   return {
     *all() {

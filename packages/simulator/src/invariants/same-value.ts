@@ -1,4 +1,4 @@
-/** Compares two rows. Rows are plain objects, arrays, maps and sets of texts and numbers, and bytes. */
+/** Deeply compares two rows. Rows consist of plain objects, arrays, maps, sets of strings and numbers, and byte arrays. */
 
 import { isSameBytes } from "./entries.ts";
 
@@ -22,7 +22,7 @@ function isSameMap(a: ReadonlyMap<unknown, unknown>, b: ReadonlyMap<unknown, unk
   return true;
 }
 
-/** A field that is `undefined` is one that is not there. */
+/** A field that is `undefined` is treated as missing. */
 function isSameObject(a: object, b: object): boolean {
   for (const name in a) if (!isSameValue(fieldOf(a, name), fieldOf(b, name))) return false;
   for (const name in b) if (!(name in a) && fieldOf(b, name) !== undefined) return false;

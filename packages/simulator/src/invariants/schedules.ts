@@ -1,6 +1,10 @@
 /**
- * The server's part in schedules, which the model takes from the records: SCH-1 (no time comes twice), SCH-2 (none is left out, and
- * none comes early), SCH-3 (those that are called late are, and the others are not), SCH-4 (no occurrence starts two runs).
+ * Checks the server's schedule calculations, which the reference model takes from the records on trust.
+ *
+ * - SCH-1: No occurrence is due twice.
+ * - SCH-2: No occurrence is omitted or due early.
+ * - SCH-3: Exactly the late occurrences are reported as late.
+ * - SCH-4: No occurrence starts two runs.
  */
 
 import { settingsOfSchedule, type PlannedTime, type ScheduleRow, type ScheduleTick } from "@holdfast/engine";
@@ -10,7 +14,7 @@ import { periodOf } from "../world/plan-schedules.ts";
 import type { DurableFold, Step } from "./durable-fold.ts";
 import type { Judge, Monitor } from "./monitor.ts";
 
-/** A schedule as it was before a record. */
+/** The state of a schedule before a record is applied. */
 type Before = {
   readonly name: string;
   readonly settings: ScheduleSettings;
@@ -21,15 +25,15 @@ type Before = {
 };
 
 export class ScheduleMonitor implements Monitor {
-  /** None is named: only the seeds of the theme come to them. */
+  /** Empty, because only the seeds of the schedules theme exercise these invariants. */
   readonly ids = [];
   readonly #judge: Judge;
   readonly #fold: DurableFold;
-  /** By the key of their timers. */
+  /** The schedules, by timer key. */
   #schedules = new Map<string, Before>();
-  /** By name, the last time that has come. */
+  /** The last occurrence that became due, by schedule name. */
   readonly #last = new Map<string, number>();
-  /** The invocation of each occurrence that has started, by name and time. No backfill of the theme asks for a repeat. */
+  /** The invocation of each started occurrence, by schedule name and time. The theme's backfills never request a repeat. */
   readonly #runs = new Map<string, string>();
 
   constructor(judge: Judge, fold: DurableFold) {
@@ -85,7 +89,7 @@ export class ScheduleMonitor implements Monitor {
       given.every((due, index) => due === owed[index]) && lateOnes.length === (late?.count ?? 0);
     const jitterMs = Math.min(parseDuration(settings.jitter ?? "") ?? 1, periodOf(settings));
     const isInTime = next === undefined || next.at > now;
-    // The jitter of the last time has no next one to end before.
+    // The last occurrence's jitter is not capped by a following occurrence.
     const hasItsJitter =
       next === undefined ||
       next.due === before.next?.due ||
@@ -104,7 +108,7 @@ export class ScheduleMonitor implements Monitor {
   }
 }
 
-/** The multiples of its period after `since`. */
+/** Returns the multiples of the schedule's period after `since`. */
 function timesOf(settings: ScheduleSettings, since: number): number[] {
   const period = periodOf(settings);
   const times: number[] = [];

@@ -1,6 +1,6 @@
 /**
- * KEY-3: a read that the SDK answers by itself gives the state with which the attempt began, and the attempt's own writes. The
- * engine takes the handler's word for such a read, so the reference model cannot judge it.
+ * KEY-3: A read that the SDK answers locally returns the state that the attempt started with, plus the attempt's own writes.
+ * The engine trusts the handler's result for such a read, so the reference model cannot check it.
  */
 
 import { objectKeyOf, type JournalEntry } from "@holdfast/engine";
@@ -17,7 +17,7 @@ export class StateReadMonitor implements Monitor {
   readonly ids = ["KEY-3"];
   readonly #judge: Judge;
   readonly #fold: DurableFold;
-  /** What the newest attempt of each invocation has to see. */
+  /** The state that the newest attempt of each invocation must see. */
   readonly #states = new Map<Account, Map<string, Uint8Array>>();
 
   constructor(judge: Judge, fold: DurableFold) {
@@ -36,7 +36,7 @@ export class StateReadMonitor implements Monitor {
 
   #followEntry(account: Account, entry: JournalEntry): void {
     const state = this.#states.get(account);
-    // Entries of attempt 0 were copied from another journal: what they did was done then.
+    // Entries of attempt 0 were copied from another journal, and their effects have already been applied.
     if (state === undefined || entry.attempt === 0) return;
     const message = messageOf(entry);
     if (message.type === MessageType.SetState) state.set(message.key, message.value);

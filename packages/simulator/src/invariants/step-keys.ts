@@ -1,7 +1,10 @@
 /**
- * The idempotency keys that steps pass on (docs/identities.md). EXT-1: a step has the same key in every execution. EXT-4: a key comes again
- * in another invocation only if that continues the first one, or answers the same request. OPS-3: a restart gives no new key to a step
- * whose outcome is unknown, and a restart from the failed step none to a step that succeeded, unless the step was undone.
+ * Checks the idempotency keys that steps pass to external systems (docs/identities.md).
+ *
+ * - EXT-1: A step has the same key in every execution.
+ * - EXT-4: Another invocation reuses a key only if it continues the first invocation or serves the same request.
+ * - OPS-3: A restart keeps the key of a step whose outcome is unknown. A restart from the failed step also keeps the key of
+ *   a step that succeeded, unless that step was undone.
  */
 import { MessageType, type NotificationResult } from "@holdfast/protocol";
 
@@ -10,7 +13,7 @@ import { messageOf } from "./entries.ts";
 import type { Judge, Monitor } from "./monitor.ts";
 import type { WorldEvent } from "./world-event.ts";
 
-/** The keys that an invocation has to give to the first step of each name. */
+/** The key that an invocation must give to the first step with each name. */
 type Owed = Map<string, string>;
 
 export class StepKeyMonitor implements Monitor {
@@ -62,7 +65,7 @@ export class StepKeyMonitor implements Monitor {
 
   observe(event: WorldEvent): void {
     const account = event.kind === "step-began" ? this.#fold.account(event.invocation) : undefined;
-    // An execution of an invocation that is gone may begin when its id has come again.
+    // An execution of a removed invocation may start after its id has been reused.
     if (event.kind !== "step-began" || account === undefined || event.attempt > account.attempt) return;
     const { key: step, name, idempotencyKey: key } = event;
     const given = this.#given.get(account) ?? new Map<string, string>();
