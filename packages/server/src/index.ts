@@ -1,4 +1,4 @@
-/** Run Holdfast: inside a program of your own, or as a server. */
+/** Runs Holdfast, either embedded in your own program or as a server. */
 export { RecordVersionError } from "@holdfast/engine";
 export {
   HoldfastError,

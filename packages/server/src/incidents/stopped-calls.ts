@@ -1,4 +1,7 @@
-/** Finds open calls that are failing or paused: a handler that fails for many callers, a few poisoned calls, or a stuck undo step. */
+/**
+ * Finds in-flight calls that are failing or paused: a handler that fails for many callers, a few poisoned calls, or a stuck
+ * undo step.
+ */
 
 import {
   DAY,
@@ -49,24 +52,24 @@ import { BLOCKED_MS } from "./standing-queues.ts";
 import { knownFailing, LASTING_MS, readStopped, STOPPED, type Held, type Stopped } from "./stopped-rows.ts";
 import { tagsOf, type Survey } from "./survey.ts";
 
-/** Fewer calls than this are poisoned, however the other calls fare. From the second number on they are not. */
+/** Fewer than `FEW` failing calls always count as poisoned calls, regardless of the other calls. `MANY` or more never do. */
 const FEW = 3;
 const MANY = 10;
-/** The newest calls of a handler, which show whether it fails for all callers. */
+/** The number of a handler's newest calls that are sampled to see whether it fails for all callers. */
 const NEWEST = 20;
-/** Calls that are queued behind a failing one, or delayed, say nothing about the handler. */
+/** The statuses that are sampled. Calls that are delayed or queued behind a failing call reveal nothing about the handler. */
 const ATTEMPTED = ["ready", "running", "suspended", "backing-off", "paused", "completed"];
 /** A poisoned call that is still being retried needs attention after this time. */
 const RETRIED_MS = 6 * HOUR;
-/** An action names at most this many calls by id. */
+/** The maximum number of calls that an action selects by ID. */
 const IDS_MAX = 5;
 /** Resuming a call that was paused with one of these errors only repeats the error, or crashes the server again. */
 const NOT_RESUMABLE = new Set(["journal-mismatch", "crash-loop"]);
 
-/** `away`: unreachable deployments. Their calls are a separate finding. */
+/** Finds failing and paused calls. `away` holds the unreachable deployments, whose calls are a separate finding. */
 export async function findStoppedCalls(survey: Survey, away: ReadonlySet<string>): Promise<Finding[]> {
   const findings: Finding[] = [];
-  // Under a pause or a limit, a call that has failed is ready until its next attempt.
+  // Under a pause or a limit, a failed call has the status "ready" until its next attempt.
   const isKnown = (handler: Handler): boolean => knownFailing(survey, handler).length > 0;
   const handlers = survey.handlers(
     (group) =>
@@ -88,7 +91,7 @@ export async function findStoppedCalls(survey: Survey, away: ReadonlySet<string>
     const { many = [], few = [] } = Object.groupBy(failing, (one) =>
       severity !== "note" && one.since >= since - LASTING_MS ? "many" : "few",
     );
-    // The unread calls are attributed to the largest part.
+    // Attribute the unread calls to the largest group.
     const [largest] = [many, few, undoing, held].toSorted((a, b) => b.length - a.length);
     const unreadOf = (part: readonly unknown[]): number => (part === largest ? unread : 0);
     if (many.length > 0)
@@ -104,7 +107,7 @@ export async function findStoppedCalls(survey: Survey, away: ReadonlySet<string>
   return findings;
 }
 
-/** `isTotal`: the newest calls do not show that the handler still works for some callers. */
+/** `isTotal` is true if the newest calls show no sign that the handler still works for some callers. */
 type Extent = { readonly severity: IncidentSeverity; readonly isTotal: boolean };
 
 async function extentOf(survey: Survey, handler: Handler, failing: readonly Stopped[]): Promise<Extent> {
@@ -128,7 +131,7 @@ async function extentOf(survey: Survey, handler: Handler, failing: readonly Stop
   const isEverybody =
     (fails.length >= FEW && fails.slice(0, FEW).every(Boolean)) ||
     fails.filter(Boolean).length >= Math.max(FEW + 2, fails.length / 2);
-  // Long workflows fail at a late step, while their newest calls are well.
+  // Long workflows can fail at a late step while their newest calls still look healthy.
   const isSudden = lasting.filter(({ since }) => now - since < HOUR).length >= MANY;
   const tags = tagsOf(lasting, {});
   const isOneCustomer =
@@ -203,7 +206,7 @@ function areOnEarlierCode({ engine }: Survey, { service }: Handler, calls: reado
   return calls.every(({ deployment }) => deployment !== current);
 }
 
-/** Undefined unless all calls are on earlier code, and the code that receives new calls is not failing. */
+/** Suggests a move to the current release, if all calls are on earlier code and the current release is not failing. */
 function movesToCurrent(
   survey: Survey,
   handler: Handler,
@@ -228,7 +231,7 @@ async function fewFail(
   unread: number,
 ): Promise<Finding> {
   const { who, behind, queued, ...hit } = await survey.hit(calls, listOf(handler), unread);
-  // "Retry now" resets a call's record of failures, so the last check may know an earlier time.
+  // "Retry now" resets a call's failure history, so the last check may have an earlier start time.
   const known = knownFailing(survey, handler).find(
     ({ kind, callIds }) => kind !== "failing" && calls.some(({ id }) => id === callIds?.[0]),
   );
@@ -282,7 +285,7 @@ async function fewFail(
   };
 }
 
-/** The errors that at least `callsMin` calls have. */
+/** Returns the errors that are shared by at least `callsMin` calls. */
 function errorsOf(calls: readonly Stopped[], callsMin: number): AlertCause[] {
   return [...Map.groupBy(calls, ({ group }) => group)]
     .filter(([, same]) => same.length >= callsMin)
@@ -292,14 +295,17 @@ function errorsOf(calls: readonly Stopped[], callsMin: number): AlertCause[] {
     }));
 }
 
-/** `advice` continues the outlook. `others`: the calls that are not stranded. */
+/** `advice` is appended to the outlook. `others` holds the calls that are not stranded. */
 type Stranded = {
   readonly advice: string;
   readonly review: IncidentAction;
   readonly others: readonly Stopped[];
 };
 
-/** The calls that a rollback could not move. A move to its target would fail again, and a retry would run the broken code. */
+/**
+ * Describes the calls that a rollback could not move. A move to its target would fail again, and a retry would run the
+ * broken code.
+ */
 function strandedOf(
   { engine, now }: Survey,
   handler: Handler,
@@ -323,18 +329,18 @@ function strandedOf(
   };
 }
 
-/** A retry could crash the process again. */
+/** Suggests pausing a call that may crash its process, because a retry could crash it again. */
 function crashActions({ id, pause }: Stopped): IncidentAction[] {
   if (pause !== undefined) return [];
   return [openAction("Pause the call", pageOf(["invocations", id]), "invocations", "pause", id)];
 }
 
-/** The engine has paused the call, so nothing happens to it until a person acts. */
+/** Returns true if the engine paused the call, so that nothing happens to it until an operator acts. */
 function isAbandoned({ pause }: Stopped): boolean {
   return pause !== undefined && pause.code !== "paused";
 }
 
-/** `ofHandler`: the severity of all failing calls of the handler together. */
+/** Builds the finding for failing undo steps. `ofHandler` is the combined severity of all of the handler's failing calls. */
 async function undoFails(
   survey: Survey,
   handler: Handler,
@@ -343,7 +349,7 @@ async function undoFails(
   ofHandler: IncidentSeverity,
 ): Promise<Finding> {
   const finding = await fewFail(survey, handler, calls, unread);
-  // The oldest calls are the first to recover.
+  // Keep the known start time, because the oldest calls are the first to recover.
   const since = Math.min(finding.since, survey.known.get(stuckUndoIdentity(handler))?.since ?? Infinity);
   const isLasting = survey.now - finding.since >= LASTING_MS;
   const deployments = calls.map(({ failedOn }) => failedOn);
@@ -369,7 +375,10 @@ async function undoFails(
   };
 }
 
-/** An operator paused these calls, so they are planned until they seem forgotten. `isOnlyPaused`: the handler has no other paused calls. */
+/**
+ * Builds the finding for calls that an operator paused. They count as intentional until they seem forgotten. `isOnlyPaused`
+ * is true if the handler has no other paused calls.
+ */
 async function pausedRuns(
   survey: Survey,
   handler: Handler,
@@ -404,7 +413,10 @@ async function pausedRuns(
   };
 }
 
-/** A few calls by id, or else those with the most common error. The handler alone would also select calls of other incidents. */
+/**
+ * Selects a few calls by ID, or otherwise the calls with the most common error. Selecting by handler alone would include the
+ * calls of other incidents.
+ */
 function selectionOf(handler: Handler, calls: readonly Stopped[], unread: number): Selection {
   if (calls.length + unread <= IDS_MAX) return { ids: calls.map(({ id }) => id) };
   return { ...handler, failureGroup: mostCommon(calls, ({ group }) => group)[0]?.group ?? "" };
@@ -419,7 +431,7 @@ function retryActions(
   // A retry is suggested only if the call cannot fail permanently by running out of attempts, and cannot crash its process.
   const isSafe = ({ end, mayCrash }: Stopped): boolean => end?.how === "pause" && !mayCrash;
   const safe = isPaused(engine.tables, handler) ? [] : calls.filter(isSafe);
-  // A selection by error would also retry the unsafe calls that have the same error.
+  // Selecting by error would also retry the unsafe calls that have the same error.
   const mixed = new Set(calls.filter((one) => one.isBackingOff && !isSafe(one)).map(({ group }) => group));
   const retried = safe.length + unread <= IDS_MAX ? safe : safe.filter(({ group }) => !mixed.has(group));
   const resumed = calls.filter(({ pause }) => pause !== undefined && !NOT_RESUMABLE.has(pause.code));

@@ -1,4 +1,4 @@
-/** Reads the open calls of one handler that are failing or paused. */
+/** Reads the in-flight calls of one handler that are failing or paused. */
 
 import {
   failureGroupOf,
@@ -16,45 +16,45 @@ import { isLostInPause } from "./actions.ts";
 import { failingIdentity, stuckUndoIdentity, nameOf, short, type Finding, type Handler } from "./finding.ts";
 import { isOf, type Row, type Seen, type Survey } from "./survey.ts";
 
-/** A call that has been failing for less than this may have met only a transient error. */
+/** A call that has been failing for less than this may only have hit a transient error. */
 export const LASTING_MS: number = MINUTE;
 export const STOPPED: readonly string[] = ["backing-off", "paused"];
-/** A restart of the handlers interrupts a call less often than this in a row. */
+/** The number of consecutive lost connections that suggests a crash. A restart of the handlers causes fewer. */
 const CRASHES_MIN = 3;
 /** The mean of the random factor that the engine applies to each retry delay. */
 const SPREAD = 7 / 6;
 
 export type Stopped = Seen & {
   readonly since: number;
-  /** The id of its failure group. */
+  /** The ID of the call's failure group. */
   readonly group: string;
   readonly cause: string;
   readonly deployment: string;
-  /** Differs from `deployment` after a rollback, until the call has been retried. */
+  /** The deployment on which the call failed. After a rollback, it differs from `deployment` until the call has been retried. */
   readonly failedOn: string;
-  /** `code`: that of the error, or "paused" if an operator paused the call. */
+  /** `code` is the error's code, or "paused" if an operator paused the call. */
   readonly pause: { readonly at: number; readonly code: string } | undefined;
   readonly isBackingOff: boolean;
   readonly isUndoing: boolean;
   readonly isLostInPause: boolean;
-  /** Its attempts keep losing their connection, as they do if the call ends the handlers' process. */
+  /** True if the call's attempts keep losing their connection, as they do if the call crashes the handlers' process. */
   readonly mayCrash: boolean;
   readonly end: RetriesEnd | undefined;
-  /** 0 unless the call is backing off. */
+  /** The time of the next retry, or 0 unless the call is backing off. */
   readonly nextRetryAt: number;
 };
 type RetriesEnd = { readonly at: number; readonly how: "pause" | "kill" };
-/** Paused by an operator, without a failure. */
+/** A call that an operator paused, and that has not failed. */
 export type Held = Seen & { readonly since: number };
 
 type StoppedCalls = {
   readonly failing: readonly Stopped[];
   readonly held: readonly Held[];
-  /** Further stopped calls, beyond the limit. */
+  /** The number of stopped calls beyond the limit. */
   readonly unread: number;
 };
 
-/** The findings of the last check about open calls that fail. */
+/** Returns the last check's findings about the handler's failing in-flight calls. */
 export function knownFailing({ known }: Survey, handler: Handler): Finding[] {
   const identities = [failingIdentity(handler), `poisoned ${nameOf(handler)}`, stuckUndoIdentity(handler)];
   return identities.flatMap((identity) => known.get(identity)?.finding ?? []);
@@ -85,7 +85,8 @@ export async function readStopped(
     for await (const row of survey.rows({ ...handler, status, ...age }, limit)) take(row);
   }
   const unread = Math.max(0, stored(STOPPED) - limit);
-  // A call that changes its status during the check can be missed by every search, so the calls of the last check are read by id.
+  // A call that changes its status during the check can be missed by every search, so read the calls of the last check by
+  // ID.
   const earlier = unread > 0 ? [] : knownFailing(survey, handler).flatMap(({ callIds = [] }) => callIds);
   for await (const row of survey.rowsOf(earlier.filter((id) => !failing.has(id) && !held.has(id)))) {
     const isHeldByPause = row.status === "ready" && pausesOf(tables, row.target).length > 0;
@@ -105,7 +106,7 @@ function stoppedOf(
   pause: InvocationEvent | undefined,
 ): Stopped | undefined {
   const seen = failureSeen(row, () => tables.journalFromEnd(row));
-  // The deployment was unreachable, and is reachable again.
+  // Ignore a call whose deployment was unreachable, and is reachable again.
   if (seen === undefined || newestFailure(row)?.code === "deployment-unavailable") return undefined;
   const steps = [...row.open.values()].filter(({ failures }) => failures > 0);
   return {
@@ -130,7 +131,10 @@ function stoppedOf(
   };
 }
 
-/** "Retry now" resets a call's count of failures. If it has made no progress since, this is the time of its first failure; otherwise Infinity. */
+/**
+ * Returns the time of the first failure of a call that was retried manually and has made no progress since, or Infinity
+ * otherwise. This is needed because "Retry now" resets the call's failure count.
+ */
 function failureBeforeRetry(tables: Tables, row: Row): number {
   if (!row.events.some(({ kind, afterEntry }) => kind === "resumed" && afterEntry === row.journalLength))
     return Infinity;
@@ -140,10 +144,13 @@ function failureBeforeRetry(tables: Tables, row: Row): number {
   );
 }
 
-/** Undefined if a step's own retry policy or an error's `retryAfter` applies instead of the handler's. */
+/**
+ * Estimates when the call's retries run out. Returns undefined if a step's own retry policy or an error's `retryAfter`
+ * applies instead of the handler's policy.
+ */
 function retriesEnd(tables: Tables, row: Row, now: number): RetriesEnd | undefined {
   const { deployment, target, retryCount, nextRetryAt } = row;
-  // The count can be left from an earlier failure, such as a restart of the handlers.
+  // The count can be left over from an earlier failure, such as a restart of the handlers.
   const failedAt = newestFailure(row)?.at ?? 0;
   const isStepRetried = [...row.open.values()].some((step) => step.failures > 0 && step.nextTryAt > failedAt);
   if (retryCount === 0 || isStepRetried) return undefined;
@@ -164,7 +171,10 @@ function retriesEnd(tables: Tables, row: Row, now: number): RetriesEnd | undefin
   return { at, how: policy.onMaxAttempts };
 }
 
-/** The median duration of the failed attempts since the last progress, ms. A mean would include the downtime of a server. */
+/**
+ * Returns the median duration of the failed attempts since the last progress, in ms. A mean would be skewed by server
+ * downtime.
+ */
 function attemptDuration({ breaks, startedAt, lastEntryAt }: Row): number {
   const durations = breaks.flatMap(({ why, from }, index) =>
     why === "backing-off" && from >= lastEntryAt

@@ -1,7 +1,8 @@
 /**
- * Finds schedules that have stopped doing their work. Schedules of one handler with the same problem are one incident.
+ * Finds schedules that have stopped doing their work. Schedules of one handler that have the same problem form one incident.
  *
- * Each check reads a bounded number of schedules, continuing where the last one stopped, and all that had a problem before.
+ * Each check scans a bounded number of schedules, continuing where the last check stopped. It also reads every schedule that
+ * had a problem before.
  */
 
 import { settingsOfSchedule, type ScheduleRow } from "@holdfast/engine";
@@ -31,11 +32,14 @@ import { seriesOf, type Usual } from "./usual.ts";
 
 const SCANNED_MAX = 1_000;
 const TROUBLED_MAX = 1_000;
-/** History entries that are read of a schedule; more while runs that catch up may be pushing a missed entry back. */
+/**
+ * The number of history entries read for a schedule. More are read after a miss, because catch-up runs may push the missed
+ * entry back.
+ */
 const ENTRIES = 10;
 const ENTRIES_AFTER_MISS = 50;
 const AFTER_MISS_MS = 15 * MINUTE;
-/** Something that happened earlier than this to a schedule does not open a new incident, for example after an upgrade. */
+/** A schedule event older than this does not open a new incident, for example after an upgrade. */
 const NEWS_MS = 7 * DAY;
 
 type Troubled = ScheduleProblem & { readonly name: string; readonly of: Handler; readonly identity: string };
@@ -45,7 +49,7 @@ export class StoppedSchedules {
   #cursor: string | undefined;
   #troubled: readonly string[] = [];
 
-  /** `others`: the findings about invocations. `closedAt`: see `Ledger`. */
+  /** `others` holds the findings about invocations. For `closedAt`, see `Ledger`. */
   async find(
     survey: Survey,
     usual: Usual,
@@ -130,7 +134,7 @@ function scheduleOf(
   return { tables, now, row, history: tables.schedules.history(row, entries), normalMs };
 }
 
-/** The first schedule of the group is the worst. The cause and the actions are about that one. */
+/** Builds the finding for a group of schedules. The first schedule is the worst, and the cause and the actions refer to it. */
 function findingOf(group: readonly Troubled[], isPart: boolean): Finding[] {
   const [first] = group;
   if (first === undefined) return [];

@@ -1,14 +1,17 @@
-/** Decides whether the share of failures in the latest intervals is significantly above normal, and since when. */
+/** Determines whether the failure rate in the latest intervals is significantly above normal, and since when. */
 
-/** Fewer failures are not reported. A share is computed from at least the second number of calls, if that many have ended. */
+/**
+ * Fewer than `FAILED_MIN` failures are not reported. A rate is computed from at least `ENDED_MIN` calls, if that many have
+ * completed.
+ */
 export const FAILED_MIN = 5;
 const ENDED_MIN = 20;
-/** With fewer earlier calls than this, a handler has no history. */
+/** A handler with fewer earlier calls than this counts as having no history. */
 export const PAST_MIN = 10;
-/** The smallest abnormal increase of the share, and the share that is abnormal without a history. */
+/** The smallest abnormal increase in the rate, and the rate that is abnormal without a history. */
 export const SHARE_MIN = 0.2;
 export const SHARE_WITHOUT_PAST = 0.9;
-/** Standard deviations by which a share must exceed the usual share. */
+/** The number of standard deviations by which a rate must exceed the usual rate. */
 const DEVIATIONS = 5;
 
 export type Ended = { readonly at: number; readonly ended: number; readonly failed: number };
@@ -19,13 +22,16 @@ export function sumOf(intervals: readonly Ended[]): Ended {
   return { at: intervals[0]?.at ?? 0, ended: sum("ended"), failed: sum("failed") };
 }
 
-/** "75%, normally 13%" */
+/** Formats a surge's rate, e.g. "75%, normally 13%". */
 export function shareText({ share, usualShare }: Surge): string {
   const percent = (part: number): string => `${Math.round(100 * part)}%`;
   return percent(share) + (usualShare === undefined ? "" : `, normally ${percent(usualShare)}`);
 }
 
-/** Compares the newest intervals with all before them. `known`: the beginning of the incident, from which on nothing is usual. */
+/**
+ * Detects a surge by comparing the newest intervals with all earlier ones. `known` is the start time of the existing
+ * incident. Later intervals never count as normal.
+ */
 export function surgeIn(
   recent: readonly Ended[],
   older: readonly Ended[],
@@ -57,7 +63,7 @@ function isConclusive({ ended, failed }: Omit<Ended, "at">): boolean {
   return ended >= (failed === 0 ? ENDED_MIN / 2 : ENDED_MIN);
 }
 
-/** The share of `ended` calls that is abnormal after `past`. */
+/** Returns the failure rate that is abnormal for `ended` calls, given the history `past`. */
 function thresholdOf(past: Ended, ended: number, shareWithoutPast: number): number {
   if (past.ended >= ENDED_MIN) return unusualShare(past.failed / past.ended, ended);
   if (past.ended < PAST_MIN) return shareWithoutPast;
@@ -66,8 +72,8 @@ function thresholdOf(past: Ended, ended: number, shareWithoutPast: number): numb
 }
 
 /**
- * The start of the interval, up to `latest`, at which the failure rate most likely rose. A surge becomes significant only some time after
- * that, and its first failures must not count as normal. Undefined without a history.
+ * Returns the start of the interval, up to `latest`, in which the failure rate most likely rose. A surge only becomes
+ * significant some time later, and its first failures must not count as normal. Returns undefined without a history.
  */
 function onsetOf(
   recent: readonly Ended[],
@@ -91,7 +97,7 @@ function onsetOf(
   return candidates.toSorted((a, b) => b.fit - a.fit)[0]?.at;
 }
 
-/** Of these outcomes, if all calls had the same probability of failing. */
+/** Returns the log-likelihood of these outcomes, assuming that all calls had the same probability of failing. */
 function logLikelihood({ ended, failed }: Ended): number {
   const term = (count: number): number => (count > 0 ? count * Math.log(count / ended) : 0);
   return term(failed) + term(ended - failed);
@@ -99,6 +105,6 @@ function logLikelihood({ ended, failed }: Ended): number {
 
 function unusualShare(usual: number, ended: number): number {
   const byChance = usual + DEVIATIONS * Math.sqrt((usual * (1 - usual)) / ended);
-  // For a handler that always rejects calls, no share is unusual.
+  // For a handler that always rejects calls, the result exceeds 1, so no rate is unusual.
   return Math.max(usual + SHARE_MIN, byChance);
 }

@@ -1,4 +1,4 @@
-/** Findings about the server itself: its problems, and a disk that is filling up. */
+/** Findings about the server itself: its health problems, and a disk that is filling up. */
 
 import { DAY, formatDuration, sentenceTime } from "@holdfast/protocol";
 
@@ -11,7 +11,10 @@ import type { Usual } from "./usual.ts";
 /** `unserved-calls.ts` reports these problems, with their impact. */
 const OF_CALLS = new Set(["deployment-unavailable", "version-unserved"]);
 const NOTICED_BY_CALLERS = new Set(["degraded", "failed", "outbox-unreachable"]);
-/** A disk is an incident this long before it is full, and stays one unless it then lasts for the second time. */
+/**
+ * A disk becomes an incident `FULL_IN_MS` before it is forecast to be full, and remains one until the forecast exceeds
+ * `RELIEVED_MS`.
+ */
 const FULL_IN_MS = 7 * DAY;
 const RELIEVED_MS = 10 * DAY;
 
@@ -25,7 +28,7 @@ export function findProblems({ now }: Survey, problems: readonly Problem[]): Fin
   return problems
     .filter(({ code }) => !OF_CALLS.has(code))
     .map((problem) => ({
-      // The reason of a degraded server may change while it stays so.
+      // Omit the message, because the reason can change while a server stays degraded.
       identity: `server ${identityOf({ ...problem, message: "" })}`,
       kind: "server",
       severity: NOTICED_BY_CALLERS.has(problem.code) ? "page" : "ticket",

@@ -1,6 +1,7 @@
 /**
- * One check of the invocations. It searches the store as of the last checkpoint, in the store's thread, and then reads a bounded number
- * of current rows between other work. It forces no checkpoint, so it sees a new invocation a few seconds late.
+ * One check's view of the invocations. It searches the store as of the last checkpoint, in the store's thread, and then
+ * reads a bounded number of current rows between other work. It does not force a checkpoint, so it sees new invocations a
+ * few seconds late.
  */
 
 import { objectKeyOf, type Invocation } from "@holdfast/engine";
@@ -18,40 +19,40 @@ import { wasMoveRejected } from "../admin/actions/rejected-moves.ts";
 import type { Engine } from "../engine/engine.ts";
 import { nameOf, pageOf, type Finding, type Handler, type Known } from "./finding.ts";
 
-/** Rows that one search reads: its share of the first number, within the other two. */
+/** Each search reads its share of `ROWS_SHARED` rows, clamped between `ROWS_MIN` and `ROWS_MAX`. */
 const ROWS_SHARED = 2_000;
 const ROWS_MIN = 20;
 const ROWS_MAX = 500;
-/** Limits of one check: handlers for each kind of search, and callers. */
+/** The limits of one check: the number of handlers for each kind of search, and the number of callers. */
 const HANDLERS_MAX = 100;
 const CALLERS_MAX = 2_000;
 const TAGS_SHOWN = 3;
 const VALUES_SHOWN = 20;
 const SERVICES_SHOWN = 3;
-/** Tags that name people come first. */
+/** Matches the names of tags that identify people. These tags come first. */
 const OF_PEOPLE = /customer|tenant|user|account|client|team|org/i;
 
 export type Row = Readonly<Invocation>;
 
-/** The fields that are kept of a row, which may be several megabytes. */
+/** The fields that are kept from a row. A whole row can be several megabytes. */
 export type Seen = {
   readonly id: string;
   readonly service: string;
   readonly tags: Tags | undefined;
   readonly callers: readonly string[];
-  /** Length of the queue of the key that it holds. */
+  /** The queue length of the key whose lock the invocation holds. */
   readonly queued: number;
-  /** Calls that were dropped because it is a singleton. */
+  /** The number of calls that were dropped because the invocation is a singleton. */
   readonly dropped: number;
   readonly wasMoveRejected: boolean;
 };
 
 export type Hit = Pick<Finding, "calls" | "callIds" | "tags" | "page"> & {
-  /** "90 calls from 20 customers" */
+  /** A phrase such as "90 calls from 20 customers". */
   readonly who: string;
-  /** "; 90 calls to orders are blocked by them", or "". */
+  /** A phrase such as "; 90 calls to orders are blocked by them", or "". */
   readonly behind: string;
-  /** The calls that are waiting for a key, or that were dropped because of a singleton. */
+  /** The number of calls that are waiting for a key, or were dropped because of a singleton. */
   readonly queued: number;
 };
 
@@ -61,7 +62,7 @@ export class Survey {
   readonly groups: readonly InvocationCount[];
   /** The incidents that are not closed, by identity. */
   readonly known: ReadonlyMap<string, Known>;
-  /** Invocations that belong to a finding, and therefore cause no other finding. */
+  /** The invocations that already belong to a finding, and therefore cause no other finding. */
   readonly explained: Set<string> = new Set();
   #callersLeft = CALLERS_MAX;
 
@@ -76,7 +77,10 @@ export class Survey {
     return this.groups.reduce((sum, group) => sum + (wants(group) ? group.count : 0), 0);
   }
 
-  /** The handlers with such invocations, those with the most first, and how many rows may be read of each. */
+  /**
+   * Returns the handlers that have matching invocations, ordered by descending count, each with the number of rows that may
+   * be read for it.
+   */
   handlers(wants: (group: InvocationCount) => boolean): ReadonlyArray<readonly [Handler, limit: number]> {
     const sorted = this.groups.filter(wants).toSorted((a, b) => b.count - a.count);
     const found = new Map(
@@ -86,7 +90,7 @@ export class Survey {
     return [...found.values()].slice(0, HANDLERS_MAX).map((handler) => [handler, limit]);
   }
 
-  /** A row may have changed so that it no longer meets the conditions. */
+  /** Yields the current rows of a search. A row may have changed since the checkpoint, and no longer match the conditions. */
   async *rows(
     conditions: Omit<SearchQuery, "order" | "limit">,
     limit: number = ROWS_MAX,
@@ -121,8 +125,8 @@ export class Survey {
   }
 
   /**
-   * The impact of these invocations being stopped, including the calls that they block. `list` is the query of the page that lists
-   * them, and `unread` is the number of further ones.
+   * Computes the impact of these invocations being stopped, including the calls that they block. `list` is the query of the
+   * console page that lists them, and `unread` is the number of further invocations that were not read.
    */
   async hit(own: readonly Seen[], list: Readonly<Record<string, string>>, unread = 0): Promise<Hit> {
     for (const { id } of own) this.explained.add(id);
@@ -154,7 +158,7 @@ export class Survey {
 
   async #callersOf(own: readonly Seen[]): Promise<{ callers: readonly Seen[]; isWhole: boolean }> {
     const callers: Seen[] = [];
-    // It grows while it is read.
+    // The list grows during the iteration.
     const ids = own.flatMap((one) => one.callers);
     for (const id of ids) {
       if (this.explained.has(id)) continue;
@@ -175,13 +179,13 @@ export function isOf(handler: Handler): (group: Handler) => boolean {
   return (group) => nameOf(group) === nameOf(handler);
 }
 
-/** "customer ada". Prefers a tag that names people. */
+/** Returns a label such as "customer ada". Prefers a tag that identifies people. */
 export function tenantTag(tags: Tags | undefined): string | undefined {
   const entries = Object.entries(tags ?? {});
   return (entries.find(([name]) => OF_PEOPLE.test(name)) ?? entries[0])?.join(" ");
 }
 
-/** " from 20 customers", " from customer ada", or "". */
+/** Returns a phrase such as " from 20 customers" or " from customer ada", or "". */
 export function whose([tag]: readonly HitTag[], isPart: boolean): string {
   if (tag === undefined) return "";
   if (tag.distinct === 1 && !isPart) return ` from ${tag.name} ${tag.values[0]?.value}`;

@@ -27,7 +27,7 @@ test("one failed undo stays open across restarts and retention, until an acknowl
   assert.deepEqual([first.kind, first.severity, first.cause], ["undo", "ticket", "deposit: balance too low"]);
   assert.deepEqual(await harness.sent(1), ["began undo ticket"]);
 
-  // The process stops after a checkpoint, and before a check has seen this one.
+  // Stop the process after a checkpoint, before a check has seen this invocation.
   harness.watch.close();
   const bo = await book("bo");
   await harness.past.advanceTo(harness.past.clock.now());
@@ -54,7 +54,7 @@ test("one failed undo stays open across restarts and retention, until an acknowl
   await assert.rejects(harness.unacknowledge(id), { code: "incident-changed" });
 });
 
-test("a failed undo is found although the invocation is not retained, and a successful undo is no incident", async (t) => {
+test("a failed undo is found even if the invocation is not retained, and a successful undo is not an incident", async (t) => {
   let refund = () => {};
   const shop = bookings(() => refund(), { journalRetention: 0 });
   const harness = await WatchHarness.start(t, [shop]);

@@ -21,15 +21,15 @@ import type { Row, Seen, Survey } from "./survey.ts";
 
 /** A planned restart of handlers takes less than this. */
 const RESTART_MS = 2 * MINUTE;
-/** Interval between probes of handlers that have only delayed sends: after a response, and after none. */
+/** The interval between probes of handlers that have only delayed sends: after a successful probe, and after a failed one. */
 const ASK_MS = 15 * MINUTE;
 const ASK_SILENT_MS = MINUTE;
-/** A check waits this long for the responses. Later responses count in the next check. */
+/** How long a check waits for the probes. Later responses count in the next check. */
 const ANSWER_MS = 1_000;
-/** Findings of each sort, and rows that are read for each. */
+/** The maximum number of findings of each kind, and of rows read for each finding. */
 const FINDINGS_MAX = 20;
 const ROWS = 200;
-/** With this many calls that are due, callers notice. */
+/** The number of due calls at which callers are assumed to notice. */
 const DUE_MIN = 3;
 
 export type Unserved = { readonly away: ReadonlySet<string>; readonly report: CheckReport | undefined };
@@ -37,7 +37,7 @@ export type Unserved = { readonly away: ReadonlySet<string>; readonly report: Ch
 type Read = { readonly seen: readonly Seen[]; readonly due: number; readonly firstStart: number };
 
 const LIST = openAction("List the unserved calls", pageOf(["services"]), "deployments", "unserved");
-/** These calls fail in their attempts, instead of waiting for one. */
+/** The outlook for calls whose attempts fail, as opposed to calls that wait for an attempt. */
 const FAILING_OUTLOOK =
   "The calls cannot continue until their code is served. A call that uses up its retries is paused or killed, depending on its retry policy";
 
@@ -45,7 +45,7 @@ const MOVE_CAUTION =
   "Prefer to start the handlers again. Without them, the check cannot detect that the newest code uses other items or ids than the completed steps did.";
 
 export class UnservedCalls {
-  /** By deployment. */
+  /** The last probe of each deployment. */
   readonly #asked = new Map<string, { at: number; isSilent: boolean }>();
 
   async find(survey: Survey, { away, report }: Unserved): Promise<Finding[]> {
@@ -91,7 +91,10 @@ export class UnservedCalls {
     return findings;
   }
 
-  /** No attempt contacts the handlers of a delayed send before it is due, which may be in a month. */
+  /**
+   * Probes the deployments of delayed sends, and returns those that do not respond. No attempt contacts them before a send
+   * is due, which may be a month away.
+   */
   async #silent({ engine, groups, now }: Survey): Promise<readonly string[]> {
     const { tables, clock } = engine;
     const needed = new Set(
@@ -116,7 +119,7 @@ export class UnservedCalls {
   }
 }
 
-/** Undefined unless the calls' deployment lacks their handler, and the latest deployment has it. */
+/** Suggests a move if the calls' deployment lacks their handler and the latest deployment has it. */
 function movesToHandler({ engine }: Survey, group: CheckGroup, seen: readonly Seen[]): Moves | undefined {
   const { cause, service, handler } = group;
   const row = engine.tables.invocations.get(seen[0]?.id ?? "");
@@ -127,7 +130,10 @@ function movesToHandler({ engine }: Survey, group: CheckGroup, seen: readonly Se
   return movesOf(seen, () => ({ service, handler, deployment }), moveCautionOf(engine, group));
 }
 
-/** Undefined unless the calls were sent before a rollback, and its target cannot start them. The release that was left may still be running. */
+/**
+ * Returns the title and outlook for calls that were sent before a rollback and cannot start on its target. The rolled-back
+ * release may still be running.
+ */
 function afterRollback(
   { engine }: Survey,
   group: CheckGroup,
@@ -155,7 +161,10 @@ function groupOutlookOf({ cause }: CheckGroup, firstStart: number): string {
   return outlookOf(firstStart, cause === "handler-gone" ? FAILING_OUTLOOK : undefined);
 }
 
-/** The report lags behind. Calls that have stopped for the same reason since then must not become a second incident. */
+/**
+ * Marks recently stopped calls as explained. The report lags behind, and calls that have since stopped for the same reason
+ * must not become a second incident.
+ */
 async function explainUnlisted(survey: Survey, findings: readonly Finding[]): Promise<void> {
   for (const { service, handler } of findings) {
     if (service === undefined || handler === undefined) continue;

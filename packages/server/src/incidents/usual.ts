@@ -1,4 +1,4 @@
-/** Reads what is normal from the history. Readings are cached, so most checks do not read it. */
+/** Reads baselines from the history. The results are cached, so most checks do not read the history. */
 
 import {
   DAY,
@@ -23,12 +23,12 @@ export class Usual {
     this.#history = history;
   }
 
-  /** By the hour. */
+  /** Returns the last week, at hourly resolution. */
   week(now: number): Promise<readonly HistorySeries[]> {
     return this.#read(now, 7 * DAY, ["failed", "duration", "step", "disk-free"], 30 * MINUTE);
   }
 
-  /** By five minutes. */
+  /** Returns the last `RECENT_MS`, at five-minute resolution. */
   recent(now: number): Promise<readonly HistorySeries[]> {
     return this.#read(now, RECENT_MS, ["failed", "duration", "step"], MINUTE / 2);
   }

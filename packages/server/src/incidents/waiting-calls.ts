@@ -1,4 +1,4 @@
-/** Reads a sample of the calls that are due but have not been able to start, because of a rule, a pause or the lock of a key. */
+/** Samples the calls that are due but cannot start because of a rule, a pause or the lock of a key. */
 
 import { pausesOf, type Target } from "@holdfast/engine";
 import { MINUTE } from "@holdfast/protocol";
@@ -6,11 +6,11 @@ import { MINUTE } from "@holdfast/protocol";
 import { acceptedAt } from "../metrics/handler-meters.ts";
 import { isOf, type Seen, type Survey } from "./survey.ts";
 
-/** Rows of one search. */
+/** The maximum number of rows that one search reads. */
 const ROWS_MAX = 100;
 /**
- * The oldest calls show who caused a backlog, and the newest ones show who is stuck behind it. The newest calls of each of these ages
- * are read, because the severity depends on how long they have waited.
+ * The oldest calls show which tenant caused a backlog, and the newest show which tenants are stuck behind it. The newest
+ * calls are read at each of these ages, because the severity depends on how long they have waited.
  */
 const AGES_MS = [MINUTE, 5 * MINUTE, 15 * MINUTE] as const;
 
@@ -22,7 +22,7 @@ export type Waiting = Seen & {
   readonly pause: string | undefined;
 };
 
-/** Longest wait first. */
+/** Returns the sampled calls, longest wait first. */
 export async function readWaitingCalls(survey: Survey): Promise<readonly Waiting[]> {
   const { engine, now } = survey;
   const waiting = new Map<string, Waiting>();

@@ -1,4 +1,4 @@
-/** Resolves the path of a call to a handler, with the newest revision of its service. */
+/** Resolves the path of a call to a handler, using the newest revision of its service. */
 
 import type { ServiceRow, Tables } from "@holdfast/engine";
 import { closestName, HoldfastError, type HandlerManifest } from "@holdfast/protocol";
@@ -7,15 +7,15 @@ export type CallAddress = {
   readonly service: string;
   readonly row: ServiceRow;
   readonly handler: HandlerManifest;
-  /** "" for plain services. */
+  /** The object or workflow key. It is "" for plain services. */
   readonly key: string;
   readonly mode: "call" | "send";
   readonly scope?: string;
 };
 
 /**
- * Resolves `/{service}/{handler}` and `/{service}/{key}/{handler}`, each with or without `/send`. `hidesPrivate`: private
- * handlers are reported as not found.
+ * Resolves `/{service}/{handler}` and `/{service}/{key}/{handler}`, each with or without `/send`. If `hidesPrivate` is true,
+ * private handlers are reported as not found.
  */
 export function addressOfPath(
   tables: Tables,
@@ -30,7 +30,7 @@ export function addressOfPath(
   return resolve(row, isSend ? segments.slice(0, -1) : segments, isSend ? "send" : "call", hidesPrivate);
 }
 
-/** Resolves the path behind `/restate/call` and `/restate/send`, where the last segment is always the handler. */
+/** Resolves the path after `/restate/call` or `/restate/send`, in which the last segment is always the handler. */
 export function addressOfParts(
   tables: Tables,
   parts: readonly string[],
@@ -73,7 +73,7 @@ export function isPublic(row: Pick<ServiceRow, "manifest">, handler: HandlerMani
   return !(handler.ingressPrivate ?? row.manifest.ingressPrivate ?? false);
 }
 
-/** Runs for every call, so it creates no list. */
+/** This runs for every call, so it avoids allocating a list. */
 export function hasPublicHandler(row: ServiceRow | undefined): boolean {
   if (row === undefined) return false;
   for (const handler of row.handlers.values()) if (isPublic(row, handler)) return true;
@@ -90,10 +90,10 @@ export function requirePublic(row: ServiceRow, handler: HandlerManifest): void {
   throw new HoldfastError("service-private", { service: row.manifest.name, handler: handler.name });
 }
 
-/** Throws for an invalid key. */
+/** Throws if the key is empty or too long. */
 export function requireKey(service: string, key: string, bytesMax: number): void {
   if (key === "") throw new HoldfastError("key-missing", { service });
-  // UTF-8 takes at most three bytes per UTF-16 code unit, so most keys need no counting.
+  // UTF-8 takes at most three bytes per UTF-16 code unit, so most keys do not need to be measured.
   if (3 * key.length > bytesMax && Buffer.byteLength(key) > bytesMax) {
     const name = "ingress.keyBytesMax";
     const reason = `it is longer than ${bytesMax} bytes, the limit ${name}`;
@@ -119,7 +119,8 @@ function resolve(
 }
 
 function keyNotTaken(row: ServiceRow, parts: readonly string[], hidesPrivate: boolean): HoldfastError {
-  // For a longer path, report the surplus segments. "No such handler" would mislead for what the caller takes for a key.
+  // If the path ends with a known handler, report the extra segment. "No such handler" would be misleading for a segment
+  // that the caller meant as a key.
   const last = row.handlers.get(parts.at(-1) ?? "");
   if (last === undefined || (hidesPrivate && !isPublic(row, last))) {
     findHandler(row, parts[1] ?? "", hidesPrivate);

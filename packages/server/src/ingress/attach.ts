@@ -1,4 +1,4 @@
-/** Waits for the result of an earlier invocation, or reports it if there is one. */
+/** Waits for the result of an earlier invocation, or returns the result if there already is one. */
 
 import type { Invocation } from "@holdfast/engine";
 import { HoldfastError, IngressHeader } from "@holdfast/protocol";
@@ -11,7 +11,7 @@ import { mayRead } from "./ownership.ts";
 import { outputTypeOf, type OutputType } from "./restate-rules.ts";
 import type { Sought } from "./targets.ts";
 
-/** Answers when the invocation has completed. */
+/** Responds once the invocation has completed. */
 export function attach(context: IngressContext, res: HttpResponse, sought: Sought): void {
   const { id } = sought;
   const row = unfinished(context, res, sought);
@@ -23,7 +23,7 @@ export function attach(context: IngressContext, res: HttpResponse, sought: Sough
   });
 }
 
-/** Answers at once with the outcome, or says that there is none yet. */
+/** Responds immediately with the outcome, or with `output-not-ready`. */
 export function output(context: IngressContext, res: HttpResponse, sought: Sought): void {
   const { id } = sought;
   const row = unfinished(context, res, sought);
@@ -34,7 +34,7 @@ export function output(context: IngressContext, res: HttpResponse, sought: Sough
   context.engine.whenLeading(() => refuse(notReady), refuse);
 }
 
-/** Answers at once with the status, and the failure if there is one. */
+/** Responds immediately with the status, and the failure if there is one. */
 export function status(context: IngressContext, res: HttpResponse, sought: Sought): void {
   const { id } = sought;
   const row = readable(context, id);
@@ -51,7 +51,7 @@ export function status(context: IngressContext, res: HttpResponse, sought: Sough
   );
 }
 
-/** Returns the invocation if it has not completed. Otherwise answers with its outcome, or that there is no such invocation. */
+/** Returns the invocation if it has not completed. Otherwise responds with its outcome, or with "not found". */
 function unfinished(
   context: IngressContext,
   res: HttpResponse,
@@ -90,8 +90,8 @@ function outputOf({ engine }: IngressContext, { target }: Readonly<Invocation>):
 }
 
 /**
- * Returns the invocation if the caller may read it. One of another principal counts as missing, so that its existence is not
- * revealed.
+ * Returns the invocation if the caller may read it. Another principal's invocation counts as missing, so that its existence
+ * is not revealed.
  */
 function readable({ engine, principal }: IngressContext, id: string): Readonly<Invocation> | undefined {
   const row = engine.tables.invocations.get(id);
@@ -99,8 +99,8 @@ function readable({ engine, principal }: IngressContext, id: string): Readonly<I
 }
 
 /**
- * Answers "not found" once that is durable. An invocation without retention is removed when it ends, and a crash could still undo
- * the end.
+ * Responds with "not found" once that is durable. An invocation without retention is removed when it completes, and a crash
+ * could still undo the completion.
  */
 function sendNotFound({ engine, onDefect }: IngressContext, res: HttpResponse, { missing }: Sought): void {
   const refuse = (error: HoldfastError): void => {

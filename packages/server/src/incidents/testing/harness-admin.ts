@@ -1,4 +1,4 @@
-/** The admin API in front of a `WatchHarness`, with one operator, "ada". */
+/** Serves the admin API for a `WatchHarness`, with one operator, "ada". */
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import type { TestContext } from "node:test";

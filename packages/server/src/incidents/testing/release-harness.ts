@@ -1,4 +1,4 @@
-/** A server with a healthy release that a rollback can return to, for the tests of incidents about releases. */
+/** A fixture for tests of release incidents: a server with a healthy release that a rollback can return to. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 
@@ -56,7 +56,7 @@ export async function start(t: TestContext) {
     const [found] = (await harness.after(2)).open;
     return { ...found, kinds: found.actions.map(({ kind }) => kind) };
   };
-  /** The warnings in the plan of the rollback that the incident suggests. */
+  /** Returns the warnings in the plan of the rollback that the incident suggests. */
   const warnings = async (): Promise<string> => {
     const [{ service: name, to }] = (await incident()).actions;
     const { body } = await post(`/services/${name}/roll-back`, { dryRun: true, to });

@@ -1,4 +1,4 @@
-/** An engine on a test clock, with the watch over incidents and a receiver for its webhook. */
+/** An engine on a test clock, with an incident watch and a receiver for its webhook. */
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { TestContext } from "node:test";
@@ -14,13 +14,13 @@ import { IncidentWatch } from "../incident-watch.ts";
 
 export const START = Date.parse("2030-01-07T09:00:00Z");
 /**
- * A simulated day has 5,760 periodic checks. `after` runs all of them only for this long at its beginning and its end, which is enough
- * to announce or close an incident. In between, it runs one each hour.
+ * A simulated day has 5,760 periodic checks. `after` runs every check only during this period at its start and its end,
+ * which is enough to announce or close an incident. In between, it runs one check per hour.
  */
 const DENSE_MS = 10 * MINUTE;
 
 export class WatchHarness {
-  /** What the receiver has taken, and the status with which it answers. */
+  /** The alerts that the receiver has accepted, and the status with which it responds. */
   readonly taken = [];
   status = 200;
   asked = 0;
@@ -55,7 +55,7 @@ export class WatchHarness {
     return harness;
   }
 
-  /** Starts the engine again, with this code. */
+  /** Restarts the engine with this code. */
   async release(name: string, services): Promise<void> {
     await this.#stop();
     await this.past.release(name, services);
@@ -81,7 +81,7 @@ export class WatchHarness {
     });
   }
 
-  /** Stops the engine for this long, and starts it again. */
+  /** Stops the engine for `ms`, and restarts it. */
   async outage(ms: number, name: string, services): Promise<void> {
     await this.#stop();
     await this.past.close();
@@ -90,14 +90,15 @@ export class WatchHarness {
     await this.release(name, services);
   }
 
-  /** Moves the clock, and looks. */
+  /** Advances the clock, and returns a fresh incident report. */
   async after(minutes: number) {
     const start = this.past.clock.now();
     const end = start + minutes * MINUTE;
     this.#sparse = { from: start + DENSE_MS, to: end - DENSE_MS };
     await this.past.advanceTo(end);
     await this.past.engine.checkpoint();
-    // A look that began before the checkpoint may be under way. After it, the watch rests.
+    // A check that started before the checkpoint may still be running, and the watch reuses its result for a while
+    // afterward.
     await this.watch.report();
     await this.past.advanceTo(this.past.clock.now() + 6_001);
     await this.watch.report();
@@ -105,7 +106,7 @@ export class WatchHarness {
     return await this.watch.report();
   }
 
-  /** Returns "kind severity" of each open incident after the time has passed. */
+  /** Advances the clock, and returns "kind severity" for each open incident. */
   async kindsAfter(minutes: number): Promise<string[]> {
     return (await this.after(minutes)).open.map(({ kind, severity }) => `${kind} ${severity}`);
   }
@@ -131,7 +132,7 @@ export class WatchHarness {
     });
   }
 
-  /** "began failing page", once this many have arrived. */
+  /** Waits until `count` alerts have arrived, and returns them as strings such as "began failing page". */
   async sent(count: number): Promise<string[]> {
     await until(async () => {
       if (this.taken.length < count) await this.past.advanceTo(this.past.clock.now() + 5_000);

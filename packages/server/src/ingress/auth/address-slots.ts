@@ -1,12 +1,12 @@
-/** Limits how many tokens of one address are verified concurrently. Further requests wait in order of arrival. */
+/** Limits how many tokens from one address are verified concurrently. Further requests wait in order of arrival. */
 
-/** The waiting requests form a linked list, so that each step takes constant time. */
+/** The waiting requests form a linked list, so that each operation takes constant time. */
 type Waiter = { readonly start: () => void; next?: Waiter };
 type Slots = { used: number; first?: Waiter | undefined; last?: Waiter };
 
 export class AddressSlots {
   readonly #slotsMax: number;
-  /** Has an entry only while the address uses a slot. */
+  /** An address has an entry only while it uses a slot. */
   readonly #byAddress = new Map<string, Slots>();
 
   constructor(slotsMax: number) {

@@ -1,4 +1,4 @@
-/** Who may call, from the header to the handler. */
+/** Tests ingress authentication end to end, from the request header to the handler. */
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -58,7 +58,7 @@ describe("an ingress with tokens", () => {
   });
   afterEach(() => harness.close());
 
-  it("lets their owners in and tells the handler who they are", async () => {
+  it("accepts a valid token and passes its principal to the handler", async () => {
     const answer = await echo(TOKENS.ada);
     assert.equal(answer.status, 200);
     assert.deepEqual(
@@ -67,7 +67,7 @@ describe("an ingress with tokens", () => {
     );
   });
 
-  it("does not let callers say who they are themselves", async () => {
+  it("does not let callers set their own principal", async () => {
     const forged = { "x-holdfast-principal": "root", "x-holdfast-anything": "1", "X-Restate-Id": "1" };
     const { json } = await echo(TOKENS.bob, forged);
     const names = json.headers.filter(([name]: [string]) => /^x-(holdfast|restate)-/.test(name));
@@ -89,7 +89,7 @@ describe("an ingress with tokens", () => {
     ["two tokens", `Bearer ${TOKENS.ada}, Bearer wrong`],
   ];
   for (const [what, authorization] of wrong) {
-    it(`answers ${what} with the same 401 on every path, and starts nothing`, async () => {
+    it(`responds to ${what} with the same 401 on every path, and starts nothing`, async () => {
       const headers: Record<string, string> = authorization === undefined ? {} : { authorization };
       const before = harness.engine.proposed.length;
       const bodies = new Set<string>();
@@ -112,7 +112,7 @@ describe("an ingress with tokens", () => {
     });
   }
 
-  it("asks also those whose requests Node's parser reads, and those that follow on the connection", async () => {
+  it("also authenticates requests that Node's parser reads, and later requests on the same connection", async () => {
     const line = (token: string, unusual: string): string =>
       `POST /Greeter/echo HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer ${token}\r\n${unusual}Content-Length: 0\r\n\r\n`;
     const unusual = "Connection: keep-alive, x\r\n";
@@ -131,7 +131,7 @@ describe("an ingress with tokens", () => {
     );
   });
 
-  it("keeps no token in the journal", async () => {
+  it("stores no token in the journal", async () => {
     await echo(TOKENS.ada);
     const written = harness.engine.proposed.map((record) =>
       record.kind === "invoke" ? Buffer.from(record.input).toString("latin1") + JSON.stringify(record) : "",
@@ -144,7 +144,7 @@ describe("an ingress with tokens", () => {
 describe("limits on callers", () => {
   afterEach(() => harness.close());
 
-  it("stop wrong tokens of one address after a while, and never good ones", async () => {
+  it("throttle repeated invalid tokens from one address, but never valid ones", async () => {
     harness = await startWithTokens({ "ingress.authFailuresMax": 5 });
     for (let n = 0; n < 5; n++) assert.equal((await echo(`wrong-${n}`)).status, 401);
     const answer = await echo("wrong-again");
@@ -161,7 +161,7 @@ describe("limits on callers", () => {
   ] as const) {
     it(`${isShared ? "count for the proxy" : "count for the caller behind the proxy"} with ${proxies} trusted`, async () => {
       harness = await startWithTokens({ "ingress.authFailuresMax": 1, "ingress.trustedProxies": proxies });
-      // The caller chooses the first address. The others are those that the proxies saw.
+      // The caller controls the first address. The proxies appended the others.
       const failed = async (address: string, forged: string) =>
         (await echo(`wrong-${forged}`, { "x-forwarded-for": `${forged}, ${address}, 10.1.2.3` })).status;
       assert.equal(await failed("203.0.113.1", "1.1.1.2"), 401);
@@ -170,7 +170,7 @@ describe("limits on callers", () => {
     });
   }
 
-  it("keep one principal from taking the place of the others", async () => {
+  it("prevent one principal from crowding out the others", async () => {
     harness = await startWithTokens({ "ingress.principalRateMax": 3 });
     for (let n = 0; n < 3; n++) assert.equal((await echo(TOKENS.ada)).status, 200);
     assertProblem(await echo(TOKENS.ada), 429, "rate-limited");
@@ -200,7 +200,7 @@ describe("an ingress with JWT", () => {
     await issuer.close();
   });
 
-  it("fetches the issuer's keys and lets its tokens in, with and without a body that is still coming", async () => {
+  it("fetches the issuer's keys and accepts its tokens, even while a body is still arriving", async () => {
     const token = tokenOf("ES256", harness.engine.now());
     const large = "x".repeat(50_000);
     const answers = await Promise.all([
@@ -215,7 +215,7 @@ describe("an ingress with JWT", () => {
     assert.equal(answers[1]?.json.body.length, large.length + 2);
   });
 
-  it("answers 401 to others, and 429 when there are too many of them", async () => {
+  it("responds with 401 to invalid tokens, and with 429 when there are too many", async () => {
     assertProblem(await echo(tokenOf("ES256", 0)), 401, "unauthorized");
     const forged = (): string =>
       tokenOf("EdDSA", harness.engine.now(), { signature: () => new Uint8Array(64) });
@@ -223,7 +223,7 @@ describe("an ingress with JWT", () => {
     assertProblem(await echo(forged()), 429, "rate-limited");
   });
 
-  it("lets tokens in that were good before, also after a minute and from an address with too many wrong ones", async () => {
+  it("accepts previously valid tokens, even after a minute and from an address with too many invalid ones", async () => {
     const token = tokenOf("ES256", harness.engine.now());
     assert.equal((await echo(token)).status, 200);
     harness.engine.time += 61_000;
@@ -233,7 +233,7 @@ describe("an ingress with JWT", () => {
     assertProblem(await echo("forged"), 429, "rate-limited");
   });
 
-  it("holds up a token that was good before once it has expired or its key is gone", async () => {
+  it("throttles a previously valid token once it has expired or its key is gone", async () => {
     const expiring = tokenOf("ES256", harness.engine.now());
     const withdrawn = tokenOf("EdDSA", harness.engine.now(), {
       claims: { exp: harness.engine.now() / 1_000 + 3_600 },
@@ -241,13 +241,13 @@ describe("an ingress with JWT", () => {
     for (const token of [expiring, withdrawn]) assert.equal((await echo(token)).status, 200);
     answer = (response) => response.end(JSON.stringify({ keys: [publicJwk("ES256")] }));
     harness.engine.time += 11 * 60_000;
-    // The first verification finds that its key is gone; afterwards it is a wrong token like any other.
+    // The first verification finds that the key is gone. After that, the token is treated like any other invalid token.
     assertProblem(await echo(withdrawn), 401, "unauthorized");
     for (let n = 0; n < 4; n++) assertProblem(await echo("forged"), 401, "unauthorized");
     for (const token of [expiring, withdrawn]) assertProblem(await echo(token), 429, "rate-limited");
   });
 
-  it("tells operators why a token is refused, each reason once a minute, and nothing of the token", async () => {
+  it("logs why a token is rejected, once a minute for each reason, without quoting the token", async () => {
     const expired = tokenOf("ES256", 0);
     for (const token of [expired, "forged", expired, "forged"]) await echo(token);
     assert.equal(warnings.length, 2);
@@ -258,7 +258,7 @@ describe("an ingress with JWT", () => {
     assert.equal(warnings.length, 3);
   });
 
-  it("knows callers by any name: handlers get it as it is, and results are their owner's", async () => {
+  it("supports any principal name: handlers get it unchanged, and results belong to their owner", async () => {
     const names = [
       "zoë@example.com",
       "zoe@example.com",
@@ -296,7 +296,7 @@ describe("an ingress with JWT", () => {
     ["half of it", (response) => void response.write("{", () => response.destroy())],
   ];
   for (const [what, give] of bad) {
-    it(`answers 503 when the issuer answers with ${what}`, async () => {
+    it(`responds with 503 when the issuer returns ${what}`, async () => {
       answer = give;
       const refused = await echo(tokenOf("ES256", harness.engine.now()));
       assertProblem(refused, 503, "authentication-unavailable");
@@ -305,7 +305,7 @@ describe("an ingress with JWT", () => {
   }
 });
 
-describe("a configuration of authentication that cannot work", () => {
+describe("an invalid authentication configuration", () => {
   const jwt = {
     "ingress.auth": "jwt",
     "ingress.jwt.jwksUrl": "https://issuer.test/keys",
@@ -327,7 +327,7 @@ describe("a configuration of authentication that cannot work", () => {
     ["no algorithm at all, by name", { ...jwt, "ingress.jwt.algorithms": ["none"] }],
   ];
   for (const [what, given] of rows) {
-    it(`(${what}) is an error at start that repeats no secret`, () => {
+    it(`(${what}) fails at startup with an error that contains no secret`, () => {
       const { values } = loadConfig({ arguments: given });
       assert.throws(
         () => authenticationOf(values, systemClock, () => {}),
@@ -340,7 +340,7 @@ describe("a configuration of authentication that cannot work", () => {
     });
   }
 
-  it("is not the default: everyone may call, and nobody has a name", async () => {
+  it("is not the default, in which any caller is accepted and has no principal", async () => {
     assert.equal(
       authenticationOf(loadConfig().values, systemClock, () => {}),
       undefined,
