@@ -1,6 +1,6 @@
 /**
- * The id of an awakeable is the right to complete it. It is made of its invocation's id, so what matters is whether that can
- * be guessed.
+ * Knowing an awakeable's ID grants the right to complete it. The ID is derived from its invocation's ID, so these tests
+ * check that the invocation ID cannot be guessed.
  */
 
 import assert from "node:assert/strict";
@@ -20,12 +20,15 @@ const plain = { service: "S", handler: "h", key: "", isRun: false };
 const keyed = { ...plain, key: "k" };
 const workflow = { service: "W", handler: "run", key: "order-17", isRun: true };
 const idempotent = { ...plain, idempotencyKey: "payment-17" };
-/** Where the random bytes are: partition key (8; of a plain call, 5 random and 3 of time) and ULID (6 of time, 10 random). */
+/**
+ * The ranges of the random bytes. An ID consists of a partition key (8 bytes; for a plain call, 5 random and 3 of time) and
+ * a ULID (6 bytes of time, 10 random).
+ */
 const RANDOM_OF_KEYED = [14, 24] as const;
 const RANDOM_OF_PLAIN = [0, 5] as const;
 
 function rawIds(address: typeof plain): Uint8Array[] {
-  // One instant for all of them: time must not be what makes them differ.
+  // Use one timestamp for all IDs, so that time is not what makes them differ.
   const ids = new InvocationIds(() => 1_900_000_000_000);
   return Array.from({ length: SAMPLES }, () => {
     const raw = parseInvocationId(ids.forInvocation(address));
@@ -34,7 +37,10 @@ function rawIds(address: typeof plain): Uint8Array[] {
   });
 }
 
-/** Every bit is set in half of the samples. Six standard deviations: one run in a million fails by chance. */
+/**
+ * Asserts that every bit is set in about half of the samples. With six standard deviations, one run in a million fails by
+ * chance.
+ */
 function assertRandom(raws: readonly Uint8Array[], [from, to]: readonly [number, number]): void {
   const allowed = 6 * Math.sqrt(SAMPLES / 4);
   for (let byte = from; byte < to; byte++) {
@@ -47,8 +53,8 @@ function assertRandom(raws: readonly Uint8Array[], [from, to]: readonly [number,
   assert.equal(texts.size, SAMPLES);
 }
 
-describe("the id of an awakeable", () => {
-  it("of a plain service's call has 120 random bits, and of an object's or a workflow's 80", () => {
+describe("the ID of an awakeable", () => {
+  it("has 120 random bits for a plain service call, and 80 for an object or a workflow", () => {
     const plainIds = rawIds(plain);
     assertRandom(plainIds, RANDOM_OF_PLAIN);
     assertRandom(plainIds, RANDOM_OF_KEYED);
@@ -56,13 +62,13 @@ describe("the id of an awakeable", () => {
     assertRandom(rawIds(workflow), RANDOM_OF_KEYED);
   });
 
-  it("of a call with an idempotency key follows from that key when there is no secret", () => {
+  it("of a call with an idempotency key is derived from that key if there is no secret", () => {
     const [here, there] = [new InvocationIds(Date.now), new InvocationIds(Date.now)];
     const known = formatAwakeableId(there.forInvocation(idempotent), FIRST_AWAKEABLE_SIGNAL);
     assert.equal(formatAwakeableId(here.forInvocation(idempotent), FIRST_AWAKEABLE_SIGNAL), known);
   });
 
-  it("follows from key and secret when there is one, and from the key alone no more", () => {
+  it("is derived from both the key and the secret if there is a secret", () => {
     const ids = ["", "secret-1", "secret-2", "secret-1"].map((secret) =>
       new InvocationIds(Date.now, secret).forInvocation(idempotent),
     );
@@ -79,7 +85,7 @@ describe("the id of an awakeable", () => {
 describe("completing an awakeable", () => {
   const id = formatAwakeableId(new InvocationIds(Date.now).forInvocation(plain), FIRST_AWAKEABLE_SIGNAL);
 
-  it("needs a caller with a name where callers have names: the id alone is not enough", async (t) => {
+  it("requires an authenticated caller if authentication is enabled, not just the ID", async (t) => {
     const tokens = [`ada=${createHash("sha256").update("of-ada").digest("hex")}`];
     const { values } = loadConfig({ arguments: { "ingress.auth": "token", "ingress.tokens": tokens } });
     const harness = await IngressHarness.start(() => ({
@@ -102,7 +108,7 @@ describe("completing an awakeable", () => {
     assert.deepEqual([answer.status, answer.json], [202, { status: "ignored" }]);
   });
 
-  it("cannot be used to send the engine's own signals, cancel among them", async (t) => {
+  it("cannot be used to send the engine's own signals, including cancel", async (t) => {
     const harness = await IngressHarness.start();
     t.after(() => harness.close());
     const invocation = new InvocationIds(Date.now).forInvocation(plain);
@@ -116,7 +122,7 @@ describe("completing an awakeable", () => {
     );
   });
 
-  it("leaves no trace of the id: nothing is printed, and answers lead a browser nowhere", async (t) => {
+  it("does not leak the ID: nothing is logged, and responses do not lead a browser to another page", async (t) => {
     const printed: unknown[] = [];
     for (const method of ["log", "info", "warn", "error", "debug"] as const) {
       t.mock.method(console, method, (...words: unknown[]) => void printed.push(words));

@@ -1,4 +1,4 @@
-/** Completes awakeables. Any caller who knows the id may. */
+/** Completes awakeables. Any caller who knows an awakeable's ID may complete it. */
 import { heirOf, usesRestateSdk, type Tables } from "@holdfast/engine";
 import {
   awakeableSchemaSubject,
@@ -21,10 +21,10 @@ import { refusalOf } from "./outcome.ts";
 import type { PromiseContext, Verb } from "./promises.ts";
 import { readRejection } from "./rejection.ts";
 
-/** Type of a body that only the handler's codec can read. */
+/** The content type of a body that only the handler's codec can read. */
 const BYTES = "application/octet-stream";
 
-/** Lower indexes are signals of the engine, such as cancel. */
+/** Parses an awakeable ID. Rejects the lower signal indexes, which are reserved for the engine's own signals, such as cancel. */
 export function requireAwakeable(text: string): AwakeableId {
   const id = parseAwakeableId(text);
   if (id !== undefined && id.signalIndex >= FIRST_AWAKEABLE_SIGNAL) return id;
@@ -67,7 +67,8 @@ function readResult(
     return { kind: "failure", failure: readRejection(body, isAsItIs ? undefined : contentType) };
   }
   if (isAsItIs) return { kind: "value", value: body };
-  // The body must be JSON whatever its content type, for example curl's default: the handler can read nothing else.
+  // The body must be JSON regardless of its content type, such as curl's default, because the handler cannot read anything
+  // else.
   if (contentType !== BYTES) {
     const input = awakeableInput(context.engine.tables, awakeable.text, awakeable.id);
     checkInput(body, undefined, input, context.settings.jsonDepthMax);
@@ -75,7 +76,10 @@ function readResult(
   return { kind: "value", value: body };
 }
 
-/** What a value for the awakeable is checked against: the schema that its handler has noted, while the awakeable is open. */
+/**
+ * Returns the schema that a value for the awakeable is checked against: the one that its handler recorded, while the
+ * awakeable is pending.
+ */
 export function awakeableInput(tables: Tables, text: string, id: AwakeableId): CheckedInput {
   return { what: { service: "awakeable", handler: text, awakeable: text }, certain: notedSchema(tables, id) };
 }
@@ -97,15 +101,15 @@ function notedSchema(tables: Tables, { invocationId, signalIndex }: AwakeableId)
   return undefined;
 }
 
-/** Handlers with Restate's SDKs get the body as it was sent, and decode it themselves. */
+/** Returns true for handlers that use Restate's SDKs. They get the body unchanged, and decode it themselves. */
 function isReadByHandler({ engine: { tables } }: PromiseContext, { invocationId }: AwakeableId): boolean {
   const row = tables.invocations.get(invocationId);
   return row !== undefined && usesRestateSdk(row);
 }
 
 /**
- * True if the invocation has ended or does not exist. That is no error: the sender of a webhook could not correct it, and would
- * retry.
+ * Returns true if the invocation has completed or does not exist. That is not an error, because a webhook sender could not
+ * fix it and would keep retrying.
  */
 function isOver(code: string): boolean {
   return code === "invocation-completed" || code === "invocation-not-found";

@@ -1,6 +1,6 @@
 /**
- * Handles calls and sends, the hot path. Proposes one record. A send is answered when the record is durable, a call when the
- * invocation has completed.
+ * Handles calls and sends, which are the hot path. Each proposes one record. A send gets its response once the record is
+ * durable, and a call once the invocation has completed.
  */
 
 import { hashBytes, hashJson, type Outcome, type OutcomeDetail, type RecordBody } from "@holdfast/engine";
@@ -40,21 +40,21 @@ export type IngressContext = {
   readonly waiting: WaitingRequests;
   readonly storedHeaders: HeaderFilter;
   readonly onDefect: (error: unknown) => void;
-  /** Name of the caller. Undefined if anyone may call. */
+  /** The caller's name. Undefined if authentication is disabled. */
   readonly principal: string | undefined;
 };
 
-/** Callers with names do not learn which private handlers exist. */
+/** Returns true if private handlers are hidden. Authenticated callers must not learn which private handlers exist. */
 export function hidesPrivate({ principal }: IngressContext): boolean {
   return principal !== undefined;
 }
 
 type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
 
-/** Header that gives the handler the caller's name. */
+/** The header that passes the caller's name to the handler. */
 const PRINCIPAL_HEADER = "x-holdfast-principal";
 
-/** Checks everything that does not need the body before reading it. */
+/** Handles a call or a send. It checks everything that does not need the body before it reads the body. */
 export function handleCall(
   context: IngressContext,
   req: HttpRequest,
@@ -137,7 +137,7 @@ export function invokeRecord(
     }),
     target,
     input: encodeMessage({ type: MessageType.Input, headers, value: body }),
-    // A request that another server has passed on may come again, with the same id.
+    // A request that another server has forwarded may arrive again with the same ID.
     inputHash:
       idempotencyKey !== undefined ? hashJson(body) : req.forwarded === undefined ? 0 : hashBytes(body),
     idempotencyKey,
@@ -154,7 +154,8 @@ function call(
   output: OutputType & { readonly isRepeated: boolean },
 ): void {
   const { id } = record;
-  // Send the result only if the call was accepted: with an idempotency key, it may belong to a call with another body.
+  // Send the result only if the call was accepted. With an idempotency key, the result may belong to a call with a different
+  // body.
   let isAccepted = false;
   let early: Result | undefined;
   const wait = (): (() => void) =>
@@ -163,8 +164,8 @@ function call(
       else early = result;
     });
   const stopWaiting = wait();
-  // The completion may belong to an earlier invocation with the same key that was cancelled before it started. This call then
-  // replaced it.
+  // The completion may belong to an earlier invocation with the same key that was cancelled before it started. In that case,
+  // this call has replaced it.
   const answerPresent = (ended: Result): void => {
     const { status = "completed", result = ended } = context.engine.tables.invocations.get(id) ?? {};
     if (status === "completed") {
@@ -188,7 +189,7 @@ function call(
       sendResult(res, id, stored, output, expiryHeader(context.engine, id));
     } else if (early !== undefined) answerPresent(early);
   };
-  // This caller waits for the result, so it does not matter if being queued becomes durable slightly later.
+  // This caller waits for the result, so it does not matter if the queued invocation becomes durable slightly later.
   context.engine.submit(record, told, "deferrable");
 }
 
@@ -221,8 +222,9 @@ export function sendResponse(
 }
 
 /**
- * Refuses a second call of a workflow's `run`. The caller can attach to get the result of the first. `isRepeated`: this call was made
- * before, at a server that has died. The run is its own if it has the id that follows from the request.
+ * Returns the error for a rejected call, including a second call of a workflow's `run`. The caller can attach to get the
+ * result of the first. `isRepeated` is true if this call was made before, on a server that has since died. The existing run
+ * is then this call's own if it has the ID derived from the request.
  */
 function refusalOfCall(
   outcome: Outcome,
@@ -246,7 +248,10 @@ export function refusalFor(outcome: Outcome & { readonly ok: false }, record: In
   });
 }
 
-/** Adds the invocation's id if there is one: the call was accepted, or its idempotency key belongs to another call. */
+/**
+ * Returns the invocation ID header if there is an invocation: the call was accepted, or its idempotency key belongs to
+ * another call.
+ */
 function headersOfRefusal(outcome: Outcome, id: string): string[] {
   if (outcome.ok) return [IngressHeader.invocationId, outcome.detail?.id ?? id];
   return outcome.code === "idempotency-conflict" ? [IngressHeader.invocationId, id] : [];
@@ -262,14 +267,14 @@ function idempotencyKeyOf(req: HttpRequest, address: CallAddress, bytesMax: numb
   const sent = req.headers[IngressHeader.idempotencyKey];
   if (typeof sent !== "string") return undefined;
   refuseKeyOfRun(address.service, address.handler);
-  // Node gives the bytes of a header as Latin-1 characters. The same key in a path is UTF-8.
+  // Node decodes header bytes as Latin-1, but the same key in a path is UTF-8.
   const key = decodeUtf8(Buffer.from(sent, "latin1"));
   if (key === undefined) throw new HoldfastError("idempotency-key-invalid", { reason: "it is not UTF-8" });
   requireIdempotencyKey(key, bytesMax);
   return key;
 }
 
-/** A workflow runs once per key without that. */
+/** Rejects an idempotency key for a workflow's `run`, which already runs once per key. */
 export function refuseKeyOfRun(service: string, { kind }: Pick<HandlerManifest, "kind">): void {
   if (kind === "run") throw new HoldfastError("idempotency-key-not-allowed", { service });
 }
@@ -282,7 +287,7 @@ export function requireIdempotencyKey(key: string, bytesMax: number): void {
   throw new HoldfastError("idempotency-key-invalid", { reason, name, limit: bytesMax });
 }
 
-/** Start time of a call with this query. 0: now. */
+/** Returns the start time that the query's `delay` specifies. 0 means now. */
 function startOf(query: string, mode: "call" | "send", now: number): number {
   const delay = new URLSearchParams(query).get("delay");
   if (delay === null) return 0;

@@ -8,21 +8,21 @@ export type IngressSettings = {
   readonly keyBytesMax: number;
   readonly idempotencyKeyBytesMax: number;
   readonly jsonDepthMax: number;
-  /** Most calls and attaches that wait for a result at a time. */
+  /** The maximum number of calls and attaches that can wait for a result concurrently. */
   readonly waitingCallsMax: number;
-  /** Patterns of headers that are stored with the call, see `headerFilter`. */
+  /** The patterns of the headers that are stored with a call. See `headerFilter`. */
   readonly storedHeaders: readonly string[];
-  /** Origins whose pages may call. Empty: none. */
+  /** The origins that may make cross-origin calls. An empty list allows none. */
   readonly corsOrigins: readonly string[];
-  /** Accepted names in the Host header, see `allowedHosts`. Empty: any. */
+  /** The accepted names in the Host header. An empty list accepts any. See `allowedHosts`. */
   readonly hosts: readonly string[];
-  /** Refuse requests that a browser makes for a page of another origin. On for listeners on a loopback address. */
+  /** If true, cross-origin browser requests are rejected. Enabled for listeners on a loopback address. */
   readonly refuseCrossSite: boolean;
-  /** Determines the caller. Undefined if anyone may call. */
+  /** Authenticates the caller. Undefined if authentication is disabled. */
   readonly authenticate: Authenticate | undefined;
 };
 
-/** Default limits on what one call brings. */
+/** The default limits on the contents of one call. */
 export const defaultCallLimits = {
   bodyBytesMax: 10 * 1024 * 1024,
   keyBytesMax: 2 * 1024,

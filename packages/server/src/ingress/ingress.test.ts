@@ -13,7 +13,7 @@ const harness = await IngressHarness.start();
 after(() => harness.close());
 
 describe("ingress calls", () => {
-  it("answers with the handler's output and the invocation's id", async () => {
+  it("respond with the handler's output and the invocation ID", async () => {
     const answer = await harness.request("/Greeter/greet", { json: { name: "Ada" } });
     assert.equal(answer.status, 200);
     assert.equal(answer.json, "hello Ada");
@@ -21,14 +21,14 @@ describe("ingress calls", () => {
     assert.equal(answer.headers.get("idempotency-expires"), null);
   });
 
-  it("gives no content type to an empty output, and takes GET and empty bodies", async () => {
+  it("send no content type for an empty output, and accept GET and empty bodies", async () => {
     for (const init of [{ method: "GET" }, {}, { headers: { "content-type": "application/json" } }]) {
       const answer = await harness.request("/Greeter/echo", init);
       assert.deepEqual([answer.status, answer.text, answer.headers.get("content-type")], [200, "", null]);
     }
   });
 
-  it("takes keys of any characters, and a slash at the end", async () => {
+  it("accept keys with any characters, and a trailing slash", async () => {
     for (const [path, key] of [
       ["/Counter/a%2Fb/add", "a/b"],
       ["/Counter/%F0%9F%8C%B1/add/", "🌱"],
@@ -39,7 +39,7 @@ describe("ingress calls", () => {
     }
   });
 
-  it("puts a call under the scope of its path and the limit key of its header or query", async () => {
+  it("take the scope from the path, and the limit key from the header or the query", async () => {
     const flowOfLast = async (path: string, init = {}): Promise<unknown[]> => {
       assert.ok((await harness.request(path, init)).status < 300, path);
       const record = harness.engine.proposed.findLast(({ kind }) => kind === "invoke");
@@ -56,7 +56,7 @@ describe("ingress calls", () => {
     assert.deepEqual(await flowOfLast("/Greeter/echo"), [undefined, undefined]);
   });
 
-  it("gives the same keys another id in each scope", async () => {
+  it("get a different ID for the same keys in each scope", async () => {
     const lookup = async (scope?: string): Promise<string[]> => {
       const within = scope === undefined ? {} : { scope };
       const targets = [
@@ -79,7 +79,7 @@ describe("ingress calls", () => {
     assert.equal(sent.json["invocationId"], ids[3], "the limit key takes no part in it");
   });
 
-  it("gives a workflow's run the id that was looked up before it began, and the next run another", async () => {
+  it("give a workflow run the ID that was looked up before it started, and the next run a different one", async () => {
     const json = { target: "workflow", workflowName: "Deploy", workflowKey: "monthly" };
     const lookup = async () => (await harness.request("/restate/lookup", { json })).json.invocationId;
     const start = async () => (await harness.request("/Deploy/monthly/run/send", { json: 1 })).json;
@@ -97,7 +97,7 @@ describe("ingress calls", () => {
     assert.equal(new Set(ids).size, 4);
   });
 
-  it("stores headers by allow-list only", async () => {
+  it("store only allowlisted headers", async () => {
     const { json } = await harness.request("/Greeter/echo", {
       json: 1,
       headers: {
@@ -117,7 +117,7 @@ describe("ingress calls", () => {
     assert.doesNotMatch(JSON.stringify(harness.engine.proposed.at(-1)), /canary/);
   });
 
-  it("answers a handler's failure with its code, and says that it is the handler's", async () => {
+  it("return a handler's failure with its code, and identify the handler as its source", async () => {
     const metadata = [
       ["order", "o1"],
       ["holdfast.name", "TerminalError"],
@@ -135,7 +135,7 @@ describe("ingress calls", () => {
     assert.ok(answer.headers.get("x-restate-id"));
   });
 
-  it("answers 500 for a failure whose code is no HTTP error", async () => {
+  it("respond with 500 for a failure whose code is not an HTTP error status", async () => {
     for (const code of [7, 200, 600, 70_000]) {
       assertProblem(
         await harness.request("/Greeter/fail", { json: { code, message: "m" } }),
@@ -146,7 +146,7 @@ describe("ingress calls", () => {
     }
   });
 
-  it("keeps running when the caller hangs up, and frees the waiter", async () => {
+  it("keep running when the caller disconnects, and free the waiter", async () => {
     const waiting = harness.engine.listenerCount;
     const controller = new AbortController();
     const pending = fetch(`${harness.server.url}/Greeter/hang`, {
@@ -162,7 +162,7 @@ describe("ingress calls", () => {
     await harness.engine.propose({ kind: "kill", id });
   });
 
-  it("refuses more waiting calls than the limit, with Retry-After, and starts none of them", async () => {
+  it("over the waiting limit are rejected with Retry-After, and are not started", async () => {
     const controller = new AbortController();
     const waiting = harness.engine.listenerCount;
     const pending = [1, 2, 3].map(() =>
@@ -183,13 +183,13 @@ describe("ingress calls", () => {
 });
 
 describe("ingress sends", () => {
-  it("accepts at once", async () => {
+  it("are accepted immediately", async () => {
     const answer = await harness.request("/Greeter/hang/send");
     assert.equal(answer.status, 202);
     assert.deepEqual(answer.json, { invocationId: answer.headers.get("x-restate-id"), status: "Accepted" });
   });
 
-  it("delays, and says until when", async () => {
+  it("can be delayed, and report their start time", async () => {
     for (const delay of ["60s", "PT1M", "1m", "60 sec", "60000ms"]) {
       for (const path of ["/Greeter/echo/send", "/restate/send/Greeter/echo"]) {
         const { status, json } = await harness.request(`${path}?delay=${encodeURIComponent(delay)}`);
@@ -202,7 +202,7 @@ describe("ingress sends", () => {
 });
 
 describe("idempotency keys", () => {
-  it("repeat the first result, from a stored completion with its expiry", async () => {
+  it("return the first result from its stored completion, with its expiry", async () => {
     const init = { json: { name: "Ada" }, headers: { "idempotency-key": "k1" } };
     const first = await harness.request("/Greeter/greet", init);
     const second = await harness.request("/Greeter/greet", init);
@@ -214,7 +214,7 @@ describe("idempotency keys", () => {
     assert.equal(second.headers.get("idempotency-expires"), "2030-01-02T00:00:00.000Z");
   });
 
-  it("refuse another body, while the first still runs as well", async () => {
+  it("reject a different body, even while the first call is still running", async () => {
     await harness.request("/Greeter/greet", { json: { name: "A" }, headers: { "idempotency-key": "k2" } });
     const answer = await harness.request("/Greeter/greet", {
       json: { name: "B" },
@@ -229,7 +229,7 @@ describe("idempotency keys", () => {
     );
   });
 
-  it("take the same JSON in another spelling for the same body, but not another large number", async () => {
+  it("treat equivalent JSON as the same body, but distinguish large integers", async () => {
     const headers = { "idempotency-key": "spelt", "content-type": "application/json" };
     const send = (body) => harness.request("/Greeter/hang/send", { body, headers });
     await send('{"name":"é","order":9007199254740993}');
@@ -238,7 +238,7 @@ describe("idempotency keys", () => {
     assertProblem(await send('{"name":"é","order":9007199254740992}'), 409, "idempotency-conflict");
   });
 
-  it("let a second send know that it is the second, and a call join the first", async () => {
+  it("report a second send as previously accepted, and let a call join the first", async () => {
     const init = { headers: { "idempotency-key": "k4" } };
     const first = await harness.request("/Greeter/hang/send", init);
     assert.equal((await harness.request("/Greeter/hang/send", init)).json.status, "PreviouslyAccepted");
@@ -251,7 +251,7 @@ describe("idempotency keys", () => {
     assert.doesNotMatch(hint, /The handler ended/);
   });
 
-  it("wait for the call that is made anew, where the end of the one before it is only now told", async (t) => {
+  it("wait for the replacement call if the completion of its predecessor is reported late", async (t) => {
     const { engine } = harness;
     const init = { json: { name: "Ada" }, headers: { "idempotency-key": "taken-back" } };
     const { invocationId: id } = (await harness.request("/Greeter/greet/send?delay=1h", init)).json;
@@ -264,7 +264,7 @@ describe("idempotency keys", () => {
     assert.equal((await harness.request("/Greeter/greet", init)).json, "hello Ada");
   });
 
-  it("lead back to the invocation", async () => {
+  it("can be used to look up the invocation", async () => {
     const { headers } = await harness.request("/Greeter/greet", {
       json: { name: "Ada" },
       headers: { "idempotency-key": "k5" },
@@ -292,7 +292,7 @@ describe("idempotency keys", () => {
 });
 
 describe("workflows", () => {
-  it("run once per key; attach and output lead to the result", async () => {
+  it("run once per key, and attach and output return the result", async () => {
     const first = await harness.request("/Deploy/w1/run/send");
     const id = first.json.invocationId;
     assertProblem(await harness.get("/restate/workflow/Deploy/w1/output"), 470, "output-not-ready");
@@ -314,7 +314,7 @@ describe("workflows", () => {
     assertProblem(await harness.request("/Deploy/w1/run"), 409, "workflow-already-started");
   });
 
-  it("say how far they are, by their id and by their key", async () => {
+  it("report their status by ID and by key", async () => {
     const status = async (path: string, json?: unknown): Promise<unknown> => {
       const answer = await harness.request(
         `/restate/status${path}`,
@@ -366,7 +366,7 @@ describe("workflows", () => {
     assertProblem(await harness.request(`${path}/reject`, { body: "no" }), 409, "promise-already-completed");
   });
 
-  it("have promises that are settled, and looked at, before they begin", async () => {
+  it("have promises that can be settled and inspected before the workflow starts", async () => {
     const path = "/restate/promises/Deploy/early/approval";
     assert.deepEqual((await harness.get(path)).json, { status: "pending" });
     assert.equal((await harness.request(`${path}/resolve`, { json: { by: "ada" } })).json.settled, "now");
@@ -396,7 +396,7 @@ describe("workflows", () => {
 });
 
 describe("awakeables", () => {
-  it("are completed once, by whoever knows the id", async () => {
+  it("are completed once, by any caller that knows the ID", async () => {
     const { json } = await harness.request("/Greeter/hang/send");
     const id = formatAwakeableId(json.invocationId, 17);
     const first = await harness.request(`/restate/awakeables/${id}/resolve`, { json: { ok: true } });
@@ -413,7 +413,7 @@ describe("awakeables", () => {
     assert.deepEqual([late.status, late.json], [202, { status: "ignored" }]);
   });
 
-  it("are ignored where there is no such invocation, so that a webhook is not sent again and again", async () => {
+  it("are ignored if the invocation does not exist, so that a webhook is not retried forever", async () => {
     const unknown = harness.engine.invocationIdFor({ service: "", handler: "", key: "", isRun: false });
     for (const verb of ["resolve", "reject"]) {
       const answer = await harness.request(`/restate/a/${formatAwakeableId(unknown, 17)}/${verb}`, {
@@ -423,7 +423,7 @@ describe("awakeables", () => {
     }
   });
 
-  it("refuse what the handler could not read, and signals that are no awakeables", async () => {
+  it("reject bodies that the handler could not read, and signals that are not awakeables", async () => {
     const { json } = await harness.request("/Greeter/hang/send");
     const id = formatAwakeableId(json.invocationId, 17);
     for (const [body, type] of [
@@ -434,7 +434,7 @@ describe("awakeables", () => {
       const malformed = { body, headers: { "content-type": type } };
       assertProblem(await harness.request(`/restate/a/${id}/resolve`, malformed), 400, "body-invalid-json");
     }
-    // As curl sends what it is not told about.
+    // This is curl's default content type.
     const form = { body: '{"paid":true}', headers: { "content-type": "application/x-www-form-urlencoded" } };
     assert.equal((await harness.request(`/restate/a/${id}/resolve`, form)).status, 202);
     const cancel = formatAwakeableId(json.invocationId, 1);
@@ -442,8 +442,8 @@ describe("awakeables", () => {
   });
 });
 
-describe("ingress as a whole", () => {
-  it("is healthy while the engine is, and says which services there are", async () => {
+describe("the ingress", () => {
+  it("is healthy while the engine is, and lists the services", async () => {
     const answer = await harness.get("/restate/health");
     assert.deepEqual(answer.json, { services: ["Counter", "Deploy", "Foreign", "Greeter", "Secret"] });
     harness.engine.healthNow = { status: "failed", reason: "the disk is gone" };
@@ -451,7 +451,7 @@ describe("ingress as a whole", () => {
     harness.engine.healthNow = {};
   });
 
-  it("says when the engine accepts nothing, whatever was asked for, and starts nothing", async () => {
+  it("reports on every route that the engine is not accepting work, and starts nothing", async () => {
     const before = harness.engine.proposed.length;
     const { json } = await harness.request("/Deploy/refusing/run/send");
     for (const [code, status] of [
@@ -478,7 +478,7 @@ describe("ingress as a whole", () => {
     assert.equal(harness.engine.listenerCount, 0);
   });
 
-  it("answers an attach only with what is durable", async () => {
+  it("responds to an attach only with durable results", async () => {
     const { json } = await harness.request("/Greeter/echo/send");
     await until(() => harness.engine.tables.invocations.get(json.invocationId)?.status === "completed");
     harness.engine.isBehind = true;
@@ -488,7 +488,7 @@ describe("ingress as a whole", () => {
     harness.engine.isBehind = false;
   });
 
-  it("says that an invocation is not there only when that is durable: its end may keep nothing", async () => {
+  it("reports an invocation as missing only once that is durable, because its completion may retain nothing", async () => {
     const { json } = await harness.request("/Greeter/echo/send");
     await until(() => harness.engine.tables.invocations.get(json.invocationId)?.status === "completed");
     await harness.engine.propose({ kind: "purge", id: json.invocationId, journalOnly: false });
@@ -502,7 +502,7 @@ describe("ingress as a whole", () => {
     }
   });
 
-  it("lets pages of configured origins call and read, and no others", async () => {
+  it("allows cross-origin calls and reads only from the configured origins", async () => {
     const open = createIngress(harness.engine, { ...settings, corsOrigins: ["http://app.example"] });
     const other = await HttpServer.listen(listenOptions(open));
     const headers = { origin: "http://app.example", "sec-fetch-site": "cross-site" };

@@ -1,4 +1,4 @@
-/** HTTP API for callers: `/{service}/{handler}`, `/{service}/{key}/{handler}`, and the routes below `/restate/`. */
+/** The HTTP API for callers: `/{service}/{handler}`, `/{service}/{key}/{handler}`, and the routes under `/restate/`. */
 
 import { IngressHeader } from "@holdfast/protocol";
 
@@ -21,7 +21,10 @@ const EXPOSED_HEADERS = [
 ].join(", ");
 const PREFLIGHT_MAX_AGE_S = "600";
 
-/** `onDefect` gets every error that the server itself caused. The caller only gets `internal-error`. */
+/**
+ * Creates the ingress handler. `onDefect` receives every error that the server itself caused. The caller only gets
+ * `internal-error`.
+ */
 export function createIngress(
   engine: EngineAccess,
   settings: IngressSettings,
@@ -53,7 +56,7 @@ export function createIngress(
         route(context, req, res);
         return;
       }
-      // Before routing, so that an unauthenticated caller does not learn which handlers exist.
+      // Authenticate before routing, so that an unauthenticated caller does not learn which handlers exist.
       const caller = authenticate(req);
       if (typeof caller === "string") route({ ...context, principal: caller }, req, res);
       else caller.then((principal) => route({ ...context, principal }, req, res)).catch(refuse);
@@ -73,7 +76,7 @@ function route(context: IngressContext, req: HttpRequest, res: HttpResponse): vo
   handleCall(context, req, res, addressOfPath(context.engine.tables, segments, hidesPrivate(context)), query);
 }
 
-/** Sets the CORS headers for the configured origins. Returns true if the request was a preflight and is answered. */
+/** Sets the CORS headers for the configured origins. Returns true if the request was a preflight and has been handled. */
 function answerCors(rules: AccessRules, req: HttpRequest, res: HttpResponse): boolean {
   const { origin } = req.headers;
   if (origin === undefined || !isOriginAllowed(rules, origin)) return false;

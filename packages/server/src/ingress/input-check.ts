@@ -1,6 +1,6 @@
 /**
- * Checks the body of a call before an invocation is created: content type, JSON, depth, and what the handler's schema certainly
- * refuses. The handler checks the rest.
+ * Validates the body of a call before an invocation is created. It checks the content type, JSON syntax and depth, and
+ * rejects values that the handler's schema would definitely reject. The handler checks the rest.
  */
 
 import { Validator, type OutputUnit, type Schema, type SchemaDraft } from "@cfworker/json-schema";
@@ -11,27 +11,28 @@ import { decodeUtf8, excessOf, JSON_KEYS_MAX } from "../base/strict-json.ts";
 import { isJsonType, parseReason } from "../http/json-request.ts";
 
 export type CheckedInput = {
-  /** Handler or promise that the body is for, for messages. */
+  /** The handler, promise or awakeable that the body is for, for error messages. */
   readonly what: {
     readonly service: string;
     readonly handler: string;
     readonly promise?: string;
     readonly awakeable?: string;
   };
-  /** Undefined: anything goes. */
+  /** The part of the schema that can be checked here. If undefined, any value is accepted. */
   readonly certain: CertainSchema | undefined;
 };
 
-/** `at`: a JSON pointer, "" for the whole value. */
+/** `at` is a JSON pointer. It is "" for the whole value. */
 export type SchemaProblem = { readonly at: string; readonly message: string };
 
 const PROBLEMS_MAX = 20;
 /**
- * Matches keys that may stand for a value without a JSON form (docs/http.md, Values), and characters beyond U+FFFF, which
- * libraries and patterns count as one or as two. What a schema says about the JSON text is not certain for these.
+ * Matches keys that may encode a value without a JSON form (docs/http.md, Values), and characters beyond U+FFFF, which
+ * libraries and patterns count as either one or two characters. For such input, checking the JSON text against the schema is
+ * not conclusive.
  */
 const MAY_MEAN_MORE = /"\$|[\ud800-\udfff]|\\u[dD][89a-fA-F]/;
-/** Keywords whose errors only say that something inside does not match. */
+/** Keywords whose errors only report that a nested value does not match. */
 const SUMMARIES = new Set(["properties", "items", "prefixItems", "$ref", "allOf", "additionalProperties"]);
 const DRAFTS: ReadonlyArray<readonly [RegExp, SchemaDraft]> = [
   [/draft-0?4/, "4"],
@@ -39,10 +40,13 @@ const DRAFTS: ReadonlyArray<readonly [RegExp, SchemaDraft]> = [
   [/2019-09/, "2019-09"],
 ];
 
-/** By schema. Undefined if the library cannot use the schema. */
+/** The cached validator of each schema. It is undefined if the library cannot use the schema. */
 const validators = new WeakMap<object, Validator | undefined>();
 
-/** Throws `content-type-mismatch`, `body-invalid-json` or `input-invalid`. An empty body is no input. */
+/**
+ * Validates a body. Throws `content-type-mismatch`, `body-invalid-json` or `input-invalid`. An empty body means that there
+ * is no input.
+ */
 export function checkInput(
   body: Uint8Array,
   contentType: string | undefined,
@@ -107,7 +111,7 @@ function schemaProblems(schema: unknown, value: unknown): readonly SchemaProblem
   try {
     outcome = validator.validate(value);
   } catch {
-    // A dangling reference is only noticed here. The handler still has its own check.
+    // A dangling reference is only detected here. The handler still runs its own check.
     validators.set(schema, undefined);
     return [];
   }
@@ -124,7 +128,7 @@ function createValidator(schema: object): Validator | undefined {
   }
 }
 
-/** The innermost places that do not match. */
+/** Returns the innermost locations that do not match. */
 function describe(errors: readonly OutputUnit[]): readonly SchemaProblem[] {
   const innermost = errors.filter(({ keyword }) => !SUMMARIES.has(keyword) && keyword !== "false");
   const telling = innermost.length > 0 ? innermost : errors;

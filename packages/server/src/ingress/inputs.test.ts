@@ -1,4 +1,7 @@
-/** What a handler's schema takes is taken from callers over HTTP, and what it refuses they are told, once. */
+/**
+ * Tests that the ingress accepts every input that a handler's schema accepts, and reports a rejected input to the caller
+ * without retries.
+ */
 
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
@@ -9,7 +12,7 @@ import { z } from "zod";
 import { QueryHarness } from "../query/testing/query-harness.ts";
 import { assertProblem, send, type Answer, type HarnessRequest } from "./testing/ingress-harness.ts";
 
-/** As a library other than zod has it: what it says in JSON Schema is less than what it takes. */
+/** Builds a schema like those of libraries other than zod, whose JSON Schema is stricter than what they actually accept. */
 function foreign<Output>(take: (value: unknown) => Output | undefined, jsonSchema: object) {
   return {
     "~standard": {
@@ -85,9 +88,9 @@ const { server } = await QueryHarness.start({ after }, [checks, approval]);
 const call = (path: string, init: HarnessRequest = {}): Promise<Answer> =>
   send(server.ingressUrl + path, init);
 
-describe("an input that the schema takes", () => {
+describe("an input that the schema accepts", () => {
   for (const [name, [, given, taken]] of Object.entries(samples)) {
-    it(`is taken, and is what the schema makes of it: ${name}`, async () => {
+    it(`is accepted, and the handler gets the schema's output: ${name}`, async () => {
       const answer = await call(`/Checks/${name}`, given === undefined ? {} : { json: given });
       assert.deepEqual([answer.status, answer.json], [200, taken], answer.text);
       const sent = await call(`/Checks/${name}/send`, given === undefined ? {} : { json: given });
@@ -95,13 +98,13 @@ describe("an input that the schema takes", () => {
     });
   }
 
-  it("is taken whatever its library says about it in JSON Schema", async () => {
+  it("is accepted regardless of the JSON Schema that its library generates", async () => {
     assert.equal((await call("/Checks/foreign", { json: "5" })).json, 5);
   });
 });
 
-describe("an input that the schema refuses", () => {
-  it("is answered with 400 and every place, also when only the handler can tell, which is asked once", async () => {
+describe("an input that the schema rejects", () => {
+  it("gets 400 with every invalid location, even if only the handler can detect it, and is validated once", async () => {
     validated.length = 0;
     const problem = assertProblem(
       await call("/Checks/foreign", { json: "no" }),
@@ -115,12 +118,12 @@ describe("an input that the schema refuses", () => {
     const refined = await call("/Checks/refined", { json: { to: "nobody" } });
     assertProblem(refined, 400, "input-invalid", "invocation");
     assert.deepEqual(refined.json.details.problems, [{ at: "/to", message: "nobody is there" }]);
-    // Only the handler could read it.
+    // Only the handler can read an encrypted input.
     const encrypted = await call("/Checks/refined", { json: ["$encrypted", "v1", "key", "AAAA"] });
     assertProblem(encrypted, 400, "input-invalid", "invocation");
   });
 
-  it("leaves an awakeable open where it is certainly wrong", async () => {
+  it("leaves an awakeable pending if it is definitely invalid", async () => {
     const answer = call("/Checks/ask");
     const path = `/restate/awakeables/${await question.promise}/resolve`;
     // The step has run, but the record that holds the awakeable's schema may not have been applied yet.
@@ -130,7 +133,7 @@ describe("an input that the schema refuses", () => {
     assert.deepEqual((await answer).json, { yes: true });
   });
 
-  it("starts nothing where it is certainly wrong: a send is refused, and a workflow keeps its key", async () => {
+  it("starts nothing if it is definitely invalid: a send is rejected, and a workflow's key stays free", async () => {
     assertProblem(await call("/Checks/refined/send", { json: { to: 5 } }), 400, "input-invalid");
     assertProblem(await call("/Approval/a/run", { json: [] }), 400, "input-invalid");
     assertProblem(await call("/Approval/a/run"), 400, "input-invalid");

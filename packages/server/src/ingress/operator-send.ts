@@ -1,7 +1,7 @@
 /**
- * A send by an operator, over the admin API (the console may talk to no other port), or by a row of the outbox.
- * What is checked is what the ingress checks, but for this: both may also send to private handlers. No header is stored with the call,
- * because one has the operator's token.
+ * Handles a send from an outbox row, or from an operator over the admin API, which is the only port that the console may
+ * use. It applies the same checks as the ingress, except that it may also send to private handlers. No headers are stored
+ * with the call, because one of them contains the operator's token.
  */
 
 import type { DocumentChange, InvocationSource } from "@holdfast/engine";
@@ -29,7 +29,7 @@ export type OperatorSend = FlowControl & {
   readonly delay: string | undefined;
   readonly body: Uint8Array;
   readonly contentType: string | undefined;
-  /** As in the header `x-holdfast-queue`. */
+  /** The queue options, in the format of the `x-holdfast-queue` header. */
   readonly queue?: string | undefined;
 };
 

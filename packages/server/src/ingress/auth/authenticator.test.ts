@@ -41,7 +41,7 @@ test("a burst of valid tokens from one address is accepted, in order", async () 
   }
 });
 
-test("concurrent requests with one token share a verification, also while it waits for a slot", async () => {
+test("concurrent requests with one token share a verification, even while it waits for a slot", async () => {
   const { verified, send } = start();
   const order = [];
   const others = Array.from({ length: 2 * VERIFICATIONS_MAX }, (_, n) => send(`valid${n}`));

@@ -9,16 +9,19 @@ import { Rates } from "./rate.ts";
 
 export type AuthenticatorOptions = {
   readonly verifier: TokenVerifier;
-  /** Most requests of one principal per second. */
+  /** The maximum number of requests per second for one principal. */
   readonly principalRateMax: number;
-  /** Most invalid tokens from one address per minute. */
+  /** The maximum number of invalid tokens per minute from one address. */
   readonly failuresMax: number;
   readonly addressOf: (req: HttpRequest) => string;
-  /** Wall clock, ms. */
+  /** Returns the wall-clock time, in ms. */
   readonly now: () => number;
 };
 
-/** Concurrent verifications for one address. A failure counts only when its verification ends, so a burst could otherwise ignore the limit. */
+/**
+ * The maximum number of concurrent verifications for one address. A failure only counts once its verification ends, so a
+ * burst could otherwise bypass the failure limit.
+ */
 export const VERIFICATIONS_MAX = 8;
 const BEARER = /^bearer +(\S+)$/i;
 
@@ -26,16 +29,19 @@ const BEARER = /^bearer +(\S+)$/i;
 export type Authenticate = (req: HttpRequest) => string | Promise<string>;
 
 /**
- * Limits invalid tokens per address. Tokens cannot be guessed, but each one costs the verification of a signature. Beyond the
- * limit, tokens that were valid before are still accepted until they expire, because the address may be a proxy with many
- * callers. A token that was never seen has to wait.
+ * Creates the authentication function, which limits invalid tokens per address. Tokens cannot be guessed, but each one costs
+ * a signature verification. Over the limit, previously valid tokens are still accepted until they expire, because the
+ * address may be a proxy with many callers. A token that has never been seen must wait.
  */
 export function authenticator(options: AuthenticatorOptions): Authenticate {
   const { verifier, now } = options;
   const rates = new Rates(options.principalRateMax, SECOND, now);
   const failures = new Rates(options.failuresMax, MINUTE, now);
   const slots = new AddressSlots(VERIFICATIONS_MAX);
-  /** Verifications that are waiting or in flight, by address and token. Later requests join them, so that none overtakes. */
+  /**
+   * The verifications that are waiting or in flight, by address and token. Later requests join them, which preserves request
+   * order.
+   */
   const pending = new Map<string, Promise<string>>();
   const admit = (principal: string): string => {
     if (!rates.allows(principal)) {
@@ -80,7 +86,7 @@ export function authenticator(options: AuthenticatorOptions): Authenticate {
   };
 }
 
-/** The same error for every invalid token, so that callers cannot learn how close a forgery came. */
+/** Returns the same error for every invalid token, so that callers cannot learn how close a forgery came. */
 function unauthorized(): HoldfastError {
   const hint =
     "Send Authorization: Bearer <token> with a token that this server knows, or that its issuer signed.";

@@ -1,12 +1,12 @@
-/** Address of a caller who may be behind proxies. Each proxy appends the address that it was called from to X-Forwarded-For. */
+/** Determines the address of a caller that may be behind proxies. Each proxy appends its client's address to X-Forwarded-For. */
 
 import { isIP } from "node:net";
 
 import type { HttpRequest } from "../../http/exchange.ts";
 
 /**
- * The nearest address that is not a trusted proxy's. What stands before it in the header was written by a stranger, and is not
- * read.
+ * Returns a function that finds the nearest address that is not a trusted proxy. Earlier entries in the header come from an
+ * untrusted party, and are ignored.
  */
 export function callerAddress(isProxy: (address: string) => boolean): (req: HttpRequest) => string {
   return ({ headers, socket, forwarded }) => {

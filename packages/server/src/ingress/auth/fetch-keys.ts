@@ -1,5 +1,6 @@
 /**
- * Fetches the key set from its URL, with limits for size and time, without redirects, and without a proxy from the environment.
+ * Fetches the key set from its URL, with size and time limits. It does not follow redirects or use a proxy from the
+ * environment.
  */
 
 import { get as getHttp } from "node:http";
@@ -8,7 +9,7 @@ import { get as getHttps } from "node:https";
 const BYTES_MAX = 256 * 1024;
 const TIMEOUT_MS = 5_000;
 
-/** Rejects with an error that gives the cause without quoting the response. */
+/** Fetches a JSON document. Rejects with an error that states the cause without quoting the response. */
 export function fetchJson(url: URL): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const get = url.protocol === "https:" ? getHttps : getHttp;

@@ -1,6 +1,7 @@
 /**
- * Verifies tokens of an issuer. A verified token is accepted again for a minute without a check, because a signature costs more
- * than a whole call. It is remembered for longer, so that its caller is not slowed down by other callers' invalid tokens.
+ * Verifies an issuer's tokens. A verified token is cached and accepted for a minute without another check, because verifying
+ * a signature costs more than a whole call. It is remembered for longer, so that its caller is not throttled by other
+ * callers' invalid tokens.
  */
 
 import { hash } from "node:crypto";
@@ -9,14 +10,17 @@ import { isValidWith, screenJwt, TokenRefused, type JwtRules, type UnverifiedJwt
 import type { KeySet } from "./key-set.ts";
 import type { TokenVerifier } from "./principal.ts";
 
-/** How long a verified token needs no new verification, ms. For this time a token of a withdrawn key can still be accepted. */
+/**
+ * How long a verified token is accepted without another verification, in ms. During this time, a token signed by a withdrawn
+ * key can still be accepted.
+ */
 const BELIEVED_MS = 60_000;
 const REMEMBERED_MAX = 10_000;
 
-/** Times are of the wall clock, ms. */
+/** All times are wall-clock times, in ms. */
 type Remembered = {
   readonly principal: string;
-  /** Until then the token needs no verification. */
+  /** The time until which the token needs no verification. */
   readonly believedUntil: number;
   readonly expiresAt: number;
 };
@@ -26,9 +30,9 @@ export class JwtVerifier implements TokenVerifier {
   readonly #keys: KeySet;
   readonly #now: () => number;
   readonly #onRefused: (reason: string) => void;
-  /** Valid tokens by digest, the least recently verified first. */
+  /** The valid tokens by digest, least recently verified first. */
   readonly #remembered = new Map<string, Remembered>();
-  /** Signature checks in flight, by digest of the token. */
+  /** The signature checks in flight, by token digest. */
   readonly #checks = new Map<string, Promise<boolean>>();
 
   constructor(rules: JwtRules, keys: KeySet, now: () => number, onRefused: (reason: string) => void) {
@@ -55,7 +59,7 @@ export class JwtVerifier implements TokenVerifier {
       this.#onRefused(error.message);
       return undefined;
     });
-    // Deleted before it is added again, so that it moves to the end.
+    // Delete the entry before adding it again, so that it moves to the end.
     this.#remembered.delete(digest);
     if (seen !== undefined) this.#remember(digest, seen);
     return seen?.principal;
@@ -72,8 +76,8 @@ export class JwtVerifier implements TokenVerifier {
   }
 
   /**
-   * Concurrent requests with the same token share one check, so they continue in the order in which they arrived. Separate checks
-   * could leave the thread pool in any order.
+   * Checks a token's signature. Concurrent requests with the same token share one check, so they continue in arrival order.
+   * Separate checks could finish in the thread pool in any order.
    */
   #checkSignature(token: string, digest: string, jwt: UnverifiedJwt, now: number): Promise<boolean> {
     let check = this.#checks.get(digest);

@@ -1,4 +1,4 @@
-/** Tokens that were forged, twisted, borrowed or kept too long. The token must never decide how it is checked. */
+/** Tests forged, tampered, borrowed and expired tokens. A token must never determine how it is verified. */
 
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
@@ -34,7 +34,7 @@ let fetchKeys: () => Promise<unknown>;
 let warnings: string[];
 let reasons: string[];
 
-/** To be called in each suite: hooks outside of one would serve the tests of every file. */
+/** Call this in each suite. Hooks outside of a suite would apply to the tests of every file. */
 function freshForEachTest(): void {
   beforeEach(() => {
     now = START;
@@ -46,7 +46,7 @@ function freshForEachTest(): void {
   });
 }
 
-/** Lets time pass, on both clocks. */
+/** Advances both clocks. */
 function pass(ms: number): void {
   now += ms;
   elapsed += ms;
@@ -72,13 +72,13 @@ function verifier(given: Partial<JwtRules> = {}): JwtVerifier {
 describe("a token that the issuer signed", () => {
   freshForEachTest();
   for (const algorithm of jwtAlgorithms) {
-    it(`with ${algorithm} is valid, and nothing but its own bits is`, async () => {
+    it(`with ${algorithm} is valid, and any changed bit invalidates it`, async () => {
       const own = verifier();
       const token = tokenOf(algorithm, now);
       assert.equal(await own.verify(token), "ada");
       const [head = "", body = "", tail = ""] = token.split(".");
       const signature = Buffer.from(tail, "base64url");
-      // Each bit of a few bytes from all over the signature, and some of what is signed.
+      // Flip each bit of a few bytes across the signature, and then change the signed content.
       for (const at of [0, 1, signature.length >> 1, signature.length - 1]) {
         for (let bit = 0; bit < 8; bit++) {
           const changed = Buffer.from(signature);
@@ -95,7 +95,7 @@ describe("a token that the issuer signed", () => {
     });
   }
 
-  it("has one spelling: padding, other alphabets, spare bits and more parts are no tokens", async () => {
+  it("has one encoding: padding, other alphabets, unused bits and extra parts are rejected", async () => {
     const own = verifier();
     const token = tokenOf("ES256", now);
     const [head = "", body = "", tail = ""] = token.split(".");
@@ -158,19 +158,19 @@ describe("a forged token", () => {
     ["with an empty signature of the right length", { signature: () => new Uint8Array(256) }],
   ];
   for (const [what, parts] of forgeries) {
-    it(`${what} is refused`, async () => {
+    it(`${what} is rejected`, async () => {
       assert.equal(await verifier().verify(tokenOf("RS256", now, parts)), undefined);
     });
   }
 
-  it("of ECDSA with zeros for both numbers, or in DER, is refused", async () => {
+  it("with an all-zero or DER-encoded ECDSA signature is rejected", async () => {
     const zeros = tokenOf("ES256", now, { signature: () => new Uint8Array(64) });
     assert.equal(await verifier().verify(zeros), undefined);
     const der70 = tokenOf("ES256", now, { signature: () => new Uint8Array(70).fill(0x30) });
     assert.equal(await verifier().verify(der70), undefined);
   });
 
-  it("that is no token at all is refused without asking for keys", async () => {
+  it("that is malformed is rejected without fetching keys", async () => {
     const garbage = [
       "",
       ".",
@@ -189,7 +189,7 @@ describe("a forged token", () => {
     assert.equal(fetches, 0);
   });
 
-  it("with a key id that nobody has makes the keys be fetched again, but only once in a while", async () => {
+  it("with an unknown key ID triggers a key refresh, but at a limited rate", async () => {
     const own = verifier();
     assert.equal(await own.verify(tokenOf("RS256", now)), "ada");
     pass(31_000);
@@ -201,7 +201,7 @@ describe("a forged token", () => {
   });
 });
 
-describe("a token with good signature", () => {
+describe("a token with a valid signature", () => {
   freshForEachTest();
   const second = START / 1_000;
   const rows: ReadonlyArray<
@@ -245,13 +245,13 @@ describe("a token with good signature", () => {
     });
   }
 
-  it("of an algorithm that is switched off is refused", async () => {
+  it("that uses a disabled algorithm is rejected", async () => {
     const own = verifier({ algorithms: ["ES256"] });
     assert.equal(await own.verify(tokenOf("RS256", now)), undefined);
     assert.equal(await own.verify(tokenOf("ES256", now)), "ada");
   });
 
-  it("is remembered for a minute, and not beyond its end", async () => {
+  it("is cached for a minute, but not past its expiry", async () => {
     const own = verifier();
     const token = tokenOf("RS256", now, { claims: { exp: second - 30 } });
     assert.equal(own.known(token), undefined);
@@ -299,7 +299,7 @@ describe("verification", () => {
   });
 });
 
-describe("the reason of a refusal", () => {
+describe("the reason for a rejection", () => {
   freshForEachTest();
   const second = START / 1_000;
   const rows: ReadonlyArray<readonly [parts: TokenParts, reason: RegExp]> = [
@@ -313,7 +313,7 @@ describe("the reason of a refusal", () => {
     [{ claims: { nbf: second + 61 } }, /nbf is still to come.*clockSkew/],
     [{ signature: () => new Uint8Array(256) }, /signature is by no key/],
   ];
-  it("is told, with nothing of the token", async () => {
+  it("is reported without quoting the token", async () => {
     const own = verifier({ algorithms: ["RS256"] });
     for (const [parts, reason] of rows) {
       reasons.length = 0;
@@ -328,7 +328,7 @@ describe("the reason of a refusal", () => {
 
 describe("the issuer's keys", () => {
   freshForEachTest();
-  it("may be named by no id, also when there are several of that algorithm", async () => {
+  it("match a token without a key ID, even if there are several for its algorithm", async () => {
     const token = tokenOf("RS256", now, { header: { kid: undefined } });
     const twin = generateKeyPairSync("rsa", { modulusLength: 2_048 }).publicKey.export({ format: "jwk" });
     for (const keys of [[publicJwk("RS256")], [twin, publicJwk("RS256")], [publicJwk("RS256"), twin]]) {
@@ -339,14 +339,14 @@ describe("the issuer's keys", () => {
     assert.equal(await verifier().verify(token), undefined);
   });
 
-  it("may have no id, no algorithm and no use", async () => {
+  it("may omit kid, alg and use", async () => {
     for (const algorithm of jwtAlgorithms) {
       fetchKeys = () => Promise.resolve({ keys: [publicJwk(algorithm, { kid: undefined })] });
       assert.equal(await verifier().verify(tokenOf(algorithm, now)), "ada", algorithm);
     }
   });
 
-  it("are for EdDSA under both of its names", async () => {
+  it("support EdDSA under both of its names", async () => {
     for (const [published, used] of [
       ["EdDSA", "Ed25519"],
       ["Ed25519", "EdDSA"],
@@ -357,7 +357,7 @@ describe("the issuer's keys", () => {
     }
   });
 
-  it("that were exchanged are fetched again, whether tokens name them, name them as before, or do not", async () => {
+  it("are fetched again after a rotation, whether tokens use a new key ID, the same one, or none", async () => {
     for (const kid of ["key-RS256", "new", undefined]) {
       const own = verifier();
       fetchKeys = () => Promise.resolve(keySetDocument());
@@ -395,14 +395,14 @@ describe("the issuer's keys", () => {
     ["that cannot be read", [{ kty: "RSA", n: "!", e: 3, kid: "key-RS256" }, null, 7, "x"]],
   ];
   for (const [what, keys] of useless) {
-    it(`${what} are no keys`, async () => {
+    it(`${what} are unusable`, async () => {
       fetchKeys = () => Promise.resolve({ keys });
       await assert.rejects(verifier().verify(tokenOf("RS256", now)), { code: "authentication-unavailable" });
       assert.equal(warnings.length, 1);
     });
   }
 
-  it("are believed while they cannot be fetched again, for a day, and then no more", async () => {
+  it("are used for up to a day while they cannot be refreshed", async () => {
     const own = verifier();
     assert.equal(await own.verify(tokenOf("ES256", now)), "ada");
     fetchKeys = () => Promise.reject(new Error("down"));
@@ -415,7 +415,7 @@ describe("the issuer's keys", () => {
     assert.equal(await own.verify(tokenOf("ES256", now)), "ada");
   });
 
-  it("that were withdrawn are believed for ten minutes, and not once more", async () => {
+  it("are trusted for at most ten minutes after they are withdrawn", async () => {
     const own = verifier();
     const token = (): string => tokenOf("ES256", now);
     assert.equal(await own.verify(token()), "ada");
@@ -425,7 +425,7 @@ describe("the issuer's keys", () => {
     assert.equal(await own.verify(tokenOf("EdDSA", now)), "ada");
   });
 
-  it("are as old as they are, although the wall clock is set back", async () => {
+  it("keep aging even if the wall clock is set back", async () => {
     const own = verifier();
     assert.equal(await own.verify(tokenOf("ES256", now)), "ada");
     fetchKeys = () => Promise.resolve({ keys: [publicJwk("EdDSA")] });

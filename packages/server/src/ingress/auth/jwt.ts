@@ -1,6 +1,6 @@
 /**
- * The rules for signed tokens (RFC 7519). A token is accepted only if `jwtVerify` of jose accepts its signature and claims.
- * `screenJwt` runs first and can only reject: it applies the stricter rules of this server, and needs no keys.
+ * The rules for signed tokens (RFC 7519). A token is accepted only if jose's `jwtVerify` accepts its signature and claims.
+ * `screenJwt` runs first and can only reject. It applies this server's stricter rules, and needs no keys.
  */
 
 import type { CryptoKey } from "jose";
@@ -44,19 +44,19 @@ export type UnverifiedJwt = {
   readonly algorithm: JwtAlgorithm;
   readonly keyId: string | undefined;
   readonly principal: string;
-  /** Wall clock, ms. */
+  /** The expiry time, in epoch milliseconds. */
   readonly expiresAt: number;
 };
 
-/** The reason why a token is invalid, for operators. Never quotes the token. */
+/** Tells operators why a token is invalid. The message never quotes the token. */
 export class TokenRefused extends Error {}
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Longest token: the default limit for all headers of a request together. */
+/** The maximum token length. It equals the default limit for all headers of a request combined. */
 const TOKEN_LENGTH_MAX = 32 * 1024;
 const KEY_ID_LENGTH_MAX = 200;
-/** Accepted `typ` headers. Most issuers write "JWT"; "at+jwt" is for access tokens (RFC 9068). */
+/** The accepted `typ` headers. Most issuers use "JWT", and "at+jwt" is for access tokens (RFC 9068). */
 const TYPES = new Set(["jwt", "at+jwt"]);
 
 /** Returns true if jose accepts the token with this key at `now`. The signature is verified in Node's thread pool. */
@@ -103,7 +103,10 @@ function decode(token: string): { readonly header: Fields; readonly claims: Fiel
   }
 }
 
-/** jose ignores the unused bits of base64url, which would give one signature several valid spellings. */
+/**
+ * Returns true for canonical base64url. jose ignores the unused bits, which would give one signature several valid
+ * encodings.
+ */
 function isCanonical(part: string): boolean {
   return part !== "" && Buffer.from(part, "base64url").toString("base64url") === part;
 }

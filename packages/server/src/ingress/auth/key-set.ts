@@ -1,9 +1,9 @@
 /**
- * The public keys of an issuer, from the configured URL. A token may name its key by id. If no key fits a signature, the set is
- * fetched again, but not more often than the interval allows, whatever callers send.
+ * The public keys of an issuer, fetched from the configured URL. A token may identify its key by ID. If no key matches a
+ * signature, the set is fetched again, but at most once per interval, regardless of what callers send.
  *
  * jose imports the keys. Its remote key set is not used, because it discards its keys while the issuer is down, and does not
- * fetch again when a key is replaced under the same id.
+ * fetch again when a key is replaced under the same ID.
  */
 
 import { HoldfastError, reasonOf } from "@holdfast/protocol";
@@ -17,7 +17,7 @@ export type FetchKeys = () => Promise<unknown>;
 
 export type KeySetOptions = {
   readonly fetchKeys: FetchKeys;
-  /** Steady clock, ms. With a wall clock that is set back, keys would be used for too long. */
+  /** A monotonic clock, in ms. With a wall clock that is set back, keys would be used for too long. */
   readonly elapsed: () => number;
   readonly onWarning: (message: string) => void;
 };
@@ -31,13 +31,13 @@ type Key = {
 
 type KeyCheck = (key: CryptoKey) => Promise<boolean>;
 
-/** Age from which keys are fetched again, ms. Older ones are used only if that fails. */
+/** The age at which keys are fetched again, in ms. Older keys are used only if that fails. */
 const FRESH_MS = 10 * 60_000;
-/** Age from which keys are not used any more, ms: the issuer may have withdrawn them. */
+/** The age at which keys are no longer used, in ms, because the issuer may have withdrawn them. */
 const USABLE_MS = 24 * 60 * 60_000;
 const REFRESH_INTERVAL_MS = 30_000;
 const KEYS_MAX = 100;
-/** Most keys that are tried for one token. */
+/** The maximum number of keys that are tried for one token. */
 const TRIED_MAX = 10;
 const RSA_BITS_MIN = 2_048;
 const KEY_MEMBERS = new Set(["kty", "crv", "n", "e", "x", "y"]);
@@ -57,7 +57,7 @@ export class KeySet {
   async hasOne(jwt: UnverifiedJwt, accepts: KeyCheck): Promise<boolean> {
     const tried = this.#age() <= FRESH_MS ? this.#keys : undefined;
     if (tried !== undefined && (await this.#tryKeys(jwt, accepts))) return true;
-    // Wait for fresh keys even if there are old ones: they may have been withdrawn long ago.
+    // Wait for fresh keys even if there are old ones, which may have been withdrawn long ago.
     await this.#refresh();
     if (this.#age() > USABLE_MS) this.#keys = [];
     if (this.#keys.length === 0) throw new HoldfastError("authentication-unavailable");
@@ -100,7 +100,7 @@ export class KeySet {
   }
 }
 
-/** Keys of a set (RFC 7517) that can verify a signature. Throws if there is none. */
+/** Returns the keys in a key set (RFC 7517) that can verify a signature. Throws if there are none. */
 async function keysIn(document: unknown): Promise<readonly Key[]> {
   const given = (document as { readonly keys?: unknown } | null)?.keys;
   if (!Array.isArray(given)) throw new Error("it is no set of keys");
@@ -109,14 +109,17 @@ async function keysIn(document: unknown): Promise<readonly Key[]> {
   return keys;
 }
 
-/** Imports a key for each algorithm that jose allows for it. Each key is a set of its own, so an invalid key affects no other. */
+/**
+ * Imports a key for each algorithm that jose allows for it. Each key is imported as its own set, so an invalid key does not
+ * affect the others.
+ */
 async function importKey(value: unknown): Promise<readonly Key[]> {
   if (typeof value !== "object" || value === null) return [];
   const { kid, alg, d, use, key_ops: operations } = value as Readonly<Record<string, unknown>>;
   const mayVerify = operations === undefined || (Array.isArray(operations) && operations.includes("verify"));
   // Anyone can sign with a key whose private part is published.
   if (!mayVerify || (use !== undefined && use !== "sig") || d !== undefined) return [];
-  // jose gets only the public key. For example, Web Crypto would reject it if `key_ops` also listed "sign".
+  // Pass only the public key members to jose. For example, Web Crypto would reject the key if `key_ops` also listed "sign".
   const members = Object.entries(value).filter(
     ([name, member]) => KEY_MEMBERS.has(name) && typeof member === "string",
   );

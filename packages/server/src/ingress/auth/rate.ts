@@ -1,8 +1,11 @@
-/** Rate limits, one for each name: `max` at once, and as many again in each period (a token bucket). */
+/** Token-bucket rate limits, one for each name. Each allows a burst of `max`, and refills by `max` per period. */
 
 type Bucket = { left: number; filledAt: number };
 
-/** Most names to remember. Beyond this, the name without activity for longest is dropped, and starts with a full bucket. */
+/**
+ * The maximum number of names to track. Beyond this, the least recently active name is dropped, and starts over with a full
+ * bucket.
+ */
 const KNOWN_MAX = 10_000;
 
 export class Rates {
@@ -17,7 +20,7 @@ export class Rates {
     this.#now = now;
   }
 
-  /** True if `who` may act now. `count` records that it did. */
+  /** Returns true if `who` may act now. Call `count` to record that it did. */
   allows(who: string): boolean {
     const bucket = this.#buckets.get(who);
     return bucket === undefined || this.#refill(bucket).left >= 1;
@@ -26,7 +29,7 @@ export class Rates {
   count(who: string): void {
     const bucket = this.#buckets.get(who) ?? { left: this.#max, filledAt: this.#now() };
     this.#refill(bucket).left -= 1;
-    // Moved to the end, so that the least recently active names come first.
+    // Move the entry to the end, so that the least recently active names come first.
     this.#buckets.delete(who);
     this.#buckets.set(who, bucket);
     if (this.#buckets.size <= KNOWN_MAX) return;
@@ -36,7 +39,7 @@ export class Rates {
 
   #refill(bucket: Bucket): Bucket {
     const now = this.#now();
-    // A wall clock may go back. The bucket then keeps its contents.
+    // A wall clock may go backward. The bucket then keeps its level.
     const gained = (Math.max(0, now - bucket.filledAt) / this.#periodMs) * this.#max;
     bucket.left = Math.min(this.#max, bucket.left + gained);
     bucket.filledAt = now;

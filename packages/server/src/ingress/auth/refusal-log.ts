@@ -1,11 +1,11 @@
 /**
- * Logs why tokens are refused, which callers are not told. Each reason is logged at most once per period, however many tokens are
- * invalid.
+ * Logs why tokens are rejected, which is not revealed to callers. Each reason is logged at most once per period, however
+ * many tokens are invalid.
  */
 
 const PERIOD_MS = 60_000;
 
-/** `elapsed`: a steady clock, ms. Reasons come from a short list and quote nothing of the token. */
+/** `elapsed` is a monotonic clock, in ms. The reasons come from a short list, and never quote the token. */
 export function refusalLog(
   elapsed: () => number,
   onWarning: (message: string) => void,

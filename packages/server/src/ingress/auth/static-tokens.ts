@@ -1,4 +1,4 @@
-/** Tokens listed in the configuration as digests, so that a reader of the file cannot use them. */
+/** Static tokens. The configuration lists only their digests, so that reading the file does not reveal them. */
 
 import { hash, timingSafeEqual } from "node:crypto";
 
@@ -9,14 +9,14 @@ import { isPrincipal, type TokenVerifier } from "./principal.ts";
 const DIGEST = /^[0-9a-f]{64}$/i;
 const KEY = "ingress.tokens";
 
-/** `name`: everything in front of the digest. */
+/** `name` is everything before the digest. */
 export type StaticToken = { readonly name: string; readonly digest: Uint8Array };
 
 export class StaticTokens implements TokenVerifier {
   readonly #tokens: readonly StaticToken[];
   readonly #onRefused: (reason: string) => void;
 
-  /** `lines`: "principal=sha256 in hex" each. Throws `config-invalid`, without repeating a digest. */
+  /** Each line has the form "principal=sha256 in hex". Throws `config-invalid`, without including a digest in the message. */
   constructor(lines: readonly string[], onRefused: (reason: string) => void) {
     if (lines.length === 0) {
       throw new HoldfastError("config-invalid", {
@@ -43,7 +43,10 @@ export class StaticTokens implements TokenVerifier {
   }
 }
 
-/** Compares with all digests, so that the time reveals neither which one matched nor how much of it. */
+/**
+ * Finds the matching token. It compares against all digests, so that timing reveals neither which one matched nor how much
+ * of it.
+ */
 export function tokenMatching<Token extends StaticToken>(
   tokens: readonly Token[],
   given: string,
@@ -54,7 +57,10 @@ export function tokenMatching<Token extends StaticToken>(
   return found;
 }
 
-/** Throws `config-invalid`, without repeating the digest. `form`: as it is written, for the error. */
+/**
+ * Parses one token line. Throws `config-invalid`, without including the digest in the message. `form` describes the expected
+ * syntax, for the error.
+ */
 export function readTokenLine(line: string, key: string, form: string): StaticToken {
   const at = line.lastIndexOf("=");
   const name = line.slice(0, at);
