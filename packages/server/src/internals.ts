@@ -1,6 +1,6 @@
 /**
- * Parts of the server, for programs that combine them differently: over a simulated clock, disk and network, or one decoder at a
- * time. Not for users: names here may change at any time.
+ * Server internals, for programs that assemble them differently, such as with a simulated clock, disk and network, or one
+ * decoder at a time. This is not a public API: the names here may change at any time.
  */
 export {
   type AppendOutcome,

@@ -16,10 +16,10 @@ import { failureProblem, sendProblem, type FailureKind, type RawHeaders } from "
 import type { SchemaProblem } from "./input-check.ts";
 import type { OutputType } from "./restate-rules.ts";
 
-/** Prefix of metadata for the SDK alone: stack traces and encoded causes. */
+/** The prefix of metadata that is only for the SDK, such as stack traces and encoded causes. */
 const INTERNAL_PREFIX = "holdfast.";
 
-/** Answers a call or attach with the handler's output, or with its failure. */
+/** Responds to a call or attach with the handler's output, or with its failure. */
 export function sendResult(
   res: HttpResponse,
   id: string,
@@ -52,7 +52,7 @@ function pushType(headers: RawHeaders, { contentType }: OutputType): void {
   headers.push("x-content-type-options", "nosniff");
 }
 
-/** Converts the refusal of a record into the caller's error. */
+/** Converts a record's rejection into the caller's error. */
 export function refusalOf(
   outcome: Outcome & { readonly ok: false },
   details: Readonly<Record<string, unknown>> = {},
@@ -61,14 +61,14 @@ export function refusalOf(
   return new HoldfastError(code, details, { message: outcome.message });
 }
 
-/** The failure without the SDK's own metadata. */
+/** Returns the failure without the SDK's internal metadata. */
 export function publicFailure({ code, message, metadata = [] }: Failure): object {
   const own = metadata.filter(([name]) => !name.startsWith(INTERNAL_PREFIX));
   return { code, message, ...(own.length === 0 ? {} : { metadata: Object.fromEntries(own) }) };
 }
 
 function sendFailure(res: HttpResponse, failure: Failure, headers: RawHeaders): void {
-  // A Map, because handlers choose the names, and "__proto__" would not become a key of an object.
+  // Use a Map, because handlers choose the names, and "__proto__" would not become a key of a plain object.
   const metadata = new Map<string, string>();
   const internal = new Map<string, string>();
   for (const [name, value] of failure.metadata ?? []) {
@@ -90,12 +90,12 @@ function sendFailure(res: HttpResponse, failure: Failure, headers: RawHeaders): 
   );
 }
 
-/** The failure's code if it is an HTTP error status, otherwise 500. */
+/** Returns the failure's code if it is an HTTP error status, and 500 otherwise. */
 export function httpStatusOf(failure: Failure): number {
   return Number.isInteger(failure.code) && failure.code >= 400 && failure.code <= 599 ? failure.code : 500;
 }
 
-/** Name and data of the error. The data is in its stored JSON form. */
+/** Returns the name and data of the error. The data is in its stored JSON form. */
 function failureDetails(internal: ReadonlyMap<string, string>): Record<string, unknown> {
   const details: Record<string, unknown> = {};
   const name = internal.get("name");
@@ -105,13 +105,13 @@ function failureDetails(internal: ReadonlyMap<string, string>): Record<string, u
   try {
     details["data"] = JSON.parse(data);
   } catch {
-    details["data"] = data; // Not written by Holdfast's SDK, so shown unchanged.
+    details["data"] = data; // Not written by Holdfast's SDK, so show it unchanged.
   }
   if (internal.get("code") === "input-invalid") details["problems"] = problemsOf(details["data"]);
   return details;
 }
 
-/** Problems that the handler found in its input, in the form of the ingress's own check. */
+/** Converts the problems that the handler found in its input to the format of the ingress's own check. */
 function problemsOf(data: unknown): readonly SchemaProblem[] {
   const { issues } = (data ?? {}) as { readonly issues?: unknown };
   if (!Array.isArray(issues)) return [];
@@ -126,7 +126,7 @@ function pointerPart(part: unknown): string {
   return `/${String(part).replaceAll("~", "~0").replaceAll("/", "~1")}`;
 }
 
-/** Kind of a failure that has no code of its own: one of the engine, or a handler's plain error. */
+/** Classifies a failure that has no code of its own: either an engine failure or a handler's plain error. */
 function kindOf(failure: Failure, name: string | undefined): FailureKind {
   const isEngines = failure.code === errorCatalogue.cancelled.status && name === undefined;
   if (isEngines && failure.message === "killed") return "killed";

@@ -1,18 +1,18 @@
 /**
- * Determines who owns an invocation, if callers have names: the principal who called it, or who started the chain of calls that
- * led to it. Workflows and objects belong to every caller who may call them, like their keys.
+ * Determines who owns an invocation when authentication is enabled. The owner is the principal who called it, or who started
+ * the chain of calls that led to it. Workflows and objects, like their keys, belong to every caller who may call them.
  */
 
 import type { Invocation, Tables } from "@holdfast/engine";
 
 import { isPublic } from "./addressing.ts";
 
-/** Longest chain of calls that is followed. Beyond it, no owner is found. */
+/** The maximum length of a call chain that is followed. A longer chain has no owner. */
 const DEPTH_MAX = 100;
 
 /**
- * True if the caller may read an invocation's result: it must be their own, and of a handler that they may call. `principal`
- * undefined: callers have no names, and knowing the id is enough.
+ * Returns true if the caller may read an invocation's result. The caller must own the invocation, and be allowed to call its
+ * handler. If `principal` is undefined, authentication is disabled, and knowing the ID is enough.
  */
 export function mayRead(tables: Tables, row: Readonly<Invocation>, principal: string | undefined): boolean {
   if (principal === undefined) return true;
@@ -23,7 +23,7 @@ export function mayRead(tables: Tables, row: Readonly<Invocation>, principal: st
   return kind === "run" || ownerOf(tables, row) === principal;
 }
 
-/** Principal who started the chain of calls. Undefined if there was none, or it is no longer known. */
+/** Returns the principal who started the chain of calls, or undefined if there was none or it is no longer known. */
 function ownerOf(tables: Tables, row: Readonly<Invocation>): string | undefined {
   let present: Readonly<Invocation> | undefined = row;
   for (let depth = 0; present !== undefined && depth < DEPTH_MAX; depth++) {

@@ -1,4 +1,4 @@
-/** Durable promises of workflows, over HTTP: peek, resolve, reject. */
+/** The HTTP operations on the durable promises of workflows: peek, resolve and reject. */
 
 import { isDeepStrictEqual } from "node:util";
 
@@ -40,10 +40,13 @@ export type PromiseContext = {
   readonly onDefect: (error: unknown) => void;
 };
 
-/** Workflows whose promises can be reached: all, or only public ones. A private one is refused, or reported as not found. */
+/**
+ * Selects the workflows whose promises are accessible: all, or only public ones. A private workflow is either rejected or
+ * reported as not found.
+ */
 export type PromiseReach = "all" | "public" | "hides-private";
 
-/** Throws if the promise cannot exist. Returns the certain part of its payload's schema. */
+/** Throws if the promise cannot exist. Returns the part of its payload's schema that the server can check. */
 export function requirePromise(
   { engine, settings }: PromiseContext,
   address: PromiseAddress,
@@ -73,7 +76,7 @@ export function schemaOfPromise(tables: Tables, address: PromiseAddress): Certai
   );
 }
 
-/** The `run` handler of a workflow. Throws if the service is no workflow. */
+/** Returns the `run` handler of a workflow. Throws if the service is not a workflow. */
 export function requireRun({ manifest }: ServiceRow): HandlerManifest {
   const run = manifest.handlers.find(({ kind }) => kind === "run");
   if (manifest.kind === "workflow" && run !== undefined) return run;
@@ -154,7 +157,7 @@ function isSameResult(a: Result, b: Result): boolean {
   return isDeepStrictEqual(promiseState(a), promiseState(b));
 }
 
-/** The value as JSON, or as text if it is not JSON. */
+/** Parses the value as JSON, or returns it as a string if it is not JSON. */
 function jsonOf(bytes: Uint8Array): unknown {
   const text = decodeUtf8(bytes) ?? "";
   if (text === "") return undefined;

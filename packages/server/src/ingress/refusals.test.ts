@@ -10,14 +10,14 @@ import { assertProblem, IngressHarness, type HarnessRequest } from "./testing/in
 const harness = await IngressHarness.start();
 after(() => harness.close());
 
-describe("ingress refuses what callers get wrong, in one format", () => {
+describe("the ingress rejects invalid requests in one format", () => {
   const GET = { method: "GET" };
   const asJson = (body: BodyInit): HarnessRequest => ({
     body,
     headers: { "content-type": "application/json" },
   });
   const longKey = "k".repeat(8 * 1024 + 1);
-  /** By status and code of the answer. */
+  /** The cases, by the status and error code of the response. */
   const refused: Record<string, ReadonlyArray<[what: string, path: string, init?: HarnessRequest]>> = {
     "404 service-not-found": [
       ["unknown service", "/Nobody/greet"],
@@ -172,7 +172,7 @@ describe("ingress refuses what callers get wrong, in one format", () => {
     }
   }
 
-  it("says what was probably meant", async () => {
+  it("suggests the name that was probably meant", async () => {
     assert.match((await harness.request("/Greter/greet")).json.hint, /Did you mean "Greeter"\?/);
     assert.match((await harness.request("/Greeter/gret")).json.hint, /Did you mean "greet"\?/);
     assert.match((await harness.request("/Greeter/shout")).json.hint, /It has: .*greet.* register .* again/);
@@ -180,7 +180,7 @@ describe("ingress refuses what callers get wrong, in one format", () => {
     assert.match(promise.json.hint, /Did you mean "approval"\?/);
   });
 
-  it("names what a request asked for, if there is no such invocation", async () => {
+  it("names the requested target if the invocation does not exist", async () => {
     const rows = [
       ["workflow/Deploy/shop-42", 'Workflow "Deploy" has not been started for key "shop-42"'],
       ["invocation/Greeter/echo/k", '"Greeter/echo" has not been called with idempotency key "k"'],
@@ -199,7 +199,7 @@ describe("ingress refuses what callers get wrong, in one format", () => {
     assert.match(json.message, /^The value for promise "approval" of "Deploy" does not match/);
   });
 
-  it("lists every place where the input does not match", async () => {
+  it("lists every location where the input does not match", async () => {
     const { json } = await harness.request("/Greeter/greet", { json: { name: 1, friends: ["a", 2] } });
     assert.deepEqual(
       json.details.problems.map(({ at }: { at: string }) => at),
@@ -208,7 +208,7 @@ describe("ingress refuses what callers get wrong, in one format", () => {
   });
 });
 
-describe("ingress refuses what the parser refuses, in the same format", { concurrency: true }, () => {
+describe("the ingress reports parser errors in the same format", { concurrency: true }, () => {
   const post = "POST /Greeter/echo HTTP/1.1\r\nhost: localhost\r\n";
   const chunked = "transfer-encoding: chunked\r\n\r\n";
   const malformed = [400, "request-malformed"] as const;
@@ -251,7 +251,7 @@ describe("ingress refuses what the parser refuses, in the same format", { concur
     });
   }
 
-  it("never writes an answer to garbage in place of the answer to a call that waits", async () => {
+  it("never sends the response to garbage in place of the response to a waiting call", async () => {
     const call = "POST /Greeter/hang HTTP/1.1\r\nhost: localhost\r\ncontent-length: 0\r\n\r\n";
     const received = exchangeRaw(harness.server.port, `${call}\u0001\u0002\r\n\r\n`);
     await until(() => harness.engine.listenerCount === 1);

@@ -1,4 +1,4 @@
-/** Reads the body of a rejection: JSON with message, code and metadata, or text as the message. */
+/** Parses the body of a rejection: either JSON with a message, code and metadata, or plain text that is used as the message. */
 
 import type { Failure } from "@holdfast/protocol";
 

@@ -1,4 +1,4 @@
-/** Handlers of ours behind a real server, called with the client that Restate publishes for TypeScript. */
+/** Tests Holdfast handlers on a real server, called with Restate's TypeScript client. */
 
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
@@ -13,7 +13,7 @@ import { send as request } from "./testing/ingress-harness.ts";
 
 type Order = { readonly item: string; readonly count: number };
 
-/** How often handlers that must happen once did. */
+/** The number of executions of the handlers that must run only once. */
 let charged = 0;
 
 const shop = service("Shop", {
@@ -44,7 +44,7 @@ const counter = object("Counter", {
   get: shared({}, async (ctx) => ctx.state.get("total")),
 });
 
-/** Where handlers leave what others look for. */
+/** Stores values that handlers publish for the tests to read. */
 const board = object("Board", {
   pin: async (ctx, id: string) => {
     ctx.state.set("id", id);
@@ -73,7 +73,7 @@ async function failureOf(call: PromiseLike<unknown>): Promise<clients.HttpCallEr
 }
 
 describe("a call", () => {
-  it("of a service and of an object brings the handler's result", async () => {
+  it("to a service or an object returns the handler's result", async () => {
     const order = await ingress.serviceClient(SHOP).order({ item: "tea", count: 2 });
     assert.deepEqual(order, { item: "tea", count: 2, accepted: true });
     assert.equal(await ingress.serviceClient(SHOP).nothing(), undefined);
@@ -87,7 +87,7 @@ describe("a call", () => {
     assert.equal(await ingress.objectClient(COUNTER, key).get(), 5);
   });
 
-  it("by name alone does the same", async () => {
+  it("by name alone also returns the result", async () => {
     const json = clients.serde.json as clients.Serde<unknown>;
     const opts = clients.Opts.from({ input: json, output: json });
     const parameter = { item: "tea", count: 1 };
@@ -95,7 +95,7 @@ describe("a call", () => {
     assert.deepEqual(answer, { item: "tea", count: 1, accepted: true });
   });
 
-  it("arrives when the address that the client was given ends with a slash", async () => {
+  it("succeeds when the client's base URL ends with a slash", async () => {
     const client = clients.connect({ url: `${server.ingressUrl}/` });
     assert.equal(await client.objectClient(COUNTER, "slash").add(2), 2);
     const workflow = client.workflowClient(RELEASE, "slash");
@@ -103,13 +103,13 @@ describe("a call", () => {
     assert.equal((await workflow.workflowOutput()).ready, false);
   });
 
-  it("passes headers of the caller's on to the handler", async () => {
+  it("passes the caller's headers on to the handler", async () => {
     const headers = { "x-my-custom-header": "mine" };
     const seen = await ingress.serviceClient(SHOP).headers(clients.rpc.opts({ headers }));
     assert.equal(seen["x-my-custom-header"], "mine");
   });
 
-  it("with an idempotency key happens once, also when the answer is lost and the client asks again", async () => {
+  it("with an idempotency key runs once, even if the response is lost and the client retries", async () => {
     charged = 0;
     let lost = 0;
     const lossy = clients.connect({
@@ -130,7 +130,7 @@ describe("a call", () => {
 });
 
 describe("a send", () => {
-  it("is accepted, and its result can be had by its idempotency key", async () => {
+  it("is accepted, and its result can be retrieved by its idempotency key", async () => {
     const client = ingress.serviceSendClient(SHOP);
     const opts = clients.rpc.sendOpts<Order>({ idempotencyKey: "order-1" });
     const sent = await client.order({ item: "tea", count: 3 }, opts);
@@ -141,7 +141,7 @@ describe("a send", () => {
     assert.deepEqual([again.status, again.invocationId], ["PreviouslyAccepted", sent.invocationId]);
   });
 
-  it("with a delay waits for it", async () => {
+  it("with a delay starts after the delay", async () => {
     const later = clients.rpc.sendOpts<number>({ delay: 3_600_000 });
     const scheduled = await ingress.objectSendClient(COUNTER, "delayed").add(1, later);
     const shown = await request(`${server.adminUrl}/invocations/${scheduled.invocationId}`, {
@@ -155,7 +155,7 @@ describe("a send", () => {
 });
 
 describe("a workflow", () => {
-  it("is submitted once, is not ready before its end, and can be attached to", async () => {
+  it("is submitted once, is not ready until it completes, and can be attached to", async () => {
     const client = ingress.workflowClient(RELEASE, "v1");
     const first = await client.workflowSubmit("1.0");
     const second = await client.workflowSubmit("1.0");
@@ -170,7 +170,7 @@ describe("a workflow", () => {
     assert.equal(await ingress.result(first), "1.0 by kim");
   });
 
-  it('that was never submitted has no output, and that is no "not yet"', async () => {
+  it("that was never submitted is reported as not found, not as not ready", async () => {
     const client = ingress.workflowClient(RELEASE, "never");
     assert.equal((await failureOf(client.workflowOutput())).status, 404);
     assert.equal((await failureOf(client.workflowAttach())).status, 404);
@@ -206,7 +206,7 @@ describe("an awakeable", () => {
 });
 
 describe("a failure", () => {
-  it("of a handler has its status, message and metadata, and is not tried again", async () => {
+  it("of a handler has its status, message and metadata, and is not retried", async () => {
     charged = 0;
     const stubborn = clients.connect({
       url: server.ingressUrl,
@@ -219,7 +219,7 @@ describe("a failure", () => {
     assert.deepEqual([code, message, source], [503, "the card was declined", "invocation"]);
   });
 
-  it("of the call itself says what is wrong with it", async () => {
+  it("of the request itself explains what is wrong", async () => {
     const failure = await failureOf(ingress.serviceClient({ name: "Nobody" }).nothing());
     assert.equal(failure.status, 404);
     assert.equal(JSON.parse(failure.responseText).source, "ingress");

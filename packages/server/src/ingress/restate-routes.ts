@@ -1,4 +1,4 @@
-/** Routes below `/restate/`, which are not plain calls. */
+/** The routes under `/restate/`, which are not plain calls. */
 
 import { HoldfastError, IngressHeader, type IngressHealth, type LookupResponse } from "@holdfast/protocol";
 
@@ -24,16 +24,16 @@ type Exchange = {
   readonly context: IngressContext;
   readonly req: HttpRequest;
   readonly res: HttpResponse;
-  /** Scope of the path, from `/scope/{scope}/…`. */
+  /** The scope given in the path as `/scope/{scope}/…`. */
   readonly flow: { readonly scope?: string };
 };
 
-/** Routes that exist within a scope. */
+/** The routes that are available within a scope. */
 const SCOPED: ReadonlySet<string> = new Set(["call", "send", "workflow", "promises"]);
 
 const ANSWERS = { attach, output, status };
 
-/** `path` is what follows `/restate`. */
+/** Routes a request. `path` is the part after `/restate`. */
 export function handleRestatePath(exchange: Exchange, path: readonly string[], query: string): void {
   const { context, req, res, flow } = exchange;
   const [area, ...rest] = path;
@@ -152,7 +152,10 @@ function handleInvocation(exchange: Exchange, path: readonly string[]): void {
   });
 }
 
-/** Answers a path that ends with what is asked. The method is checked last: another one does not help on a path that is unknown. */
+/**
+ * Handles a path whose last segment is the operation. The method is checked after the operation, because a different method
+ * would not help on an unknown path.
+ */
 function handleNamed({ context, req, res }: Exchange, path: readonly string[], find: () => Sought): void {
   const verb = path.at(-1);
   if (verb !== "attach" && verb !== "output" && verb !== "status") throw notFound(path);
@@ -169,7 +172,7 @@ function handleAwakeable(exchange: Exchange, text: string, verb: Verb): void {
   });
 }
 
-/** `/promises/{workflow}/{key}/{name}` with nothing behind it, `/resolve` or `/reject`. */
+/** `/promises/{workflow}/{key}/{name}`, optionally followed by `/resolve` or `/reject`. */
 function handlePromise(exchange: Exchange, path: readonly string[]): void {
   const { req, res } = exchange;
   const [, service = "", key = "", name = "", verb] = path;
@@ -208,7 +211,7 @@ function handleHealth(context: IngressContext, res: HttpResponse): void {
   sendJson(res, 200, response);
 }
 
-/** Reads the body and calls `then`. Errors that it throws are sent as the answer. */
+/** Reads the body and calls `then`. Errors that `then` throws are sent as the response. */
 function withBody({ context, req, res }: Exchange, then: (body: Uint8Array) => void): void {
   const refuse = (error: unknown): void => {
     sendError(res, error, "ingress", context.onDefect);

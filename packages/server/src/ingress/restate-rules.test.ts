@@ -1,4 +1,4 @@
-/** Calls of handlers that one of Restate's SDKs serves: what they take and give is told by their manifest. */
+/** Tests calls to handlers that use one of Restate's SDKs. Their manifest declares what they accept and return. */
 
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
@@ -66,7 +66,7 @@ const call = (handler: string, contentType: string | undefined, body: BodyInit |
   });
 
 describe("a body", () => {
-  /** `Blob` without a type: fetch then says nothing of one. */
+  /** With a `Blob` that has no type, fetch sends no content type. */
   const bytes = new Blob([Uint8Array.of(0, 255, 7)]);
   const rows: ReadonlyArray<readonly [string, string | undefined, BodyInit | null, number]> = [
     ["anything", undefined, bytes, 200],
@@ -85,14 +85,14 @@ describe("a body", () => {
   ];
   for (const [handler, contentType, body, status] of rows) {
     const what = body === null ? "nothing" : "something";
-    it(`of ${handler} that is ${what} of type ${contentType}: ${status}`, async () => {
+    it(`for ${handler} that is ${what} of type ${contentType}: ${status}`, async () => {
       const answer = await call(handler, contentType, body);
       if (status === 400) assertProblem(answer, 400, "input-refused");
       else assert.equal(answer.status, 200, answer.text);
     });
   }
 
-  it("arrives byte for byte, with the path that was called before all other headers", async () => {
+  it("arrives byte for byte, with the request path as the first header", async () => {
     const sent = Uint8Array.from({ length: 100 }, (_, index) => (index * 37) % 256);
     const answer = await fetch(`${harness.server.url}/Other/raw?a=b`, {
       method: "POST",
@@ -124,7 +124,7 @@ describe("an output", () => {
     });
   }
 
-  it("has it also for those who attach, during and afterwards", async () => {
+  it("has the same type for callers that attach, during and after the call", async () => {
     const { json } = await harness.request("/Other/raw/send", {
       body: "r",
       headers: { "content-type": "text/plain", "idempotency-key": "k" },
@@ -134,7 +134,7 @@ describe("an output", () => {
   });
 });
 
-it("an awakeable's value and the reason of its rejection are passed on as they were sent", async () => {
+it("an awakeable's value and rejection reason are passed on unchanged", async () => {
   const { json } = await harness.request("/Other/hang/send");
   await until(() => harness.engine.tables.invocations.get(json.invocationId)?.status === "running");
   const resolve = formatAwakeableId(json.invocationId, 17);
@@ -149,7 +149,7 @@ it("an awakeable's value and the reason of its rejection are passed on as they w
   ]);
 });
 
-it("an awakeable is the handler's that made it, also when another SDK serves its service by now", async () => {
+it("an awakeable follows the rules of the SDK that created it, even if another SDK now serves its service", async () => {
   const { json } = await harness.request("/Other/hang/send");
   await until(() => harness.engine.tables.invocations.get(json.invocationId)?.status === "running");
   const services = [

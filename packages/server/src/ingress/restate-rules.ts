@@ -1,6 +1,6 @@
 /**
- * Content types that handlers with Restate's SDKs accept and return. They declare them in rules, and check the body themselves.
- * Handlers with Holdfast's SDK use JSON.
+ * The content types that handlers accept and return if they use Restate's SDKs. They declare the types in rules, and
+ * validate the body themselves. Handlers that use Holdfast's SDK always use JSON.
  */
 
 import type { ServiceRow } from "@holdfast/engine";
@@ -8,13 +8,13 @@ import { HoldfastError, type InputRule } from "@holdfast/protocol";
 
 export type OutputType = {
   readonly contentType: string | undefined;
-  /** Send the content type with an empty body, too. */
+  /** If true, the content type is sent even with an empty body. */
   readonly isToldWhenEmpty: boolean;
 };
 
 const OURS: OutputType = { contentType: "application/json", isToldWhenEmpty: false };
 const UNTOLD: OutputType = { contentType: undefined, isToldWhenEmpty: false };
-/** Content types that are safe to send as a header. Others in a manifest are not sent. */
+/** Matches content types that are safe to send as a header. Any other content type in a manifest is not sent. */
 const SENDABLE = /^[\w.+*/-]+(?:;[\w\s.+="'/-]*)?$/;
 const SHOWN_LENGTH = 100;
 
@@ -37,7 +37,10 @@ export function checkRule(
   });
 }
 
-/** Content type of a handler's output, by the newest revision, even if an older one returned it. */
+/**
+ * Returns the content type of a handler's output according to the newest revision, even if an older revision produced the
+ * output.
+ */
 export function outputTypeOf(service: ServiceRow | undefined, handler: string): OutputType {
   if (service === undefined || !service.usesRestateSdk) return OURS;
   const { contentType, setContentTypeIfEmpty = false } = service.handlers.get(handler)?.outputRule ?? {};

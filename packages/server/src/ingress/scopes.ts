@@ -11,14 +11,14 @@ import {
 
 import type { HttpRequest } from "../http/exchange.ts";
 
-/** Throws `scope-invalid` if scope or limit key is invalid. */
+/** Throws `scope-invalid` if the scope or the limit key is invalid. */
 export function requireFlow(flow: FlowControl): FlowControl {
   const reason = flowProblem(flow);
   if (reason === undefined) return flow;
   throw new HoldfastError("scope-invalid", { reason });
 }
 
-/** The extras of a call with these options for its wait. Throws `queue-options-invalid` for a problem. */
+/** Converts parsed queue options to the extras of a call. Throws `queue-options-invalid` if `read` is an error message. */
 export function requireQueueing(read: Queueing | string | undefined): {
   readonly extras?: { readonly queueing: Queueing };
 } {
@@ -26,12 +26,15 @@ export function requireQueueing(read: Queueing | string | undefined): {
   return read === undefined ? {} : { extras: { queueing: read } };
 }
 
-/** Checks the scope of a key, if there is one. */
+/** Validates a scope, if there is one. */
 export function requireScope(scope: string | undefined): Pick<FlowControl, "scope"> {
   return scope === undefined ? {} : requireFlow({ scope });
 }
 
-/** The header takes precedence over the query. An empty limit key means none, and a trailing slash is ignored. */
+/**
+ * Reads a request's scope and limit key. The header takes precedence over the query. An empty limit key means none, and a
+ * trailing slash is ignored.
+ */
 export function flowOfRequest(req: HttpRequest, scope: string | undefined, query: string): FlowControl {
   const header = req.headers[IngressHeader.limitKey];
   const given =

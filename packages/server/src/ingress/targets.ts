@@ -17,11 +17,14 @@ export type IdempotentTarget = {
   readonly scope?: string;
 };
 
-/** An invocation that a caller asks for. `missing` is the error if it does not exist, in the words of the request. */
+/**
+ * An invocation that a caller asks for. `missing` creates the error for when it does not exist, phrased in terms of the
+ * request.
+ */
 export type Sought = {
   readonly id: string;
   readonly missing: () => HoldfastError;
-  /** For a workflow without a run: reserves the id of its next one, and resolves with that. */
+  /** For a workflow without a run, reserves the ID of its next run and resolves with it. */
   readonly reserve?: () => Promise<string>;
 };
 
@@ -32,7 +35,7 @@ export function soughtById(id: string): Sought {
   return { id, missing: () => new HoldfastError("invocation-not-found", { invocationId: id }) };
 }
 
-/** The error for callers who gave a workflow and its key, and know no id. */
+/** Creates the "not found" error for callers that identified a run by its workflow and key instead of its ID. */
 export function workflowNotStarted(invocationId: string, { service, key }: ObjectName): HoldfastError {
   const { message, hint } = new HoldfastError("workflow-not-found", { service, key });
   return new HoldfastError("invocation-not-found", { invocationId }, { message, hint });

@@ -1,4 +1,4 @@
-/** Ada and Bob share a server and have nothing to do with each other, whatever one of them knows of the other's ids. */
+/** Tests that two tenants on one server, Ada and Bob, are isolated even if one knows the other's IDs. */
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -41,15 +41,15 @@ const bob = caller("bob");
 const newId = (handler = "greet"): string =>
   harness.engine.invocationIdFor({ service: "Greeter", handler, key: "", isRun: false });
 const idOf = (answer: Answer): string => answer.headers.get("x-restate-id") ?? "";
-/** What a refusal says, without what the request said itself. */
+/** Returns an error response with the values from the request masked. */
 const said = (answer: Answer, ...given: string[]): string =>
   given.reduce((text, each) => text.replaceAll(each, "…"), `${answer.status} ${answer.text}`);
 
 describe("an idempotency key", () => {
-  it("is its caller's own: the same one of another is another call", async () => {
+  it("is scoped to its caller, so the same key from another caller is a separate call", async () => {
     const headers = { "idempotency-key": "order-1" };
     const first = await ada("/Greeter/greet", { json: { name: "Ada" }, headers });
-    // With another body: were the key shared, this would be a conflict, and tell that the key was used.
+    // Use a different body. If the key were shared, this would be a conflict and reveal that the key was used.
     const second = await bob("/Greeter/greet", { json: { name: "Bob" }, headers });
     assert.deepEqual([first.json, second.json], ["hello Ada", "hello Bob"]);
     assert.notEqual(idOf(first), idOf(second));
@@ -57,7 +57,7 @@ describe("an idempotency key", () => {
     assert.equal(idOf(again), idOf(first));
   });
 
-  it("leads to its caller's result only", async () => {
+  it("retrieves only its own caller's result", async () => {
     const headers = { "idempotency-key": "order-2" };
     await ada("/Greeter/greet", { json: { name: "Ada" }, headers });
     const path = "/restate/invocation/Greeter/greet/order-2/output";
@@ -73,7 +73,7 @@ describe("an idempotency key", () => {
     assert.notEqual(ids[0]?.json.invocationId, ids[1]?.json.invocationId);
   });
 
-  it("with commas cannot be made to look like another's", () => {
+  it("with commas cannot be crafted to collide with another caller's key", () => {
     const id = (
       principal: string | undefined,
       service: string,
@@ -92,8 +92,8 @@ describe("an idempotency key", () => {
   });
 });
 
-describe("an invocation's id", () => {
-  it("is not enough to have the result, and an id that does not exist is refused in the same words", async () => {
+describe("an invocation ID", () => {
+  it("is not enough to read the result, and an unknown ID gets the same error", async () => {
     const id = idOf(await ada("/Greeter/greet", { json: { name: "Ada" } }));
     const hanging = (await ada("/Greeter/hang/send", { json: 1 })).json.invocationId as string;
     const unknown = newId();
@@ -116,7 +116,7 @@ describe("an invocation's id", () => {
     assertProblem(await ada(`/restate/output/${hanging}`, { method: "GET" }), 470, "output-not-ready");
   });
 
-  it("of a call that its own call made is the caller's as well", async () => {
+  it("of a nested call also belongs to the original caller", async () => {
     const parent = (await ada("/Greeter/hang/send", { json: 1 })).json.invocationId as string;
     const child = newId();
     const record = harness.engine.proposed.findLast(({ kind }) => kind === "invoke");
@@ -129,7 +129,7 @@ describe("an invocation's id", () => {
     assertProblem(await ada(`/restate/output/${orphan}`, { method: "GET" }), 404, "invocation-not-found");
   });
 
-  it("from before callers had names, or of a private handler, is nobody's", async () => {
+  it("from before authentication was enabled, or of a private handler, belongs to no caller", async () => {
     const record = harness.engine.proposed.findLast(({ kind }) => kind === "invoke");
     assert.ok(record?.kind === "invoke");
     const nameless = newId();
@@ -142,7 +142,7 @@ describe("an invocation's id", () => {
     }
   });
 
-  it("of a workflow is everyone's who may call the workflow, as its key is", async () => {
+  it("of a workflow belongs to every caller that may call the workflow, like its key", async () => {
     const { json } = await ada("/Deploy/shared-run/run/send", { json: {} });
     for (const path of [
       `/restate/output/${json.invocationId}`,
@@ -153,7 +153,7 @@ describe("an invocation's id", () => {
   });
 });
 
-describe("what is private", () => {
+describe("a private target", () => {
   const pairs: ReadonlyArray<readonly [what: string, hidden: string, absent: string]> = [
     ["a service", "/Secret/run", "/Absent/run"],
     ["a service, with a key", "/Secret/key/run", "/Absent/key/run"],
@@ -173,7 +173,7 @@ describe("what is private", () => {
     ["a workflow's promises", "/restate/promises/Secret/k/p", "/restate/promises/Absent/k/p"],
   ];
   for (const [what, hidden, absent] of pairs) {
-    it(`(${what}) is refused in the words for what is not there`, async () => {
+    it(`(${what}) gets the same error as one that does not exist`, async () => {
       const method = hidden.startsWith("/restate/i") || hidden.startsWith("/restate/p") ? "GET" : "POST";
       const answers = [await ada(hidden, { method }), await ada(absent, { method })];
       const [one, other] = answers.map((answer) => said(answer, "Secret", "Absent", "hidden", "absent"));
@@ -182,7 +182,7 @@ describe("what is private", () => {
     });
   }
 
-  it("is not suggested, and not listed", async () => {
+  it("is neither suggested nor listed", async () => {
     assert.doesNotMatch((await ada("/Secre/run")).text, /Secret/);
     assert.doesNotMatch((await ada("/Greeter/hiden")).text, /"hidden"/);
     assert.doesNotMatch((await ada("/restate/health", { method: "GET" })).text, /Secret/);

@@ -1,4 +1,4 @@
-/** Requests that wait for an invocation to complete. */
+/** Tracks the requests that are waiting for an invocation to complete. */
 
 import { HoldfastError, type Result } from "@holdfast/protocol";
 
@@ -16,7 +16,7 @@ export class WaitingRequests {
     this.#max = max;
   }
 
-  /** Throws `overloaded` if too many requests wait. Call it before starting anything. */
+  /** Throws `overloaded` if too many requests are waiting. Call it before starting anything. */
   requirePlace(): void {
     if (this.#waiting < this.#max) return;
     throw new HoldfastError("overloaded", {
@@ -27,13 +27,13 @@ export class WaitingRequests {
   }
 
   /**
-   * Calls `completed` once when the invocation completes, unless the response is closed or the wait is cancelled before. The
-   * invocation goes on in any case. The returned function cancels the wait.
+   * Calls `completed` once when the invocation completes, unless the response is closed or the wait is cancelled first. The
+   * invocation keeps running either way. The returned function cancels the wait.
    */
   wait(res: HttpResponse, id: string, completed: (result: Result) => void): () => void {
     this.#waiting += 1;
-    // Cleared after the wait. A Map with much coming and going keeps removed listeners alive until the next full garbage
-    // collection, and through this one the whole request.
+    // Clear this after the wait. A Map with high churn keeps removed listeners alive until the next full garbage collection,
+    // and this listener would keep the whole request alive.
     let listener: ((result: Result) => void) | undefined = completed;
     const unsubscribe = this.#engine.onCompleted(id, (result) => {
       const present = listener;

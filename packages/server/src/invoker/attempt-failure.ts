@@ -6,18 +6,18 @@ export type AttemptFailure = {
   readonly invocation: Readonly<Invocation>;
   readonly attempt: number;
   /**
-   * Who noticed it: the handler's process, which logs it too; the connection to it; or the engine, for example because the handler
-   * called a service that is not registered.
+   * Where the failure was detected: in the handler's process, which also logs it; on the connection to that process; or in
+   * the engine, for example because the handler called a service that is not registered.
    */
   readonly by: "handler" | "connection" | "engine";
-  /** Of the error catalogue, or "handler-error". */
+  /** A code from the error catalog, or "handler-error". */
   readonly code: string;
   readonly message: string;
-  /** The step that failed; "" if it was none. */
+  /** The step that failed, or "" if the failure was not in a step. */
   readonly step: string;
-  /** How often the step has failed, if it is tried again within the attempt. */
+  /** The number of times that the step has failed, if it is retried within the attempt. */
   readonly executions?: number;
-  /** Time until the next try, ms. Undefined if there is none: the invocation is paused, or has ended. */
+  /** The time until the next retry, in ms. Undefined if there is none because the invocation is paused or has completed. */
   readonly nextTryMs: number | undefined;
 };
 

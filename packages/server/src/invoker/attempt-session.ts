@@ -1,8 +1,8 @@
 /**
- * One attempt under way. Gathers the messages of its handler into records, and checks its timeouts.
+ * One attempt in flight. It collects the handler's messages into records, and checks the attempt's timeouts.
  *
- * Messages are proposed once per turn, so that many small ones become one record. The fold decides how the attempt ends; this
- * class only makes sure that nothing is proposed after the message that ended it.
+ * Messages are proposed once per event-loop tick, so that many small messages become one record. The state machine decides
+ * how the attempt ends. This class only ensures that nothing is proposed after the message that ended it.
  */
 
 import {
@@ -27,13 +27,13 @@ import type { Session } from "./wire.ts";
 export type AttemptTimeouts = {
   readonly inactivityTimeoutMs: number;
   readonly abortTimeoutMs: number;
-  /** A step that is executing may take longer than the abort timeout. */
+  /** True if the abort timeout is the default. An executing step may then run longer than the timeout. */
   readonly isAbortDefault: boolean;
 };
 
 type MessagesRecord = Extract<RecordBody, { readonly kind: "attempt-messages" }>;
 
-/** Messages with which a handler reports that it, or a step, has failed for now. */
+/** The messages with which a handler reports a retryable failure of itself or of a step. */
 export type FailureMessage = ErrorMessage | RunAttemptFailedMessage;
 
 const NO_FAILURES: readonly FailureMessage[] = [];
@@ -44,20 +44,20 @@ export type TimeoutAction = "none" | "request-suspend" | "abort";
 export class AttemptSession {
   readonly id: string;
   readonly attempt: number;
-  /** Time of the start. */
+  /** The start time of the attempt. */
   readonly begun: number;
   readonly meter: HandlerMeter;
-  /** Set once the wire has opened the session. */
+  /** Set once the transport has opened the session. */
   session: Session | undefined;
   readonly target: Target;
   readonly usesRestateSdk: boolean;
-  /** With an SDK of Restate: completion ids of the steps that have no result yet. */
+  /** For Restate's SDKs, the completion IDs of the steps that have no result yet. */
   readonly #openSteps: Set<number> | undefined;
   /** See `Wire.handsOver`. */
   handsOver = false;
-  /** Its Start said so. */
+  /** True if the attempt's Start message marked it as metered. */
   isMetered = false;
-  /** Span of this attempt, if tracing is on. */
+  /** The span of this attempt, if tracing is enabled. */
   span: AttemptSpan | undefined;
   readonly #timeouts: AttemptTimeouts;
   #messages: SessionMessage[] = [];
@@ -87,7 +87,7 @@ export class AttemptSession {
     return this.#isOver;
   }
 
-  /** True if an SDK of Restate may still be executing the function of a step. */
+  /** True if one of Restate's SDKs may still be executing a step's function. */
   get leavesSteps(): boolean {
     return (this.#openSteps?.size ?? 0) > 0;
   }
@@ -98,8 +98,8 @@ export class AttemptSession {
   }
 
   /**
-   * Adds a message that counts as `bytes` for flow control. Returns true if no other was waiting, so that the caller requests a
-   * flush.
+   * Adds a message that counts as `bytes` for flow control. Returns true if no other message was pending, in which case the
+   * caller must request a flush.
    */
   add({ message, body }: Sent, bytes: number, childId: string | undefined, now: number): boolean {
     const isFirst = this.#messages.length === 0;
@@ -115,7 +115,7 @@ export class AttemptSession {
     return isFirst;
   }
 
-  /** Time since its last message, ms. */
+  /** Returns the time since the last message, in ms. */
   silentMs(now: number): number {
     return now - this.#lastActivity;
   }
@@ -124,7 +124,7 @@ export class AttemptSession {
     this.#lastActivity = now;
   }
 
-  /** Returns a record of the messages since the last call, the failures among them, and the bytes that they count as. */
+  /** Returns a record with the messages since the last call, the failures among them, and their size for flow control. */
   take():
     | {
         readonly record: MessagesRecord;
@@ -152,8 +152,9 @@ export class AttemptSession {
   }
 
   /**
-   * After the inactivity timeout without a message, the handler is asked to suspend; after the abort timeout that follows, the
-   * attempt is aborted. `patienceMs` can bring the suspend request forward, never the abort.
+   * Checks the attempt's timeouts. After the inactivity timeout passes without a message, the handler is asked to suspend.
+   * After the abort timeout that follows, the attempt is aborted. `patienceMs` can make the suspend request earlier, but
+   * never the abort.
    */
   checkTimeouts(now: number, patienceMs: number): TimeoutAction {
     if (this.#isOver) return "none";

@@ -1,4 +1,4 @@
-/** A handler that only waits frees its slot for others of its scope, long before the inactivity timeout. */
+/** Tests that a handler that is only waiting frees its slot for other calls in its scope, long before the inactivity timeout. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -15,15 +15,15 @@ import { inProcess, overSocket, SessionWorld } from "./testing/session-harness.t
 
 const inner = service("inner", { go: async (ctx, name: string) => `${name} in ${ctx.scope}` });
 const outer = service("outer", { go: async (ctx) => ctx.call(inner.go, "inner", { scope: "s" }) });
-/** No test waits for that long. */
+/** An inactivity timeout that no test reaches. */
 const PATIENT = { settings: { inactivityTimeoutMs: 3_600_000 } };
 
-describe("a call from a full scope into the same", () => {
+describe("a call from a full scope into the same scope", () => {
   for (const [where, reach] of Object.entries({
     "in this process": inProcess,
     "over a socket": overSocket,
   })) {
-    it(`gets the slot of handlers ${where}`, async () => {
+    it(`gets its caller's slot, with handlers ${where}`, async () => {
       await using world = await SessionWorld.open(await reach([inner, outer]), PATIENT);
       await world.client.setLimitRules({ s: 1 });
       const { invocationId } = await world.client.send(outer.go, undefined, { scope: "s" });
@@ -33,7 +33,7 @@ describe("a call from a full scope into the same", () => {
     });
   }
 
-  it("gets the slot of handlers of Restate's SDKs", async () => {
+  it("gets its caller's slot, with handlers that use Restate's SDKs", async () => {
     const endpoint = await ScriptedRestate.listen();
     await using world = await SessionWorld.open(endpoint, PATIENT);
     await world.client.setLimitRules({ s: 1 });
@@ -49,7 +49,7 @@ describe("a call from a full scope into the same", () => {
     const ids = { invocationIdCompletionId: 1, completionId: 2 };
     caller.send({ type: MessageType.Call, ...call, ...ids, scope: "s" });
     await until(() => caller.hasEnded, "the request to suspend");
-    // A future of completion 2.
+    // The payload is a future for completion 2.
     caller.sendBytes(frameOf(MessageType.Suspension, Buffer.from("22030a0102", "hex")));
     caller.stream.end();
     (await attempt(2)).finish("from the callee");
@@ -87,7 +87,7 @@ describe("an invocation whose own slot blocks the one it waits for", () => {
     assert.equal(rowOf(engine, invocationId).attempt, 2);
   });
 
-  it("frees the slot also if it waits through other invocations", async () => {
+  it("frees the slot even if it waits indirectly, through other invocations", async () => {
     const middle = service("middle", { go: async (ctx) => ctx.call(inner.go, "inner", { scope: "s" }) });
     const far = service("far", { go: async (ctx) => ctx.call(middle.go) });
     await using engine = await createTestEngine({ services: [far, middle, inner] });

@@ -1,17 +1,17 @@
 /**
- * Finds attempts that occupy a concurrency slot for which an invocation that their handler waits for is queued. A suspension
- * releases the slot, and must not wait for the whole inactivity timeout.
+ * Finds attempts whose handler is waiting for an invocation that is queued for the attempt's own concurrency slot.
+ * Suspending releases the slot, so such an attempt must not wait for the whole inactivity timeout.
  */
 import { occupiesAwaitedSlot, type SearchBudget, type Tables } from "@holdfast/engine";
 
-/** Silence after which such a handler is asked to suspend, ms. Longer than a round trip between continents. */
+/** The idle time after which such a handler is asked to suspend, in ms. It exceeds an intercontinental round trip. */
 export const AWAITED_SLOT_SILENCE_MS = 250;
-/** Most invocations that are visited each time that all attempts are checked. This takes some milliseconds. */
+/** The maximum number of invocations visited in one check of all attempts. This takes a few milliseconds. */
 export const WAITERS_SEEN_MAX = 1_000;
 
 /**
- * Silence after which an attempt is asked to suspend, ms. Infinite if it does not occupy such a slot, and while a step is
- * running.
+ * Returns the idle time after which an attempt is asked to suspend, in ms. Returns infinity if the attempt does not hold
+ * such a slot, or while a step is running.
  */
 export function silenceAllowedMs(tables: Tables, id: string, budget: SearchBudget): number {
   const row = tables.invocations.get(id);

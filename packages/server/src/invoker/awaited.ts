@@ -1,11 +1,11 @@
-/** Asks handlers what they wait for, to show it to operators. Nothing depends on the answers. */
+/** Asks handlers what they are waiting for, to show it to operators. No engine behavior depends on the responses. */
 
 import type { AwaitingSet } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
 import type { AttemptSession } from "./attempt-session.ts";
 
-/** Longest wait for a handler's answer, ms. */
+/** The maximum wait for a handler's response, in ms. */
 const ANSWER_MS_MAX = 100;
 
 type Hear = (awaiting: AwaitingSet | undefined) => void;
@@ -18,7 +18,7 @@ export class AwaitedAnswers {
     this.#clock = clock;
   }
 
-  /** Returns the answers that arrive in time, by invocation. */
+  /** Returns the responses that arrive in time, by invocation ID. */
   ask(attempts: readonly AttemptSession[]): Promise<ReadonlyMap<string, AwaitingSet>> {
     const answers = new Map<string, AwaitingSet>();
     const asked = new Set(attempts.filter(({ session }) => session?.askAwaited() === true));
@@ -39,7 +39,7 @@ export class AwaitedAnswers {
     });
   }
 
-  /** Call when an attempt has answered or ended. */
+  /** Call this when an attempt has responded or ended. */
   tell(attempt: AttemptSession, awaiting: AwaitingSet | undefined): void {
     const hearers = this.#hearers.get(attempt);
     if (hearers === undefined) return;

@@ -22,8 +22,8 @@ function bounded(message: SdkMessage): SdkMessage {
   return sent.message;
 }
 
-describe("when a failed attempt is tried again", () => {
-  it("is never at once, whatever the handler asks for", () => {
+describe("the retry of a failed attempt", () => {
+  it("is never immediate, regardless of the delay that the handler requests", () => {
     const error = { type: MessageType.Error, code: 500, message: "no", stacktrace: "" } as const;
     const asked = (nextRetryDelayMs?: number): SdkMessage =>
       bounded({
@@ -37,8 +37,8 @@ describe("when a failed attempt is tried again", () => {
   });
 });
 
-describe("what is kept of a failure", () => {
-  it("has a bounded text, whatever the handler put into it, and says how much there was", async () => {
+describe("a stored failure", () => {
+  it("has a bounded message, regardless of what the handler threw, and reports the original length", async () => {
     const flow = service("flow", {
       fail: async () => {
         throw new Error(HUGE);
@@ -65,7 +65,7 @@ describe("what is kept of a failure", () => {
     }
   });
 
-  it("is what it was when it is short, or when it is an outcome", async () => {
+  it("is unchanged if it is short, or if it is an outcome", async () => {
     const error: SdkMessage = {
       type: MessageType.Error,
       code: 500,
@@ -83,7 +83,7 @@ describe("what is kept of a failure", () => {
     await assert.rejects(engine.call(flow.end), { message: HUGE });
   });
 
-  it("is text that can be written, also when it is cut within a character", () => {
+  it("is a well-formed string, even if it is truncated in the middle of a character", () => {
     const rockets = "🚀".repeat(20_000);
     const { message: text = "", stacktrace = "" } = bounded({
       type: MessageType.Error,

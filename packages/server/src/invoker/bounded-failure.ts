@@ -1,20 +1,23 @@
 /**
- * Bounds the cost of failures. The error of an attempt or a step is kept with the invocation, several times over, and a handler
- * may put megabytes into its text. A handler may also ask for the next attempt at once, and such attempts do not count against
- * its limit. Outcomes are not changed: they belong to the caller.
+ * Bounds the cost of failures. The error of an attempt or a step is stored with the invocation, in several copies, and a
+ * handler can put megabytes into its message. A handler can also request an immediate retry, and such attempts do not count
+ * against its limit. Outcomes are never changed, because they belong to the caller.
  */
 
 import { encodeMessage, MessageType, shortText, type SdkMessage } from "@holdfast/protocol";
 
-/** Longest text that is kept, in characters. */
+/** The maximum length of a stored string, in characters. */
 const TEXT_LENGTH_MAX = 16_384;
 
-/** Shortest delay that a handler can ask for, ms. Without it, a handler could retry thousands of times a second for ever. */
+/**
+ * The minimum retry delay that a handler can request, in ms. Without it, a handler could retry thousands of times a second
+ * forever.
+ */
 const RETRY_MS_MIN = 10;
 
 export type Sent = { readonly message: SdkMessage; readonly body: Uint8Array };
 
-/** Returns the message as it is recorded. */
+/** Returns the message in the bounded form in which it is recorded. */
 export function boundFailure(message: SdkMessage, body: Uint8Array): Sent {
   const retriesTooSoon =
     message.type === MessageType.Error && (message.nextRetryDelayMs ?? RETRY_MS_MIN) < RETRY_MS_MIN;

@@ -1,4 +1,7 @@
-/** A connection that dies at any byte: the invocation goes on over the next one, and no recorded step runs again. */
+/**
+ * Tests connections that break at arbitrary bytes. The invocation resumes on the next connection, and no recorded step runs
+ * again.
+ */
 
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
@@ -15,12 +18,12 @@ import { START } from "./testing/scripted-endpoint.ts";
 import { anyAddress, quickRetries, SessionWorld } from "./testing/session-harness.ts";
 import { TcpProxy } from "./testing/tcp-proxy.ts";
 
-/** Cuts per direction. */
+/** The number of cuts in each direction. */
 const SAMPLES = 20;
 
 const violations: string[] = [];
 
-/** What the journal holds as recorded, when a step runs, must not be that step. */
+/** Executes a step, and records a violation if the journal already contains its result. */
 function execute(idempotencyKey: string): void {
   const [id = "", completionId = ""] = idempotencyKey.split(":");
   const isRecorded = world
@@ -65,8 +68,8 @@ after(async () => {
 });
 
 for (const direction of ["toEngine", "toHandler"] as const) {
-  describe(`a connection cut on the way ${direction}`, () => {
-    it(`at ${SAMPLES} places of a session costs nothing but a new attempt`, async () => {
+  describe(`a connection that is cut in the direction ${direction}`, () => {
+    it(`at ${SAMPLES} points in a session only costs a new attempt`, async () => {
       // The first run also opens the connection.
       await world.client.call(flow.go, 1);
       const before = proxy.forwarded[direction];
@@ -75,7 +78,7 @@ for (const direction of ["toEngine", "toHandler"] as const) {
       assert.ok(total > 500, `${total} bytes`);
       let cutsSeen = 0;
       for (let sample = 0; sample < SAMPLES; sample++) {
-        // Odd steps, so that headers and bodies are hit at different places.
+        // Use uneven offsets, so that headers and bodies are cut at different positions.
         const offset = 1 + Math.floor(((sample + (sample % 3) / 3) * total) / SAMPLES);
         proxy.cut = { direction, at: proxy.forwarded[direction] + offset };
         const handle = await world.client.send(flow.go, sample);
@@ -91,8 +94,8 @@ for (const direction of ["toEngine", "toHandler"] as const) {
   });
 }
 
-describe("a deployment that cannot be reached", () => {
-  it("because its headers or its address cannot be sent is no reason for the engine to end", async () => {
+describe("an unreachable deployment", () => {
+  it("whose headers or address cannot be sent does not fail the engine", async () => {
     const target = { url: proxy.url, headers: {} };
     for (const impossible of [
       { ...target, headers: { "x-secret": "line\nbreak" } },
@@ -117,7 +120,7 @@ describe("a deployment that cannot be reached", () => {
     }
   });
 
-  it("is tried again without counting, is named in health, and goes on when it is back", async () => {
+  it("is retried without using up attempts, is reported in health, and resumes when it is back", async () => {
     proxy.targets = [await freePort()];
     proxy.cutAll();
     const handle = await world.client.send(flow.go, 4);

@@ -1,6 +1,6 @@
 /**
- * Authenticates what the engine sends over a signed connection, so that an attacker on the network cannot add, change, repeat or
- * reorder frames. Each write forms one record with one HMAC, instead of one per frame.
+ * Authenticates the data that the engine sends over a signed connection, so that a network attacker cannot inject, modify,
+ * replay or reorder frames. Each write becomes one record with one HMAC, instead of one HMAC per frame.
  */
 
 import { createHmac } from "node:crypto";

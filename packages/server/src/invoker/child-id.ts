@@ -3,7 +3,10 @@ import { MessageType, type SdkMessage } from "@holdfast/protocol";
 
 import type { InvocationIds } from "../partition/invocation-ids.ts";
 
-/** Id of the invocation that a command creates or names. The fold cannot create it, because it must not use randomness. */
+/**
+ * Returns the ID of the invocation that a command creates or refers to. The state machine cannot generate the ID, because it
+ * must not use randomness.
+ */
 export function childIdOf(
   message: SdkMessage,
   { ids, tables }: { readonly ids: InvocationIds; readonly tables: Tables },
@@ -19,7 +22,7 @@ export function childIdOf(
     case MessageType.GetInvocationOutput: {
       const { target } = message;
       if (target.kind === "invocation") return target.id;
-      // The fold finds the run of a workflow itself.
+      // The state machine looks up a workflow's run itself.
       if (target.kind === "workflow") return "";
       return ids.forInvocation({ ...target, isRun: false });
     }

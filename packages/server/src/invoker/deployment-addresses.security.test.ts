@@ -1,6 +1,6 @@
 /**
- * Registering a deployment must not turn this server into somebody's way into its network: whatever spelling an address
- * has, whatever a name resolves to at which time, by discovery and by the native wire.
+ * Tests that registering a deployment cannot give an attacker access to the server's network. This must hold for discovery
+ * and for the native transport, however an address is written, and whatever a name resolves to at any time.
  */
 
 import assert from "node:assert/strict";
@@ -24,7 +24,7 @@ const EVERYWHERE: NetworkSettings = { allowed: [], denied: [] };
 const PRODUCTION: NetworkSettings = { allowed: [], denied: ["loopback", "private"] };
 
 let server: Server;
-/** Paths of the requests that arrived. */
+/** The paths of the requests that arrived. */
 let arrived: string[] = [];
 let redirectTo: string | undefined;
 
@@ -47,7 +47,7 @@ after(async () => {
     server.close(() => resolve());
   });
 });
-/** To be called in each suite: hooks outside of one would serve the tests of every file. */
+/** Call this in each suite. Hooks outside of a suite would apply to the tests of every file. */
 function freshForEachTest(): void {
   beforeEach(() => {
     arrived = [];
@@ -59,7 +59,7 @@ function port(): number {
   return (server.address() as AddressInfo).port;
 }
 
-/** Answers the n-th look-up of any name with the n-th row, the last one from then on. */
+/** Returns a resolver that responds to the nth lookup of any name with the nth row, and then keeps repeating the last row. */
 function resolver(...answers: ReadonlyArray<readonly string[]>): Resolve & { asked: string[] } {
   const asked: string[] = [];
   const resolve: Resolve = (name, done) => {
@@ -71,7 +71,7 @@ function resolver(...answers: ReadonlyArray<readonly string[]>): Resolve & { ask
   return Object.assign(resolve, { asked });
 }
 
-/** What discovery at `url` comes to: "manifest", or the error's code. */
+/** Runs discovery at `url`, and returns "manifest" or the error's code. */
 async function discovered(url: string, settings: NetworkSettings, resolve: Resolve): Promise<string> {
   try {
     await discover(url, {}, new EndpointAddresses(networkRules(settings), resolve));
@@ -82,7 +82,7 @@ async function discovered(url: string, settings: NetworkSettings, resolve: Resol
   }
 }
 
-/** Why a session on the native wire was lost. */
+/** Opens a session on the native transport, and returns the reason why it was lost. */
 async function lostBecause(url: string, settings: NetworkSettings, resolve: Resolve): Promise<string> {
   const addresses = new EndpointAddresses(networkRules(settings), resolve);
   const dial = dialOverHttp(addresses);
@@ -98,7 +98,7 @@ async function lostBecause(url: string, settings: NetworkSettings, resolve: Reso
   return lost[0] ?? "";
 }
 
-describe("an address that no deployment can have", () => {
+describe("an address that is always denied", () => {
   freshForEachTest();
   const spellings: ReadonlyArray<readonly [what: string, host: string]> = [
     ["the metadata service", "169.254.169.254"],
@@ -137,7 +137,7 @@ describe("an address that no deployment can have", () => {
     ["Google by name, in capitals and absolute", "METADATA.google.internal."],
   ];
   for (const [what, host] of spellings) {
-    it(`${what} (${host}) is refused by discovery and by the wire, and no name is looked up`, async () => {
+    it(`${what} (${host}) is rejected by discovery and by the transport, without a DNS lookup`, async () => {
       const resolve = resolver(["127.0.0.1"]);
       const url = `http://${host}:${port()}`;
       assert.equal(await discovered(url, EVERYWHERE, resolve), "deployment-address-denied");
@@ -152,7 +152,7 @@ describe("an address that no deployment can have", () => {
     assert.equal(await discovered(url, settings, resolver()), "deployment-address-denied");
   });
 
-  it("is refused behind a name, and a name without any address is as well", async () => {
+  it("is rejected if a name resolves to it, and so is a name without any address", async () => {
     for (const addresses of [["169.254.169.254"], ["fe80::1%eth0"], ["::ffff:a9fe:a9fe"], ["nonsense"], []]) {
       const resolve = resolver(addresses);
       const url = `http://rebound.example:${port()}`;
@@ -163,7 +163,7 @@ describe("an address that no deployment can have", () => {
   });
 });
 
-describe("an address that the configuration closes", () => {
+describe("an address that the configuration denies", () => {
   freshForEachTest();
   const rows: ReadonlyArray<readonly [host: string, settings: NetworkSettings, isOpen: boolean]> = [
     ["127.0.0.1", EVERYWHERE, true],
@@ -190,7 +190,7 @@ describe("an address that the configuration closes", () => {
     });
   }
 
-  it("is skipped among the addresses of a name that has others", async () => {
+  it("is skipped if a name also resolves to other addresses", async () => {
     const resolve = resolver(["169.254.1.1", "127.0.0.1"]);
     assert.equal(await discovered(`http://both.example:${port()}`, EVERYWHERE, resolve), "manifest");
   });
@@ -202,15 +202,15 @@ describe("an address that the configuration closes", () => {
   });
 });
 
-describe("a name that answers differently each time", () => {
+describe("a name that resolves differently each time", () => {
   freshForEachTest();
-  it("is looked up once a connection, and what was checked is what is dialled", async () => {
+  it("is resolved once per connection, and the address that was checked is the one that is dialed", async () => {
     const resolve = resolver(["127.0.0.1"], ["169.254.169.254"]);
     assert.equal(await discovered(`http://flips.example:${port()}`, EVERYWHERE, resolve), "manifest");
     assert.deepEqual(resolve.asked, ["flips.example"]);
   });
 
-  it("is checked again by the wire that dials it after it was registered", async () => {
+  it("is checked again when the transport dials it after registration", async () => {
     const resolve = resolver(["127.0.0.1"], ["10.0.0.7"]);
     const addresses = { allowed: ["loopback"], denied: [] };
     const url = `http://flips.example:${port()}`;
@@ -221,14 +221,14 @@ describe("a name that answers differently each time", () => {
 
 describe("discovery", () => {
   freshForEachTest();
-  it("follows no redirect", async () => {
+  it("does not follow redirects", async () => {
     redirectTo = `http://127.0.0.1:${port()}/elsewhere`;
     const outcome = await discovered(`http://127.0.0.1:${port()}`, EVERYWHERE, resolver());
     assert.equal(outcome, "deployment-incompatible");
     assert.deepEqual(arrived, ["/discover"]);
   });
 
-  it("speaks http and https only, and sends no credentials of an address", async () => {
+  it("supports only http and https, and does not send credentials from a URL", async () => {
     for (const url of [
       "file:///etc/passwd",
       "gopher://127.0.0.1/",

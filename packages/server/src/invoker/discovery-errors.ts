@@ -2,10 +2,10 @@
 
 import { HoldfastError, shownAddress, tlsFault } from "@holdfast/protocol";
 
-/** Value of `code` for an incomplete response. */
+/** The value of `code` for an incomplete response. */
 export const BROKEN = "ECONNABORTED";
 
-/** `code`: error code of the connection, which decides what else to try. */
+/** Creates a `deployment-unreachable` error. `code` is the connection's error code, which determines what to try next. */
 export function unreachable(url: string, reason: string, code = ""): HoldfastError {
   const fault = tlsFault(code);
   return new HoldfastError(
@@ -19,7 +19,7 @@ export function incompatible(url: string, reason: string, cause?: unknown): Hold
   return new HoldfastError("deployment-incompatible", { url, reason }, cause === undefined ? {} : { cause });
 }
 
-/** Like `incompatible`, with the code that Restate's clients know for this reason. */
+/** Like `incompatible`, but adds the code that Restate's clients use for this reason. */
 export function incompatibleWithRestate(url: string, reason: string, restateCode: string): HoldfastError {
   return new HoldfastError("deployment-incompatible", { url, reason, restateCode });
 }

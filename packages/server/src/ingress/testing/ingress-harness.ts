@@ -1,4 +1,4 @@
-/** An ingress on a free port over a fake engine with a few services, for tests. */
+/** A test ingress on a free port, backed by a fake engine with a few services. */
 
 import assert from "node:assert/strict";
 
@@ -97,7 +97,7 @@ export class IngressHarness {
     this.defects = defects;
   }
 
-  /** `change` returns settings to override. It gets the engine, for its clock. */
+  /** Starts the harness. `change` returns the settings to override. It receives the engine, so that it can use its clock. */
   static async start(
     change: (engine: FakeEngine) => Partial<IngressSettings> = () => ({}),
   ): Promise<IngressHarness> {
@@ -149,7 +149,7 @@ export async function send(url: string, init: HarnessRequest = {}): Promise<Answ
   };
 }
 
-/** Asserts the form that all error responses have. */
+/** Asserts the format that all error responses share. */
 export function assertProblem(
   answer: Answer,
   status: number,
@@ -175,7 +175,7 @@ export function assertProblem(
   return problem;
 }
 
-/** All sequences of four words. */
+/** Returns every sequence of four consecutive words. */
 function phrasesOf(text: string): string[] {
   const words = text.toLowerCase().match(/\w+/g) ?? [];
   return words.slice(3).map((_, at) => words.slice(at, at + 4).join(" "));
@@ -201,7 +201,7 @@ export function listenOptions(handler: HttpHandler): HttpServerOptions {
   };
 }
 
-/** A fake engine on which the harness's services are registered. */
+/** Starts a fake engine with the harness's services registered. */
 export async function startEngine(): Promise<FakeEngine> {
   const engine = await FakeEngine.open();
   addHandlers(engine);

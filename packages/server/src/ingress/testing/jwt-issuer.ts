@@ -1,4 +1,4 @@
-/** A token issuer for tests: keys of each kind, the set of their public halves, and valid and forged tokens. */
+/** A token issuer for tests. It provides keys of each kind, their public key set, and valid and forged tokens. */
 
 import { constants, createHmac, generateKeyPairSync, sign, type KeyObject } from "node:crypto";
 
@@ -7,7 +7,7 @@ import { jwtAlgorithms, type JwtAlgorithm } from "../auth/jwt.ts";
 export type TokenParts = {
   readonly header?: Readonly<Record<string, unknown>>;
   readonly claims?: Readonly<Record<string, unknown>>;
-  /** Replaces the signature by the key that the header names. */
+  /** Computes the signature, instead of signing with the key that the header names. */
   readonly signature?: (signed: Buffer) => Uint8Array;
 };
 
@@ -17,7 +17,7 @@ export const ISSUER = "https://issuer.test/";
 export const AUDIENCE = "holdfast";
 
 const rsaPair = (): Pair => generateKeyPairSync("rsa", { modulusLength: 2_048 });
-// Each takes a while to make, so the sizes of hashes share one.
+// RSA keys are slow to generate, so all hash sizes share one pair.
 const [pkcs1, pss] = [rsaPair(), rsaPair()];
 const pairs: Readonly<Record<JwtAlgorithm, Pair>> = {
   RS256: pkcs1,
@@ -44,7 +44,7 @@ export function keySetDocument(): { keys: object[] } {
   return { keys: jwtAlgorithms.map((algorithm) => publicJwk(algorithm, { use: "sig" })) };
 }
 
-/** Creates a token for "ada", valid for five minutes. `parts` overrides it. Claims that are undefined are left out. */
+/** Creates a token for "ada" that is valid for five minutes. `parts` overrides the defaults. Undefined claims are omitted. */
 export function tokenOf(algorithm: JwtAlgorithm, nowMs: number, parts: TokenParts = {}): string {
   const now = Math.floor(nowMs / 1_000);
   const header = { alg: algorithm, typ: "JWT", kid: `key-${algorithm}`, ...parts.header };
@@ -63,7 +63,10 @@ export function signatureBy(algorithm: JwtAlgorithm, key = pairs[algorithm].priv
   return (signed: Buffer): Uint8Array => sign(digest, signed, { key, ...options });
 }
 
-/** Signs with HMAC and a public value: an attack on verifiers that let the token choose the algorithm. */
+/**
+ * Signs with HMAC, using a public value as the secret. This is an attack on verifiers that let the token choose the
+ * algorithm.
+ */
 export function hmacWith(secret: string | Uint8Array) {
   return (signed: Buffer): Uint8Array => createHmac("sha256", secret).update(signed).digest();
 }
