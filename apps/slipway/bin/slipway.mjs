@@ -1,7 +1,8 @@
 #!/usr/bin/env node
-// `slipway`, in a checkout of this repository: the same as `npm start --`, on the Node that the repository pins.
+// The `slipway` command for a checkout of this repository. Equivalent to `npm start --`, run on the Node version that the
+// repository pins.
 
-// npm names the folder of its user here. Called without npm, that is ours.
+// npm sets `INIT_CWD` to the user's working directory. When run without npm, use the current directory.
 if (process.env.npm_command !== "exec") process.env.INIT_CWD = process.cwd();
 process.env.SLIPWAY_CALLED_AS = process.env.npm_command === "exec" ? "npx slipway" : "slipway";
 process.argv.splice(2, 0, "start");

@@ -3,10 +3,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Demo } from "./demo.ts";
 import type { Stage } from "./stage.ts";
 
-/** When Slipway is killed, ms after a switch was asked for. */
+/** The delays between requesting a switch and killing Slipway, in milliseconds. */
 const MOMENTS_MS = [0, 5, 10, 20, 40, 80, 160];
 
-/** Both as they are at one moment. A switch that was under way at the crash goes on, maybe between two requests. */
+/**
+ * Reads the live deployment and the latest history entry consistently. A switch interrupted by the crash may resume between
+ * two requests.
+ */
 async function lookAtOnce(stage: Stage): Promise<{ readonly live?: string; readonly latest?: string }> {
   for (;;) {
     const [before] = await stage.client.history({ project: "shop" });

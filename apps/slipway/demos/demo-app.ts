@@ -1,13 +1,13 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** An application of a demonstration. Its front page says which version it is, and which process answers. */
+/** A demo application. Its front page reports its version and the process that served the request. */
 export interface DemoApp {
   readonly version: string;
   readonly build?: string;
-  /** For `slipway.json`. */
+  /** The contents of `slipway.json`. */
   readonly settings?: Readonly<Record<string, unknown>>;
-  /** JavaScript that runs before it listens. */
+  /** JavaScript that runs before the application starts listening. */
   readonly before?: string;
 }
 
@@ -15,7 +15,7 @@ export interface Answer {
   readonly version: string;
   readonly pid: number;
   readonly region: string;
-  /** Of an application in a cluster, in place of `pid`. */
+  /** The pod name. Replaces `pid` for an application in a cluster. */
   readonly pod?: string;
 }
 

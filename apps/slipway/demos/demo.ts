@@ -1,16 +1,19 @@
 import type { Stage } from "./stage.ts";
 
-/** Something that Slipway promises, shown on a real one. Number in the list of behaviours, and name for `slipway demo`. */
+/**
+ * Demonstrates one guarantee on a real Slipway. `number` is its position in the list of behaviors, and `name` is the
+ * argument of `slipway demo`.
+ */
 export interface Demo {
   readonly number: number;
   readonly name: string;
-  /** What its users can rely on, in one sentence. */
+  /** The guarantee, in one sentence. */
   readonly promise: string;
-  /** Settings that Slipway is started with. */
+  /** The command-line settings that Slipway is started with. */
   readonly settings?: readonly string[];
-  /** It starts Slipway itself, after other programs. */
+  /** True if the demo starts Slipway itself, after starting other programs. */
   readonly startsSlipway?: true;
-  /** It makes bridges, so it is shown in a network namespace of its own. */
+  /** True if the demo creates network bridges and must run in its own network namespace. */
   readonly needsOwnNetwork?: true;
   readonly play: (stage: Stage) => Promise<void>;
 }

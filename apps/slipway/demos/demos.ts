@@ -18,7 +18,7 @@ import { Stage } from "./stage.ts";
 import { tugOfWar } from "./tug-of-war.ts";
 import { uploads } from "./uploads.ts";
 
-/** In the order of their numbers. */
+/** The demos, ordered by number. */
 export const DEMOS: readonly Demo[] = [
   rageClick,
   tugOfWar,
@@ -39,10 +39,7 @@ export const DEMOS: readonly Demo[] = [
   restart,
 ];
 
-/**
- * Shows a demonstration on a Slipway of its own, which is gone afterwards. Fails at the first thing that is not as it should be. Ends
- * early when `interrupted` resolves.
- */
+/** Runs a demo on a temporary Slipway instance. Throws on the first failed check. Returns early when `interrupted` resolves. */
 export async function play(
   demo: Demo,
   tell: (line: string) => void,

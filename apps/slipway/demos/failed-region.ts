@@ -8,7 +8,7 @@ export const failedRegion: Demo = {
   play: async (stage) => {
     const { client } = stage;
     const regions = ["fra", "iad"];
-    // Broken in one region, until the file exists.
+    // The application crashes in one region until the file exists.
     const before = `if (process.env.REGION === "iad" && !require("fs").existsSync("${stage.folder}/mended")) process.exit(1);`;
     const first = await stage.deploy("shop", { version: "one", settings: { regions } });
     const visitors = stage.visit("shop", 50);

@@ -14,7 +14,7 @@ export const idlePreview: Demo = {
     );
     const visit = await stage.ask("shop-next");
     stage.see("A visitor comes, and gets the page.", [visit.status, visit.answer?.version], [200, "next"]);
-    // Others come as well, or it would soon be stopped again.
+    // Keep sending traffic, or the preview would soon be stopped again.
     const visitors = stage.visit("shop-next", 10);
     await stage.awaitThat(
       "It runs again.",

@@ -2,7 +2,7 @@ import type { Demo } from "./demo.ts";
 
 const PROJECTS = 12;
 const AFTER = "5s";
-/** Slipway makes up for a deletion that is later than this, so only an earlier one shows that the plan has survived. */
+/** Slipway repairs a deletion that is overdue by more than this. Only an earlier deletion proves that the schedule survived. */
 const LATE_MS = 60_000;
 
 export const manyWaiting: Demo = {

@@ -11,7 +11,7 @@ import { missingPrograms } from "./servers.ts";
 const PAGE = join(import.meta.dirname, "../../../../docs/slipway/connectors.md");
 const MAIN = join(import.meta.dirname, "../../src/main.ts");
 
-/** The first object in the text, without its ports and the folders of its paths. */
+/** Parses the first JSON object in the text, replacing ports and directories with placeholders. */
 const fileIn = (text) =>
   JSON.parse(
     /\{[^}]*\}/
@@ -22,7 +22,7 @@ const fileIn = (text) =>
   );
 
 test(
-  "22 connectors, with the file of its page",
+  "22 connectors, using the configuration file from the documentation",
   { skip: missingPrograms().join("; ") || false },
   async (t) => {
     const lines = [];
@@ -30,12 +30,12 @@ test(
       lines.push(line);
       t.diagnostic(line);
     });
-    // It prints the file as it reads it from the data directory.
+    // The demo prints the file that it reads from the data directory.
     assert.deepEqual(fileIn(lines.join("\n")), fileIn(readFileSync(PAGE, "utf8")));
   },
 );
 
-test("it names the programs that are missing, and how to get them", () => {
+test("lists the missing programs and how to install them", () => {
   const options = { env: { PATH: "/nowhere" }, encoding: "utf8" };
   const { status, stdout } = spawnSync(process.execPath, [MAIN, "demo", "connectors"], options);
   assert.equal(status, 1);

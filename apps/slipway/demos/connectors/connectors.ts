@@ -13,7 +13,7 @@ import { missingPrograms, NAME, startServers, tablesWith, type Servers } from ".
 
 const PROJECT = "orders";
 const DOMAIN = "orders.example";
-/** As `doctor` calls them. */
+/** The connector names that `doctor` reports. */
 const CONNECTORS = ["database", "store", "registry", "containers"];
 const VISITS_PER_SECOND = 20;
 /** Tables that outlive a project. */
@@ -26,11 +26,11 @@ interface Scene extends Servers {
 
 interface Crash {
   readonly program: string;
-  /** What the migration of its deployment adds. */
+  /** The column that the deployment's migration adds. */
   readonly column: string;
   readonly at: PausePoint;
   readonly kill: () => Promise<void>;
-  /** Whether the deployment has met the loss, and Slipway says so. */
+  /** Returns whether the deployment has run into the outage and Slipway reports it. */
   readonly isNoticed?: (id: string) => Promise<boolean>;
   readonly start: () => Promise<void>;
 }
@@ -123,7 +123,7 @@ function crashesOf({ stage, database, store, registry, engine }: Scene): readonl
       program: "The container engine",
       column: "paid",
       at: "migrate",
-      // `ps` waits until the engine has noted the start. Killed before that, it would never know the exit code.
+      // `ps` blocks until the engine has recorded the start. If killed earlier, the engine would never learn the exit code.
       kill: () => engine.run("ps", "--all").then(() => engine.kill()),
       isNoticed: says(/the container engine at .* does not answer/, "logs"),
       start: () => engine.start(),
@@ -199,7 +199,10 @@ async function deployWithoutFile(scene: Scene): Promise<void> {
   stage.see("It runs as a process of this machine.", findAllWithin(stage.data).includes(pid));
 }
 
-/** Waits for a version at the domain, by default the newest. Its table has to have the column of every migration once. */
+/**
+ * Waits until the domain serves a version (default: the newest). Checks that its table has each migration's column exactly
+ * once.
+ */
 async function seeServed({ stage, orders }: Scene, sentence: string, version = orders.columns.length) {
   const answer = await stage.until(sentence, async () => {
     const visit = await ask({ port: stage.edgePort, host: DOMAIN });

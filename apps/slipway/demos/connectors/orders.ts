@@ -8,12 +8,15 @@ import { promisify } from "node:util";
 
 import type { Stage } from "../stage.ts";
 
-/** In the Dockerfile's `RUN`, and at the end of the release command. */
+/** Where a deployment can pause: in the Dockerfile's `RUN` ("check"), or at the end of the release command ("migrate"). */
 export type PausePoint = "check" | "migrate";
 
-/** The Go service in `orders/`, as its team changes it. It asks this process at two points whether it may go on. */
+/**
+ * Edits and deploys the Go service in `orders/`. At each pause point, the service calls this process and waits for the
+ * response.
+ */
 export class Orders implements AsyncDisposable {
-  /** Those that its migrations add. */
+  /** The columns that the service's migrations add. */
   readonly columns: string[] = [];
   readonly folder: string;
   readonly #stage: Stage;
@@ -40,7 +43,7 @@ export class Orders implements AsyncDisposable {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
-  /** Writes one more migration, and compiles the program for the image. */
+  /** Writes another migration and compiles the program for the image. */
   async add(column: string): Promise<void> {
     const number = this.columns.push(column);
     writeFileSync(join(this.folder, "migrations", `${number}.txt`), `add ${column}\n`);
@@ -48,7 +51,7 @@ export class Orders implements AsyncDisposable {
     await promisify(execFile)("go", ["build", "-ldflags=-s", "-o", "orders"], { cwd: this.folder, env });
   }
 
-  /** Begins a deployment, and returns its id when it stands at that point. It stays there until `goOn`. */
+  /** Starts a deployment and returns its ID once it reaches `point`. The deployment pauses there until `goOn` is called. */
   async deployUntil(point: PausePoint): Promise<string> {
     const { client } = this.#stage;
     this.#pauseAt = point;

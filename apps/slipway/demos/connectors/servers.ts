@@ -1,4 +1,4 @@
-/** What a company has beside Slipway, started for the demonstration, and the configuration file that names it all. */
+/** Starts the external servers that the demo connects Slipway to, and writes the configuration file for them. */
 
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -13,7 +13,7 @@ import { registryMissing, RegistryServer } from "../../test-servers/registry-ser
 import { S3_MISSING, s3Program, S3Server } from "../../test-servers/s3-server.ts";
 import type { Stage } from "../stage.ts";
 
-/** Of the database, its user, and the bucket. */
+/** The name of the database, the database user and the bucket. */
 export const NAME = "slipway";
 
 export interface Servers {
@@ -23,7 +23,7 @@ export interface Servers {
   readonly engine: Podman;
 }
 
-/** What the demonstration lacks here, each with the way to get it. */
+/** Lists the required programs that are missing on this machine, with installation instructions. */
 export function missingPrograms(): readonly string[] {
   const lacks = (program: string, word: string, how: string): string | undefined =>
     spawnSync(program, [word]).status === 0 ? undefined : `needs ${program}: ${how}`;
@@ -37,7 +37,7 @@ export function missingPrograms(): readonly string[] {
   ].filter((reason) => reason !== undefined);
 }
 
-/** Starts them, and writes the configuration file and the files that it names into the data directory. */
+/** Starts the servers. Writes the configuration file, and the files that it references, to the data directory. */
 export async function startServers(stage: Stage): Promise<Servers> {
   const [database, store, registry, engine] = await Promise.all([
     stage.own(() => MariadbServer.start(join(stage.folder, "mariadb"))),
@@ -53,7 +53,7 @@ export async function startServers(stage: Stage): Promise<Servers> {
   const password = randomBytes(12).toString("hex");
   await database.createDatabase(password, NAME);
   const passwordFile = join(stage.data, "mysql-password");
-  // That of docs/slipway/connectors.md, with the ports and folders of this run.
+  // The file from docs/slipway/connectors.md, with the ports and directories of this run.
   const file = {
     database: `mysql://${NAME}@127.0.0.1:${database.port}/${NAME}?password-file=${passwordFile}`,
     store: `s3://${NAME}/team`,
@@ -72,7 +72,7 @@ export async function startServers(stage: Stage): Promise<Servers> {
   return { database, store, registry, engine };
 }
 
-/** The tables that have any row with one of these words. */
+/** Returns the tables in which any row contains one of `words`. */
 export async function tablesWith(database: MariadbServer, words: readonly string[]): Promise<string[]> {
   const tables = (await database.query(`SHOW TABLES FROM ${NAME}`)) as readonly Record<string, string>[];
   const found: string[] = [];

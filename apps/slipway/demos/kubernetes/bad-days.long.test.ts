@@ -1,4 +1,5 @@
-// One application in two real clusters, with visitors all the time. Each day finds it live in both, and leaves it so.
+// Runs one application in two real clusters under constant traffic. Each scenario starts and ends with the application live
+// in both.
 
 import { join } from "node:path";
 import { test } from "node:test";
@@ -26,7 +27,7 @@ import {
 const skip = missingPrograms().join("; ") || false;
 if (!skip) await enterOwnNetwork();
 
-/** Begins a deployment, which has to say `reason`. After `mend`, it has to go live by itself. */
+/** Starts a deployment, which must report `reason`. After `mend` runs, the deployment must go live automatically. */
 async function deployThrough(scene, reason, mend) {
   const { stage, visitors, places } = scene;
   const version = String(++scene.version);
@@ -84,7 +85,8 @@ const DAYS = {
     const path = "/api/v1/namespaces/west/pods";
     const { resourceVersion } = JSON.parse(await cluster.read(path)).metadata;
     const { pid } = readRunFacts(stage.data);
-    // Slipway stands still. The first restart cuts its watches before the change, and the second forgets the change.
+    // Suspend Slipway. The first restart breaks its watches before the change, and the second discards the change from the
+    // watch history.
     signal(pid, "SIGSTOP");
     await cluster.restartApiServer();
     const [old] = await readyPods(west);
@@ -111,7 +113,7 @@ const DAYS = {
   },
 };
 
-test("what is live in clusters stays live on bad days", { skip }, async (t) => {
+test("keeps a live application available during cluster failures", { skip }, async (t) => {
   await using stage = new Stage((line) => t.diagnostic(`${Math.round(performance.now() / 1_000)} s${line}`));
   const regions = ["east", "west"];
   const [registry, , ...places] = await Promise.all([

@@ -1,4 +1,5 @@
-// deploy/kubernetes/slipway.yaml and apps/slipway/Dockerfile in a real cluster of two nodes, with MariaDB, an S3 server and a registry.
+// Tests deploy/kubernetes/slipway.yaml and apps/slipway/Dockerfile in a real two-node cluster, with MariaDB, an S3 server
+// and a registry.
 
 import { execFile, execFileSync } from "node:child_process";
 import { once } from "node:events";
@@ -26,7 +27,7 @@ const DOMAIN = "shop.apps.example";
 const skip = missingPrograms()[0] ?? lacksMariadb() ?? (s3Program() === undefined && S3_MISSING);
 if (!skip) await enterOwnNetwork();
 
-/** Lets pods reach a server on loopback, with TLS if `tls` is given. Returns the address and port for them. */
+/** Exposes a loopback server to pods, over TLS if `tls` is given. Returns the address and port that pods connect to. */
 async function relay(port, tls) {
   const pass = (socket) => pipeline(socket, connect(Number(port), "127.0.0.1"), socket, () => undefined);
   const server = tls === undefined ? createServer(pass) : createTlsServer(tls, pass);
@@ -34,14 +35,17 @@ async function relay(port, tls) {
   return `${OWN_ADDRESS}:${server.address().port}`;
 }
 
-/** Returns a function that builds a folder and pushes it as team/NAME. In place of Docker's `node` it has the Node of this process. */
+/**
+ * Returns a function that builds a directory and pushes it as team/NAME. This process's Node binary stands in for Docker's
+ * `node` image.
+ */
 async function builderFor(stage, registry) {
   const storage = [
     "--storage-driver=overlay",
     `--root=${stage.folder}/images`,
     `--runroot=${stage.folder}/run`,
   ];
-  // In mounts of its own, which end with it.
+  // Run buildah in its own mount namespace, so that its mounts disappear when it exits.
   const buildah = (...words) => promisify(execFile)("unshare", ["--mount", "buildah", ...storage, ...words]);
   const base = join(stage.folder, "base");
   for (const program of [process.execPath, "/bin/sh", "/bin/chmod"]) {
@@ -59,7 +63,7 @@ async function builderFor(stage, registry) {
   };
 }
 
-/** Starts the three servers, and applies the manifest with their addresses. */
+/** Starts the three servers and applies the manifest with their addresses. */
 async function install(stage, cluster, registry) {
   const database = await stage.own(() => MariadbServer.start(join(stage.folder, "mariadb")));
   await database.createDatabase("secret", "slipway");
@@ -78,7 +82,7 @@ async function install(stage, cluster, registry) {
     .replace("s3.example", await relay(new URL(store.endpoint).port, tls))
     .replaceAll("registry.example", registryHost)
     .replace(/^( +)- \{ name: SLIPWAY_CONFIG.*$/m, `$&\n$1- ${authority}`);
-  // One folder that both nodes have stands for a disk that follows the pod.
+  // A directory shared by both nodes stands in for a disk that follows the pod.
   const path = join(stage.folder, "volume");
   mkdirSync(path);
   const everywhere = {
@@ -103,7 +107,7 @@ async function install(stage, cluster, registry) {
   return { registryHost, database };
 }
 
-test("Slipway runs in a cluster from its manifest, and goes on in the next pod", { skip }, async (t) => {
+test("Slipway runs in a cluster from its manifest and resumes in the next pod", { skip }, async (t) => {
   await using stage = new Stage((line) => t.diagnostic(`${Math.round(performance.now() / 1_000)} s${line}`));
   const registry = await stage.own(() => RegistryServer.start(join(stage.folder, "registry"), {}));
   const build = await builderFor(stage, registry);
@@ -125,7 +129,7 @@ test("Slipway runs in a cluster from its manifest, and goes on in the next pod",
   await deploy(1);
   await slipway("domain", "add", DOMAIN);
   stage.see("MariaDB has the rows.", (await database.query("SELECT id FROM slipway.deployment")).length, 1);
-  // There is no controller for the Ingress, so visitors come to a port of the node.
+  // The cluster has no Ingress controller, so requests go to a node port.
   const exposed = ['--patch={"spec":{"type":"NodePort"}}', "--output=jsonpath={.spec.ports[0].nodePort}"];
   const door = { port: Number(await kubectl("patch", "service", "slipway", ...exposed)), host: DOMAIN };
   const served = await stage.awaitThat(
@@ -160,7 +164,7 @@ test("Slipway runs in a cluster from its manifest, and goes on in the next pod",
   await second.kill();
   await waiting;
   await kubectl("uncordon", first.name);
-  // Nothing else tells Kubernetes that the pod will never write to its volume again.
+  // This taint is the only way to tell Kubernetes that the pod will never write to its volume again.
   await kubectl("taint", "node", second.name, "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute");
   await stage.awaitThat(
     "The next pod ends the deployment, and visitors get it.",

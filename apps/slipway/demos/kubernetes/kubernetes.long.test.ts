@@ -16,7 +16,7 @@ test("23 kubernetes", { skip: missingPrograms().join("; ") || false }, async (t)
   assert.match(stdout, /✓ None of \d+ visits has failed/);
 });
 
-test("it names the programs that are missing, and how to get them", () => {
+test("lists the missing programs and how to install them", () => {
   using home = new TemporaryDirectory();
   const options = { env: { PATH: "/nowhere", HOME: home.path }, encoding: "utf8" };
   const { status, stdout } = spawnSync(process.execPath, WORDS, options);

@@ -1,4 +1,5 @@
-// Patches on a real kubelet, deployed with the command line. Slipway has only the rights of deploy/kubernetes/slipway.yaml.
+// Tests patches on a real kubelet, deployed with the CLI. Slipway has only the permissions granted in
+// deploy/kubernetes/slipway.yaml.
 
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -28,7 +29,7 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
   const list = async (kinds, selector, namespace = "eu") =>
     JSON.parse(await kubectl(namespace, `get ${kinds} --output=json --selector=${selector}`)).items;
 
-  /** Resolves with the deployment's ID, the exit status and the output, without its line breaks. */
+  /** Resolves with the deployment ID, the exit status, and the output with line breaks removed. */
   async function deploy(project, settings, patch) {
     const folder = join(stage.folder, project);
     mkdirSync(folder, { recursive: true });
@@ -61,7 +62,7 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
     await site?.servers.disposeAsync();
   });
 
-  it("runs a team's manifests after one round of messages", async () => {
+  it("runs a team's manifests after one round of error messages", async () => {
     const settings = { release: "/app 'say=migrated-$GREETING'", processes: { mail: "/app idle" } };
     const first = await deploy("store", settings, TEAM_MANIFESTS);
     assert.notEqual(first.status, 0);
@@ -95,7 +96,7 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
       [["/app", "idle"], undefined, undefined, undefined],
     );
     assert.match((await stage.slipway("run", "store", "--", "/app", "say=ran")).text, /^ran$/m);
-    // The hook names its port.
+    // The hook refers to its port by name.
     const [{ metadata }] = selected;
     const log = kubectl("eu", `logs --follow ${metadata.name} --since=1h`);
     await kubectl("eu", `logs ${metadata.name}`);
@@ -103,7 +104,7 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
     assert.match(await log, /draining/);
   });
 
-  it("keeps what a shared document says about the server from the release command", async () => {
+  it("does not apply a shared document's server settings to the release command", async () => {
     const ports = [{ name: "http", containerPort: 8080, protocol: "TCP" }];
     const app = {
       name: "app",

@@ -1,4 +1,4 @@
-// Capacity, probes, release commands and lost pods, with a real Slipway and a real kubelet.
+// Tests capacity, probes, release commands and lost pods with a real Slipway and a real kubelet.
 
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
@@ -29,7 +29,7 @@ const READINESS = {
   timeoutSeconds: 5,
   failureThreshold: 1,
 };
-/** Exits with 0 on SIGTERM, and otherwise when the test tells it to. */
+/** A command that runs until the test tells it to exit. It also exits with 0 on SIGTERM. */
 const MIGRATION = "/app careful=/dev/null serve";
 let site;
 let stage;
@@ -55,7 +55,7 @@ async function begin(project, settings, ...kubernetes) {
   return (await stage.client.deploy({ project, image: site.image, settings: all })).id;
 }
 
-/** "live", or the code and message of the failure. */
+/** Resolves with "live", or with the failure's code and message. */
 function resultOf(id) {
   let detail;
   const look = async () => {
@@ -82,7 +82,7 @@ const replicasOf = async (id) =>
 const minimumOf = async (id) =>
   (await objectsOf(id, "apis/autoscaling/v2 horizontalpodautoscalers"))[0].spec.minReplicas;
 
-/** Waits until this many pods of the deployment listen. */
+/** Waits until `count` pods of the deployment are listening. */
 function listening(id, count = 1) {
   return eventually(async () => {
     const pods = (await podsOf(id)).map(({ metadata, status }) => ({
@@ -100,7 +100,7 @@ function evict({ name }) {
   return kubectl(`create --raw=/api/v1/namespaces/apps/pods/${name}/eviction --filename=-`, eviction);
 }
 
-/** A request through the edge, from a client that prefers the first instance. */
+/** Sends a request through the edge proxy, with an affinity cookie for the first instance. */
 async function send(project, path, method = "GET") {
   const headers = { host: `${project}.localhost`, cookie: "slipway=eu-0" };
   const outgoing = request({ host: "127.0.0.1", port: stage.edgePort, path, method, headers, agent: false });
@@ -124,8 +124,8 @@ describe("a rollout in a cluster", { skip }, () => {
     await site?.servers.disposeAsync();
   });
 
-  describe("while Slipway and the cluster run", { concurrency: 5 }, () => {
-    it("gives a deployment and a rollback the size of the live version, and then leaves it to the autoscaler", async () => {
+  describe("while Slipway and the cluster are running", { concurrency: 5 }, () => {
+    it("starts a deployment or rollback at the live version's size, then hands control to the autoscaler", async () => {
       const wishes = [
         "scaled",
         { keepWarm: "1h" },
@@ -146,7 +146,7 @@ describe("a rollout in a cluster", { skip }, () => {
       assert.deepEqual(await replicasOf(first), [3]);
     });
 
-    it("keeps the size of a web process and a worker that stop first, until instances changes", async () => {
+    it("preserves the size of a stop-first web process and worker until the instances setting changes", async () => {
       const settings = { keepsFiles: true, instances: 2, processes: { mail: "/app idle" } };
       const first = await deploy("files", settings);
       await eventually(async () => (await replicasOf(first)).length === 2);
@@ -198,7 +198,8 @@ describe("a rollout in a cluster", { skip }, () => {
         ["readinessProbe", "startupProbe"].map(async (probe) => {
           const patch = ofApp({ [probe]: { ...READINESS, failureThreshold: 3 } });
           const id = await begin(probe.toLowerCase(), { start }, patch);
-          // Slipway's health timeout begins when the container starts, so the wait for the result does too.
+          // Slipway's health timeout starts when the container starts, so wait for the container before waiting for the
+          // result.
           await eventually(async () => {
             const { failure, instances } = await detailOf(id);
             return failure !== undefined || instances.some((each) => each.startedAt !== undefined);
@@ -269,7 +270,7 @@ describe("a rollout in a cluster", { skip }, () => {
       assert.equal(code, 143);
     });
 
-    it("retries or ends the requests at a pod that drops off the network", async (t) => {
+    it("retries or fails requests to a pod that drops off the network", async (t) => {
       const id = await deploy("lost", { instances: 2 });
       const [first, second] = await addressesOf(id);
       await get(second, "/?release");
@@ -283,7 +284,7 @@ describe("a rollout in a cluster", { skip }, () => {
     });
   });
 
-  it("tells an evicted release command from a finished one, and keeps sizes, after Slipway was down", async () => {
+  it("distinguishes evicted from finished release commands and preserves sizes after Slipway was down", async () => {
     const first = await deploy("resumed", { keepsFiles: true });
     await scale(first, 2);
     await untilStatuses(first, "healthy", "healthy");

@@ -1,4 +1,4 @@
-/** What a company has that deploys to Kubernetes, started for the demonstration and the tests beside it. */
+/** Sets up the clusters, namespaces and sample service for the Kubernetes demo and the tests in this directory. */
 
 import { execFile, spawnSync } from "node:child_process";
 import { cpSync, mkdirSync, writeFileSync } from "node:fs";
@@ -15,17 +15,17 @@ import type { Stage } from "../stage.ts";
 
 export const MANIFEST = join(import.meta.dirname, "../../../../deploy/kubernetes/slipway.yaml");
 export const PROJECT = "shop";
-/** Of the manifest's service account, and of its namespace. */
+/** The name of the manifest's service account and of its namespace. */
 const ACCOUNT = "slipway";
 const DAY_SECONDS = 86_400;
 
-/** A namespace, and the name of its region. */
+/** A namespace in a cluster. The namespace's name is also the region's name. */
 export interface Place {
   readonly cluster: KubernetesCluster;
   readonly namespace: string;
 }
 
-/** What the demonstration lacks here, each with the way to get it. */
+/** Lists the required programs that are missing on this machine, with installation instructions. */
 export function missingPrograms(): readonly string[] {
   const lacks = (program: string, word: string, how: string): string | undefined =>
     spawnSync(program, [word]).status === 0 ? undefined : `needs ${program}: ${how}`;
@@ -37,7 +37,7 @@ export function missingPrograms(): readonly string[] {
   ].filter((reason) => reason !== undefined);
 }
 
-/** With a node, and with the account and the role of the manifest. */
+/** Starts a cluster with one node, and applies the manifest's service account and role. */
 export async function startCluster(
   stage: Stage,
   name: string,
@@ -48,14 +48,14 @@ export async function startCluster(
   return { cluster, node: await stage.own(() => KubernetesNode.start(cluster, `${name}-1`)) };
 }
 
-/** What the cluster's administrator does for a region. */
+/** Creates the namespace and role binding for a region, as a cluster administrator would. */
 export async function makeNamespace({ cluster, namespace }: Place): Promise<void> {
   await cluster.kubectl(["create", "namespace", namespace]);
   const binding = ["--clusterrole=slipway-region", `--serviceaccount=${ACCOUNT}:${ACCOUNT}`];
   await cluster.kubectl(["--namespace", namespace, "create", "rolebinding", ACCOUNT, ...binding]);
 }
 
-/** Gives Slipway these regions and the registry, and returns the text of its configuration file. */
+/** Configures Slipway with these regions and the registry. Returns the contents of the configuration file. */
 export async function configure(
   stage: Stage,
   places: readonly Place[],
@@ -77,7 +77,7 @@ export async function configure(
   return text;
 }
 
-/** Writes Slipway's kubeconfig, with tokens that hold for `seconds`. */
+/** Writes Slipway's kubeconfig with tokens that are valid for `seconds`. */
 export async function issueTokens(
   stage: Stage,
   places: readonly Place[],
@@ -90,7 +90,7 @@ export async function issueTokens(
   writeFileSync(join(stage.data, "kubeconfig"), kubeconfigOf(await Promise.all(entries)));
 }
 
-/** Copies the Go service in `shop/` into the stage's folder, and compiles it. `settings` are its slipway.json. */
+/** Copies the Go service in `shop/` to the stage's directory and compiles it. Writes `settings` as its slipway.json. */
 export async function makeShop(stage: Stage, settings: object): Promise<void> {
   const folder = join(stage.folder, PROJECT);
   cpSync(join(import.meta.dirname, PROJECT), folder, { recursive: true });
@@ -99,13 +99,13 @@ export async function makeShop(stage: Stage, settings: object): Promise<void> {
   await promisify(execFile)("go", ["build", "-ldflags=-s", "-o", PROJECT, "main.go"], { cwd: folder, env });
 }
 
-/** Makes the folder that version of the service, and returns it. */
+/** Sets the service's version and returns its directory. */
 export function shopAt(stage: Stage, version: string): string {
   writeFileSync(join(stage.folder, PROJECT, "version"), version);
   return join(stage.folder, PROJECT);
 }
 
-/** "kind/name" of all objects in the namespace, of every kind that the cluster has, but events. */
+/** Returns "kind/name" for every object in the namespace, across all kinds except events. */
 export async function objectsIn({ cluster, namespace }: Place): Promise<readonly string[]> {
   const lines = async (...words: readonly string[]) =>
     (await cluster.kubectl([...words, "--output=name"])).split("\n").filter(Boolean);
@@ -121,7 +121,7 @@ export interface Pod {
   readonly address: string | undefined;
 }
 
-/** The pods that are ready, and not asked to end. */
+/** Returns the pods that are ready and not terminating. */
 export async function readyPods({ cluster, namespace }: Place): Promise<readonly Pod[]> {
   const list = (await cluster.read(`/api/v1/namespaces/${namespace}/pods`)) ?? "{}";
   const { items = [] } = JSON.parse(list) as { items?: readonly ClusterObject[] };
@@ -136,7 +136,7 @@ export async function readyPods({ cluster, namespace }: Place): Promise<readonly
     }));
 }
 
-/** Whether the live version has a healthy instance in each of these regions, as Slipway sees it. */
+/** Returns whether Slipway reports a healthy instance of the live version in each of these regions. */
 export async function isHealthyIn(stage: Stage, places: readonly Place[]): Promise<boolean> {
   const { instances } = await stage.client.deployment((await stage.environment(PROJECT)).live ?? "");
   return places.every(({ namespace }) =>
@@ -144,7 +144,7 @@ export async function isHealthyIn(stage: Stage, places: readonly Place[]): Promi
   );
 }
 
-/** Deletes the project, and sees each namespace as it was `before`. */
+/** Deletes the project and checks that each namespace contains only the objects in `before`. */
 export async function deleteShop(
   stage: Stage,
   places: readonly Place[],

@@ -1,29 +1,29 @@
-/** The month's eight applications. They need nothing but Node. */
+/** The eight applications of the month demo. They depend only on Node. */
 
 import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-/** What is special about a version. Only with a slow migration does it go live all the same. */
+/** A defect injected into a version. Only a version with a slow migration still goes live. */
 export type Flaw = "build" | "migration" | "start" | "front page" | "slow migration" | "hanging migration";
 
 export interface Version {
-  /** No two versions of the month have the same, not even those of two applications. */
+  /** The version number, unique across all applications in the demo. */
   readonly number: number;
   readonly flaw?: Flaw;
-  /** The file in which its programs note what they do. */
+  /** The file that the version's programs log their activity to. */
   readonly diary: string;
 }
 
 export interface Application {
-  /** What visitors ask for, in turns. */
+  /** The paths that clients request, in round-robin order. */
   readonly pages: readonly string[];
-  /** What visitors keep open all the time. "long": a download, a slow request or a slow upload, one after the other. */
+  /** The connections that clients keep open continuously. "long" cycles through a download, a slow request and a slow upload. */
   readonly open: readonly ("events" | "socket" | "long")[];
-  /** Bytes of each row, upload or order that visitors leave there. Such an application keeps files. */
+  /** The size in bytes of each row, upload or order that clients store. Set only for applications that keep files. */
   readonly itemBytes?: number;
-  /** From the folder `programs`. */
+  /** File names in the `programs` directory. */
   readonly programs: readonly string[];
-  /** All other files, by their paths. An object is written as JSON. */
+  /** Returns all other files, keyed by path. Objects are written as JSON. */
   readonly files: (version: number) => Readonly<Record<string, string | object>>;
 }
 

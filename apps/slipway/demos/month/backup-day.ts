@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { ExitCode } from "../../src/cli/exit-code.ts";
 import { Company } from "./company.ts";
 
-/** A backup is made while visitors write. A second Slipway is restored from it, and has to pass the checks of any day. */
+/** Takes a backup while clients write, then restores it to a second Slipway, which must pass the usual end-of-day checks. */
 export async function backUpAndRestore(company: Company, tell: (sentence: string) => void): Promise<void> {
   tell("A backup is made while visitors write, and restored beside the original.");
   const sites = Object.values(company.production);

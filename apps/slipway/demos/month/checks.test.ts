@@ -1,4 +1,4 @@
-// The month's checks have to find what they look for. Its long test only shows that they find nothing.
+// Verifies that the month demo's checks detect violations. The long test shows only that they report none.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -23,7 +23,7 @@ async function served(t, name, answer) {
   return site;
 }
 
-test("an answer contradicts the commands if it comes from a version too early, too late, or never said to be live", () => {
+test("a response is a contradiction if its version is not yet live, no longer live or never reported live", () => {
   const found = (from, to, answeredBy) => {
     const site = new Site("api");
     site.saidLive(ONE, 0, 10);
@@ -38,7 +38,7 @@ test("an answer contradicts the commands if it comes from a version too early, t
   assert.equal(found(150, 160, { ...ONE, deployment: TWO.deployment }), 1);
 });
 
-test("only an application with files is excused for its own time, and for that only once", () => {
+test("wait checks discount an application's own time only if it keeps files, and count overlaps once", () => {
   const judge = (name, to) => {
     const site = new Site(name);
     site.calls.push({ what: "GET /", askedMs: 0, from: 1_000, to });
@@ -54,7 +54,7 @@ test("only an application with files is excused for its own time, and for that o
   assert.throws(() => judge("ledger", 5_001), /4001 ms .* 1500 of them .* 500 while no Slipway ran/);
 });
 
-test("two versions overlap when one begins before the other has stopped", () => {
+test("two versions overlap when one starts before the other has stopped", () => {
   const diary = (stoppedAt) => [
     { pid: 7, version: 1, from: 0, to: 10 },
     { pid: 8, version: 2, from: 100, to: 110 },
@@ -64,7 +64,7 @@ test("two versions overlap when one begins before the other has stopped", () => 
   assert.deepEqual(overlaps(diary(101)), ["1 and 2"]);
 });
 
-test("visitors note errors, answers that break off and downloads that are not whole", async (t) => {
+test("clients record errors, aborted responses and incomplete downloads", async (t) => {
   const site = await served(t, "api", ({ url }, response) => {
     if (url === "/error") response.writeHead(503, { "x-slipway-error": "starting" }).end("version 1\n");
     else if (url === "/cut") response.write("version 1\n", () => response.destroy());
@@ -80,7 +80,7 @@ test("visitors note errors, answers that break off and downloads that are not wh
   assert.match(site.failures().join("\n"), /503 starting\n.*\n.*not whole/);
 });
 
-test("an item that was acknowledged and is gone fails the month", async (t) => {
+test("the demo fails if an acknowledged item is lost", async (t) => {
   const site = await served(t, "ledger", (_, response) => response.end("version 1\n"));
   const company = new Company({ folder: "" }, 1);
   const crowd = new Crowd(site);

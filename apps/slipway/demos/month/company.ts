@@ -8,21 +8,21 @@ import { type Entry, readDiary, type Span } from "./diary.ts";
 import { Site } from "./site.ts";
 import { Team } from "./team.ts";
 
-/** Those of a Slipway that runs as a service. */
+/** The settings of a Slipway that runs as a system service. */
 export const SETTINGS = ["--keep-apps"];
-/** So many findings of one kind are shown. */
+/** The maximum number of findings shown per kind. */
 const SHOWN_MAX = 5;
 
-/** Everything that the days of a month share: the sites, their visitors, the people who deploy, and chance. */
+/** The state shared by all days of the month demo: the sites, their clients, the team that deploys, and the random source. */
 export class Company implements AsyncDisposable {
   readonly stage: Stage;
   readonly team: Team;
-  /** Of all sites that have had visitors, also the previews that are gone. */
+  /** The clients of every site that has received traffic, including deleted previews. */
   readonly crowds = new Map<Site, Crowd>();
-  /** Those that have visitors now. */
+  /** The sites that currently receive traffic. */
   readonly open = new Set<Site>();
   readonly production = Object.fromEntries(NAMES.map((name) => [name, new Site(name)])) as Record<Name, Site>;
-  /** When no Slipway ran. */
+  /** The periods during which Slipway was not running. */
   readonly absences: Span[] = [];
   readonly #seed: number;
   #draws = 0;
@@ -33,7 +33,7 @@ export class Company implements AsyncDisposable {
     this.#seed = seed;
   }
 
-  /** From 0 to below `count`. It follows from the seed and the number of draws before it. */
+  /** Returns a pseudorandom integer in [0, `count`), determined by the seed and the number of earlier draws. */
   draw(count: number): number {
     return (
       createHash("sha256")
@@ -47,7 +47,7 @@ export class Company implements AsyncDisposable {
     return values[this.draw(values.length)] ?? values[0];
   }
 
-  /** Ends Slipway, and starts it again at once, as a service manager does. */
+  /** Kills or stops Slipway and restarts it immediately, as a service manager would. */
   async restart(end: "kill" | "stop"): Promise<void> {
     const from = Date.now();
     await this.stage[end]();
@@ -55,17 +55,17 @@ export class Company implements AsyncDisposable {
     this.absences.push({ from, to: Date.now() });
   }
 
-  /** Visitors come to a site that has become live. */
+  /** Starts sending traffic to a site that has gone live. */
   async welcome(site: Site): Promise<void> {
     const crowd = new Crowd(site);
     this.crowds.set(site, crowd);
     this.open.add(site);
     crowd.come();
-    // Slipway finds out that an application keeps files when it has written one.
+    // Slipway detects that an application keeps files only after the application has written one.
     if (site.keepsFiles) await crowd.leaveItem();
   }
 
-  /** The visitors of a site leave. Then it has to have each item that it has acknowledged, once, and no other. */
+  /** Stops the traffic to a site. Then checks that the site has each acknowledged item exactly once, and no other items. */
   async close(site: Site): Promise<void> {
     await this.crowds.get(site)?.leave();
     this.open.delete(site);
@@ -77,7 +77,7 @@ export class Company implements AsyncDisposable {
     );
   }
 
-  /** Returns all that it has. */
+  /** Checks that the site has `items`. Returns all items that the site has. */
   async expectItems(site: Site, items: readonly string[]): Promise<readonly string[]> {
     if (site.name === "orders") {
       const isDone = async (): Promise<boolean> => (await this.read(site, "/open")).length === 0;
@@ -104,14 +104,14 @@ export class Company implements AsyncDisposable {
     );
   }
 
-  /** What the programs of a site have noted. */
+  /** Returns the diary entries written by a site's programs. */
   diaryOf({ versions }: Site): readonly Entry[] {
     const isOwn = ({ version, files }: Entry): boolean =>
       versions.has(version) && files.startsWith(this.stage.data);
     return readDiary(this.team.diary).filter(isOwn);
   }
 
-  /** The process that has last noted `what`, if it runs and is of the live version. */
+  /** Returns the PID of the last process that logged `what`, if that process is running and belongs to the live version. */
   processOf(site: Site, what: Entry["what"]): number | undefined {
     const last = this.diaryOf(site).findLast((entry) => entry.what === what);
     return last !== undefined && last.version === site.live?.version && signal(last.pid, 0)
@@ -119,7 +119,7 @@ export class Company implements AsyncDisposable {
       : undefined;
   }
 
-  /** The checks at the end of each day, when no command is under way. */
+  /** Runs the end-of-day checks. No command may be in flight. */
   async endDay(): Promise<void> {
     const open = [...this.crowds].filter(([site]) => this.open.has(site));
     const live = Object.fromEntries(open.map(([{ url, live }]) => [url, live?.deployment]));
@@ -151,7 +151,7 @@ export class Company implements AsyncDisposable {
   }
 }
 
-/** Fails unless there are no findings. */
+/** Throws if there are any findings. */
 export function refuse(sentence: string, findings: readonly string[]): void {
   if (findings.length === 0) return;
   throw new Error([`${sentence} (${findings.length}):`, ...findings.slice(0, SHOWN_MAX)].join("\n    "));

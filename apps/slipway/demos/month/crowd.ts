@@ -7,17 +7,17 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { reasonOf } from "../../src/model/error-reason.ts";
 import type { Call, Site } from "./site.ts";
 
-/** Between two visitors of a site, however slow the answers are. */
+/** The interval between requests to a site, regardless of response times. */
 const PAUSE_MS = 100;
-/** Where items are kept, one of so many visitors leaves one. */
+/** For sites that store items, one in this many requests writes an item. */
 const WRITER_EVERY = 3;
 const DOWNLOAD_MS = 3_000;
 const SLOW_MS = 1_500;
-/** Longer than the edge lets anybody wait. */
+/** The client timeout. It exceeds the longest time that the edge proxy holds a request. */
 const SILENCE_MS = 90_000;
-/** Characters of a digest, and of what is looked at for the version. */
+/** The length of a digest in characters. Also the length of the prefix that is searched for the version. */
 const DIGEST_LENGTH = 64;
-/** A WebSocket frame with the text "?", and a mask that changes nothing. */
+/** A WebSocket frame with the text "?" and an all-zero mask. */
 const QUESTION = Uint8Array.of(0x81, 0x81, 0, 0, 0, 0, 0x3f);
 
 type Stream = "events" | "socket";
@@ -29,11 +29,11 @@ interface Asking {
   readonly send?: (outgoing: ClientRequest) => Promise<unknown>;
 }
 
-/** The visitors of one site. They note every request there, and never repeat one. */
+/** The simulated clients of one site. They record every request in the `Site` and never retry. */
 export class Crowd {
-  /** The version that each stream has last heard of. */
+  /** The last version received on each stream. */
   readonly heard = new Map<Stream, number>();
-  /** How often a stream was closed, and how often on a day on which nothing was done to the site. */
+  /** The number of times a stream was closed: in total, and on days when the site was not disturbed. */
   readonly closed = { all: 0, withoutReason: 0 };
   readonly #site: Site;
   readonly #agent = new Agent({ keepAlive: true, timeout: SILENCE_MS });
@@ -49,7 +49,7 @@ export class Crowd {
     return this.#site.application.open.filter((kind) => kind !== "long");
   }
 
-  /** They come until `leave`. */
+  /** Sends traffic until `leave` is called. */
   come(): void {
     const { keepsFiles, application } = this.#site;
     let count = 0;
@@ -62,7 +62,7 @@ export class Crowd {
       this.#begin(kind === "long" ? this.#keepLongRequestOpen() : this.#keepStreamOpen(kind));
   }
 
-  /** Resolves when the last answer has come. */
+  /** Stops the traffic. Resolves when the last response has arrived. */
   async leave(): Promise<void> {
     clearInterval(this.#timer);
     this.#leaving.abort();
@@ -70,13 +70,13 @@ export class Crowd {
     this.#agent.destroy();
   }
 
-  /** The lines of a page, without that of the version. */
+  /** Returns the lines of a page, excluding the version line. */
   async read(path: string): Promise<readonly string[]> {
     const [, ...lines] = ((await this.#fetch(`GET ${path}`)) ?? "").toString().split("\n");
     return lines.filter((line) => line !== "");
   }
 
-  /** Sends a row, an upload or an order, in two halves with that much time between them. */
+  /** Sends a row, an upload or an order in two halves, `askedMs` apart. */
   async leaveItem(askedMs = 0): Promise<void> {
     const item = randomBytes(this.#site.application.itemBytes ?? 0);
     const send = async (outgoing: ClientRequest): Promise<void> => {
@@ -93,7 +93,10 @@ export class Crowd {
     this.#open.add(ended);
   }
 
-  /** One at a time. Where long requests always overlap, a version with files finds no moment to end before its `drain` is over. */
+  /**
+   * Sends long requests one at a time. If they always overlapped, a version that keeps files could not stop before its
+   * `drain` timeout.
+   */
   async #keepLongRequestOpen(): Promise<void> {
     while (!this.#leaving.signal.aborted) {
       if ((await this.#fetch(`GET /download?ms=${DOWNLOAD_MS}`)) === undefined) await sleep(PAUSE_MS);
@@ -102,7 +105,7 @@ export class Crowd {
     }
   }
 
-  /** Connects again whenever it is closed, as browsers do. */
+  /** Keeps a stream open, reconnecting whenever it closes, as browsers do. */
   async #keepStreamOpen(kind: Stream): Promise<void> {
     const { signal } = this.#leaving;
     for (; !signal.aborted; await sleep(PAUSE_MS)) {
@@ -138,7 +141,7 @@ export class Crowd {
     }
   }
 
-  /** Resolves with the body of the answer, if that is whole. */
+  /** Resolves with the response body, or undefined if the request failed or the body is incomplete. */
   async #fetch(what: string, asking: Asking = {}): Promise<Buffer | undefined> {
     const opened = await this.#ask(what, asking);
     if (opened === undefined) return undefined;
@@ -158,12 +161,12 @@ export class Crowd {
     }
   }
 
-  /** Resolves when a good answer begins. Anything else is noted as a failure. */
+  /** Resolves when the headers of a successful response arrive. Records any other result as a failure. */
   async #ask(what: string, { askedMs = 0, headers, send }: Asking) {
     const [method, path] = what.split(" ");
     const { host, port } = new URL(this.#site.url);
     const from = Date.now();
-    // Node's resolver does not know names below "localhost" everywhere, so the name is only in the header.
+    // Node does not resolve subdomains of "localhost" on every system, so send the name only in the Host header.
     const outgoing = request({
       host: "127.0.0.1",
       port,

@@ -1,4 +1,4 @@
-/** What happens in a month. Each day says what is done, and does it. */
+/** One day of the month demo. It announces a scenario and then runs it. */
 
 import assert from "node:assert/strict";
 
@@ -40,7 +40,7 @@ export const moveIn: Day = async (company, tell) => {
   await company.expectGreeting(company.production.api, "hello");
 };
 
-/** The days after the first, which the seed puts in order. */
+/** The days after the first. The seed determines their order. */
 export const DAYS: readonly Day[] = [
   everybodyShips,
   everybodyShips,
@@ -122,7 +122,7 @@ function preview(name: Name): Day {
   };
 }
 
-/** The kill comes when the step has begun, and for a short step a little after its end. */
+/** Kills Slipway once the step has started. If the step is short, the kill may come just after it finishes. */
 function crashInDeployment(way: Way, names: [Name, ...Name[]], steps: [string, ...string[]]): Day {
   return async (company, tell) => {
     const { team } = company;
@@ -130,7 +130,7 @@ function crashInDeployment(way: Way, names: [Name, ...Name[]], steps: [string, .
     tell(`${site.name} ${WAYS[way]}, and Slipway is killed at the step "${step}".`);
     const { shipment, deployment } = await shipUntil(company, site, { way, step });
     await company.restart("kill");
-    // The command line waits for the next Slipway. Git cannot.
+    // The CLI waits for Slipway to restart. Git cannot.
     await (way === "deploy" ? team.hear(shipment) : team.askAfter(shipment, deployment));
   };
 }
@@ -142,7 +142,7 @@ async function cancelMigration(company: Company, tell: (sentence: string) => voi
   await company.team.cancel(shipment, deployment);
 }
 
-/** Returns when the step has begun, or the deployment has ended without it. */
+/** Starts a deployment. Returns when the step has started, or when the deployment has finished without reaching it. */
 async function shipUntil(
   { stage, team }: Company,
   site: Site,
@@ -197,7 +197,7 @@ async function update(company: Company, tell: (sentence: string) => void): Promi
   await company.restart("stop");
 }
 
-/** Lets all come to their end before it fails, so that no command outlives the month. */
+/** Waits for the work on all sites to settle before throwing, so that no command outlives the demo. */
 async function all(sites: readonly Site[], work: (site: Site) => Promise<void>): Promise<void> {
   const works = sites.map(work);
   await Promise.allSettled(works);

@@ -1,31 +1,31 @@
-/** What the month's programs have noted about themselves. `programs/version.mjs` writes it. */
+/** Reads the diary, the activity log that the month demo's programs write through `programs/version.mjs`. */
 
 import { existsSync, readFileSync } from "node:fs";
 
-/** Milliseconds since the epoch. */
+/** A time interval, in epoch milliseconds. */
 export interface Span {
   readonly from: number;
   readonly to: number;
 }
 
 export interface Entry extends Span {
-  /** "worker": one has begun its work. No visitor waits for that, so it takes no time. */
+  /** The activity. "worker" means that a worker has started. No client waits for a worker, so that entry has no duration. */
   readonly what: "start" | "stop" | "release" | "worker";
   readonly version: number;
   readonly pid: number;
-  /** Its `DATA_DIR`. */
+  /** The process's `DATA_DIR`. */
   readonly files: string;
 }
 
-/** In the order in which they were written. */
+/** Returns the entries in the order in which they were written. */
 export function readDiary(path: string): readonly Entry[] {
   if (!existsSync(path)) return [];
-  // The last line is empty, or is being written.
+  // The last line is empty or still being written.
   const lines = readFileSync(path, "utf8").split("\n").slice(0, -1);
   return lines.map((line) => JSON.parse(line) as Entry);
 }
 
-/** How much of a wait lies in these spans, ms. Those side by side count once. */
+/** Returns how many milliseconds of `wait` fall within `spans`. Overlapping spans count once. */
 export function covered(spans: readonly Span[], wait: Span): number {
   let [sum, reached] = [0, wait.from];
   for (const { from, to } of spans.toSorted((one, other) => one.from - other.from)) {
@@ -36,7 +36,7 @@ export function covered(spans: readonly Span[], wait: Span): number {
   return sum;
 }
 
-/** The pairs of versions that have run at the same time. A process that was killed counts until its last entry. */
+/** Returns the pairs of versions that ran concurrently. A killed process counts as running until its last entry. */
 export function overlaps(entries: readonly Entry[]): readonly string[] {
   const lives = [...Map.groupBy(entries, ({ pid, version }) => `${pid} ${version}`).values()].map((own) => ({
     version: own[0]?.version ?? 0,

@@ -5,13 +5,13 @@ import { overlaps } from "./diary.ts";
 import { judgeWaits, tellWaits, waitsOf } from "./waits.ts";
 
 export interface MonthOptions {
-  /** Decides the order of the days, which application each one meets, and the steps at which Slipway is killed. */
+  /** Determines the order of the days, the application that each day affects, and the steps at which Slipway is killed. */
   readonly seed: number;
-  /** Whether a long wait fails it. A test shares its machine, and must not fail for slowness alone. */
+  /** Whether a long wait fails the demo. Tests share their machine and must not fail only because it is slow. */
   readonly judgesWaits: boolean;
 }
 
-/** A company's first month, in some minutes. */
+/** Simulates a company's first month on Slipway in a few minutes. */
 export function month({ seed, judgesWaits }: MonthOptions): Demo {
   return {
     number: 21,

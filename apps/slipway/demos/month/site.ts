@@ -1,49 +1,49 @@
 import { type Application, APPLICATIONS, type Name } from "./applications.ts";
 import type { Span } from "./diary.ts";
 
-/** A version, under the name that Slipway has given its deployment. */
+/** A version and the ID that Slipway assigned to its deployment. */
 export interface Release {
   readonly version: number;
   readonly deployment: string;
 }
 
-/** A request, from its beginning to the head of its answer. */
+/** A request, timed from its start until the response headers arrive. */
 export interface Call extends Span {
-  /** "GET /about". */
+  /** The method and path, such as "GET /about". */
   readonly what: string;
-  /** The part of that time that the visitor has asked for, by a slow request or by sending slowly, ms. */
+  /** The delay that the client caused on purpose, by requesting a slow response or by sending slowly, in milliseconds. */
   readonly askedMs: number;
-  /** Why it has failed. */
+  /** The reason for the failure. */
   readonly failure?: string;
-  /** As the application says the one, and the edge the other. */
+  /** The version reported by the application and the deployment reported by the edge proxy. */
   readonly answeredBy?: Release;
 }
 
 /**
- * The time in which a release may answer: from the beginning of the command that made it live until a command has said that another
- * one is.
+ * The period in which a release may serve requests. It starts when the command that made the release live starts, and ends
+ * when a command reports that another release is live.
  */
 interface Term extends Release {
   readonly from: number;
   to: number;
 }
 
-/** An environment of an application: what Slipway has said about it, and what its visitors have got. */
+/** An environment of an application. Records what Slipway reported about it and which responses its clients received. */
 export class Site {
   readonly name: Name;
   readonly application: Application;
-  /** "main" for production. */
+  /** The branch name, "main" for production. */
   readonly branch: string;
-  /** As Slipway has named it. */
+  /** The URL that Slipway reported. */
   url = "";
-  /** Where roll backs lead, the last one first. It ends with what is live. */
+  /** The stack of rollback targets, oldest first. The last element is the live release. */
   readonly way: Release[] = [];
-  /** All that was deployed here, also in vain. */
+  /** Every version deployed to this site, including failed ones. */
   readonly versions = new Set<number>();
   readonly calls: Call[] = [];
-  /** Digests of the rows, uploads or orders that it has acknowledged. */
+  /** Digests of the rows, uploads or orders that the site has acknowledged. */
   readonly items: string[] = [];
-  /** Something is done to it today that may close its streams. */
+  /** True if today's scenario may close the site's streams. */
   isDisturbed = false;
   readonly #terms: Term[] = [];
 
@@ -65,7 +65,7 @@ export class Site {
     return this.way.at(-1);
   }
 
-  /** A command that began at `from` has said at `now` that this release is live. */
+  /** Records that a command that started at `from` reported at `now` that this release is live. */
   saidLive(release: Release, from: number, now = Date.now()): void {
     const last = this.#terms.at(-1);
     if (last !== undefined) last.to = now;
@@ -79,7 +79,10 @@ export class Site {
     );
   }
 
-  /** Answers that contradict what was said. Only while no command is under way: that has not said anything yet. */
+  /**
+   * Returns the responses that contradict what commands reported. Valid only while no command is in flight, since such a
+   * command has not reported yet.
+   */
   contradictions(): readonly string[] {
     return this.calls.flatMap((call) => {
       if (call.answeredBy === undefined) return [];

@@ -1,4 +1,4 @@
-// A server that writes only what it can lose.
+// A server that writes only disposable files.
 
 import { writeFileSync } from "node:fs";
 

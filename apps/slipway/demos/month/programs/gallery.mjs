@@ -1,4 +1,4 @@
-// A server that keeps uploads in the folder that it runs in.
+// A server that stores uploads in its working directory.
 
 import { randomUUID } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";

@@ -5,13 +5,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { flaw, note, number } from "./version.mjs";
 
-/** More than visitors may wait for Slipway itself. */
+/** Longer than the delay that Slipway itself may add to a request. */
 const SLOW_MS = 2_500;
 
 process.on("exit", () => note("release"));
 const database = new DatabaseSync(`${process.env.DATA_DIR}/ledger.db`, { timeout: 30_000 });
 database.exec("PRAGMA journal_mode = WAL; BEGIN; CREATE TABLE IF NOT EXISTS entry (body BLOB)");
-// After a crash of Slipway it may run again.
+// The migration may run again after Slipway crashes.
 const column = database
   .prepare("SELECT 1 FROM pragma_table_info('entry') WHERE name = ?")
   .get(`by_${number}`);

@@ -1,4 +1,4 @@
-// A server that takes orders, and lists those that its worker has done.
+// A server that accepts orders and lists the orders that its worker has processed.
 
 import { randomUUID } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";

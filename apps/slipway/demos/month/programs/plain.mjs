@@ -1,4 +1,4 @@
-// A server that keeps nothing.
+// A stateless server.
 
 import { serve } from "./serve.mjs";
 

@@ -1,4 +1,4 @@
-// What the month's servers share: a front page, an event stream, a WebSocket, a download and a slow request.
+// The routes shared by the month demo's servers: a front page, an event stream, a WebSocket, a download and a slow request.
 
 import { createHash, randomBytes } from "node:crypto";
 import { createServer } from "node:http";
@@ -10,11 +10,14 @@ import { banner, flaw, note, number, onStop } from "./version.mjs";
 
 const TICK_MS = 200;
 const PIECE_BYTES = 64 * 1024;
-/** RFC 6455 has servers prove with it that they know the protocol. */
+/** The constant that RFC 6455 defines for the server's handshake response. */
 const WEBSOCKET_GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 const LAST_TEXT_FRAME = 0x81;
 
-/** `keep` stores the body of a `POST /items`, and `kept` returns all bodies. `open` names those that still need work. */
+/**
+ * Starts the server. `keep` stores the body of a `POST /items`, `kept` returns all stored bodies, and `open` lists the
+ * unprocessed items.
+ */
 export function serve({ keep, kept, open } = {}) {
   if (flaw === "start") {
     note("start");
@@ -57,7 +60,7 @@ function sendEvents(_, response) {
   send();
 }
 
-/** Takes that long, and ends with the digest of all before it. */
+/** Streams data for `ms` milliseconds, followed by the digest of that data. */
 async function* download(ms) {
   const hash = createHash("sha256").update(banner);
   yield banner;
@@ -69,7 +72,7 @@ async function* download(ms) {
   yield hash.digest("hex");
 }
 
-/** Answers whatever the client says with the version. */
+/** Accepts a WebSocket and replies to every message with the version. */
 function acceptWebSocket({ headers }, socket) {
   const proof = createHash("sha1")
     .update(`${headers["sec-websocket-key"]}${WEBSOCKET_GUID}`)

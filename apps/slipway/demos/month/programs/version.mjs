@@ -1,21 +1,22 @@
-// Every program of the month begins here. It says which version it is, and notes in the month's diary how long it takes itself.
+// Imported by every program of the month demo. Provides the program's version and logs the program's own timings to the
+// diary.
 
 import { appendFileSync, readFileSync } from "node:fs";
 
 const { number, flaw, diary } = JSON.parse(readFileSync(new URL("version.json", import.meta.url), "utf8"));
 
 export { flaw, number };
-/** The first line of every answer. */
+/** The first line of every response. */
 export const banner = `version ${number}\n`;
 
-/** Notes that this process has spent the time since `from` on that. */
+/** Logs that this process has spent the time since `from` on `what`. */
 export function note(what, from = performance.timeOrigin) {
   const { pid, env } = process;
   const entry = { what, version: number, pid, files: env.DATA_DIR, from, to: Date.now() };
   appendFileSync(diary, `${JSON.stringify(entry)}\n`);
 }
 
-/** As most programs do, it finishes its work when it is asked to end. */
+/** Finishes pending work on SIGTERM before exiting, as most programs do. */
 export function onStop(finish) {
   process.once("SIGTERM", async () => {
     const from = Date.now();

@@ -1,4 +1,4 @@
-// Does the orders that the server has taken.
+// Processes the orders that the server has accepted.
 
 import { mkdirSync, readdirSync, renameSync } from "node:fs";
 
