@@ -1,4 +1,4 @@
-/** The simulator's command: `npm run sim`, see HELP. */
+/** The simulator's command line, `npm run sim`. See `HELP` for the options. */
 
 import { OptionError, parseOptions, runCommand } from "@holdfast/testkit";
 
@@ -30,7 +30,7 @@ Ends with 1 when a promise was broken, or when too little happened for that to m
 
 await runCommand(HELP, async () => {
   const values = readOptions();
-  // Before anything of the product is loaded.
+  // Inject the mutant before any product code is loaded.
   if (values.mutant !== undefined) await putIn(values.mutant);
   return carryOut(values);
 });
@@ -108,7 +108,7 @@ function readOptions() {
     mutants: { type: "boolean", default: false },
     only: { type: "string" },
     mutant: { type: "string" },
-    // How a batch starts its processes.
+    // Internal. A batch uses this option to start its worker processes.
     worker: { type: "string" },
   });
 }

@@ -16,12 +16,12 @@ export const LOG_MARKERS = [
 
 export type LogMarker = (typeof LOG_MARKERS)[number];
 
-/** Batches behind the checkpoint that count as far. */
+/** The number of batches by which a checkpoint must lag to count as far behind. */
 const FAR = 20;
 
 export class LogMarkers {
   readonly #reach: (marker: LogMarker) => void;
-  /** Positions of the present life that were handed to the log and are not durable. */
+  /** The positions that the current incarnation has appended and that are not durable yet. */
   #underway = new Set<number>();
   #lost: ReadonlySet<number> = new Set();
   #durable = 0;

@@ -1,6 +1,6 @@
 /**
- * Markers in the durable records: what depends on faults and timing, and that each action of operators took effect. The seeded bugs
- * show that runs reach the fold's other rules.
+ * Markers that are detected in the durable records. They cover situations that depend on faults and timing, and show that
+ * each kind of operator action took effect. The seeded bugs show that runs reach the state machine's other rules.
  */
 
 import { ACTION_KINDS, timerDue, type Tables } from "@holdfast/engine";
@@ -9,10 +9,10 @@ import { MessageType } from "@holdfast/protocol";
 import type { Step } from "./invariants/durable-fold.ts";
 import { endOf } from "./invariants/entries.ts";
 
-/** How late a timer is that fires in a catch-up, ms. */
+/** How late a timer must fire to count as a catch-up. */
 const LATE_MS = 5_000;
 
-/** Whether a record shows a marker. `tables`: after the record. */
+/** Returns true if a record reaches a marker. `tables` is the state after the record. */
 type Shows = (step: Step, tables: Tables) => boolean;
 
 function isLoss(code: string): Shows {

@@ -1,6 +1,6 @@
 /**
- * Markers: situations that must occur in a batch of runs ("sometimes" assertions). They are the rare orders of events that the
- * invariants are about. A batch in which one never occurs proves nothing about it, and fails.
+ * Markers are situations that must occur in a batch of runs ("sometimes" assertions). They are the rare event orderings that
+ * the invariants are meant to check. A batch that never reaches a marker has not tested that situation, so it fails.
  */
 
 import type { Tables } from "@holdfast/engine";
@@ -30,7 +30,7 @@ const CLIENT_MARKERS = [
   "run: handlers died, engine lived",
 ] as const;
 
-/** How far a record is ahead of the machine's clock when that was set back, at least, ms. */
+/** A record that is ahead of the machine's clock by more than this shows that the clock was set back. */
 const AHEAD_MS = 1_000;
 
 type Marker = WorldMarker | LogMarker | (typeof CLIENT_MARKERS)[number];
@@ -48,17 +48,17 @@ export class Markers implements Monitor {
   readonly #coverage: VerbCoverage;
   readonly #log: LogMarkers;
   readonly #tables: Tables;
-  /** Newest attempt of each invocation that was sent to a handler. */
+  /** The newest attempt of each invocation that was sent to a handler. */
   readonly #attempts = new Map<string, number>();
-  /** Steps that began and did not end, by key. */
+  /** The steps that have started but not finished, by key. */
   readonly #begun = new Map<string, number>();
-  /** Submissions under an idempotency key, by operation, and those of them whose outcome is unknown. */
+  /** Submissions with an idempotency key, by operation. `#unknown` holds those whose outcome is unknown. */
   readonly #sent = new Map<number, string>();
   readonly #unknown = new Set<string>();
   #wentClockBack = false;
   #hasEngineDied = false;
 
-  /** `tables`: of the fold whose steps are followed. */
+  /** `tables` belongs to the state machine whose steps this monitor follows. */
   constructor(coverage: VerbCoverage, tables: Tables) {
     this.#coverage = coverage;
     this.#log = new LogMarkers((marker) => this.#reach(marker));
@@ -79,7 +79,7 @@ export class Markers implements Monitor {
     for (const { entry } of step.appended) this.#coverage.noteMessage(entry.type);
   }
 
-  /** `at`: by the machine's clock, which jumps. The engine's own never goes back. */
+  /** `at` is the time on the machine's clock, which can jump. The engine's clock never goes backward. */
   observe(event: WorldEvent, at: number): void {
     this.#log.observe(event);
     switch (event.kind) {
@@ -136,7 +136,7 @@ export class Markers implements Monitor {
       this.#reach("client: workflow started twice");
   }
 
-  /** What is known only of the run as a whole. */
+  /** Records the markers that can be determined only for the run as a whole. */
   noteRun({ struck, seen }: Pick<RunResult, "struck" | "seen">): void {
     for (const marker of seen) this.#reach(marker);
     if (struck.size === 0) this.#reach("run: no fault at all");

@@ -1,6 +1,6 @@
 /**
- * Steps and their external effects: INV-4, INV-5, EXT-1. A step's key is here "<invocation>:<completion id>". `step-keys.ts`
- * judges the idempotency key that its function passes on to the outside.
+ * Checks steps and their external effects: INV-4, INV-5 and EXT-1. In this file, a step's key is "<invocation>:<completion
+ * id>". `step-keys.ts` checks the idempotency key that a step's function passes to external systems.
  */
 
 import type { JournalEntry } from "@holdfast/engine";
@@ -11,10 +11,10 @@ import { isSameEntry, messageOf, notificationNames, notificationOf } from "./ent
 import type { Judge, Monitor } from "./monitor.ts";
 import type { EventOf, WorldEvent } from "./world-event.ts";
 
-/** Name of the step by which the SDK reads the clock. */
+/** The name of the step in which the SDK reads the clock. */
 const CLOCK_STEP = "now";
 
-/** The completions that one invocation's journal holds. */
+/** The completions in one invocation's journal. */
 type Completions = { readonly account: Account; readonly places: Map<number, number>; read: number };
 
 export class StepMonitor implements Monitor {
@@ -22,9 +22,9 @@ export class StepMonitor implements Monitor {
   readonly #judge: Judge;
   readonly #fold: DurableFold;
   readonly #completions = new Map<string, Completions>();
-  /** Journal entries that each invocation's attempts began with, by attempt. */
+  /** The number of journal entries that each attempt started with, by invocation and attempt. */
   readonly #known = new Map<string, Map<number, number>>();
-  /** Keys of the steps in which the SDK itself reads the clock. Their executions are not reported to this monitor. */
+  /** The keys of the steps in which the SDK itself reads the clock. Their executions are not reported to this monitor. */
   readonly #ownSteps = new Set<string>();
   /** The owner of each key: invocation and step name. */
   readonly #owners = new Map<string, string>();
@@ -41,7 +41,7 @@ export class StepMonitor implements Monitor {
 
   #readCompletions(account: Account): Completions {
     let known = this.#completions.get(account.id);
-    // Another invocation with the id of one that is gone starts from nothing.
+    // A new invocation that reuses the id of a removed one starts with no completions.
     if (known === undefined || known.account !== account) {
       known = { account, places: new Map(), read: 0 };
       this.#completions.set(account.id, known);
@@ -63,7 +63,8 @@ export class StepMonitor implements Monitor {
         `${account.id} has completion ${completionId} at entry ${places.get(completionId)} and at ${place}`,
     );
     places.set(completionId, place);
-    // Entries of attempt 0 were copied from another invocation's journal. An operator may give a result to any step.
+    // Entries of attempt 0 were copied from another invocation's journal. An operator may also supply the result of any
+    // step.
     if (notification.type !== MessageType.RunCompletion || entry.attempt === 0 || entry.cause === "admin")
       return;
     if (result.kind === "failure" || this.#ownSteps.has(`${account.id}:${completionId}`)) return;
@@ -80,9 +81,7 @@ export class StepMonitor implements Monitor {
       this.#ownSteps.add(`${id}:${command.completionId}`);
   }
 
-  /**
-   * Ids made from an idempotency key come again once retention has removed their invocation.
-   */
+  /** Clears the state for an id. Ids derived from an idempotency key are reused once retention has removed their invocation. */
   #beginAnew({ id }: Account): void {
     this.#known.delete(id);
     for (const keys of [this.#owners, this.#ownSteps]) {
@@ -102,7 +101,7 @@ export class StepMonitor implements Monitor {
     }
   }
 
-  /** Whatever is recorded is what the handler sees again. */
+  /** Checks that the handler receives exactly the recorded journal. */
   #checkJournal({ invocation, attempt, knownEntries, journal }: EventOf<"attempt-started">): void {
     const attempts = this.#known.get(invocation) ?? new Map<number, number>();
     this.#known.set(invocation, attempts.set(attempt, knownEntries));
@@ -147,12 +146,12 @@ export class StepMonitor implements Monitor {
     );
   }
 
-  /** Under the keys that an invocation's steps were given, no more happened outside than its journal has steps. */
+  /** Checks that an invocation's steps used no more distinct keys externally than its journal has steps. */
   atRest(): void {
     const keys = new Map<string, number>();
     for (const owner of this.#owners.values()) keys.set(owner, (keys.get(owner) ?? 0) + 1);
     for (const account of this.#fold.accounts()) {
-      // What was killed may have executed a step whose command was not recorded any more.
+      // A killed invocation may have executed a step whose command was never recorded.
       if (account.outcome?.result.kind !== "value") continue;
       const steps = new Map<string, number>();
       for (const entry of account.entries) {
@@ -174,8 +173,8 @@ export class StepMonitor implements Monitor {
 }
 
 /**
- * Whether this is the undo of a step that has failed. Its result can arrive after the undo was started: then there is nothing to
- * undo, and the undo function is not called.
+ * Returns true if this is the undo of a step that failed. The step's result can arrive after the undo has started. There is
+ * then nothing to undo, and the undo function is not called.
  */
 function hadNothingToUndo({ entries }: Account, completionId: number): boolean {
   const names = new Map<number, string>();

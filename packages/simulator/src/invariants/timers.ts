@@ -1,4 +1,7 @@
-/** The server's part in time: TIM-1 (records never go back in time), TIM-2 (timers fire), TIM-3 (in order). */
+/**
+ * Checks the server's handling of time: record timestamps never decrease (TIM-1), timers fire (TIM-2), and they fire in
+ * order (TIM-3).
+ */
 
 import { timerDue } from "@holdfast/engine";
 

@@ -1,26 +1,26 @@
 /**
- * Fencing tokens, as seen by a database that keeps the greatest for each row. Of two executions, the one of the later attempt is
- * newer, whenever its function runs: tokens exist to refuse what an abandoned attempt still does.
+ * Checks fencing tokens as seen by a database that keeps the highest token for each row. The execution of a later attempt
+ * counts as newer, regardless of when its function runs, because tokens exist to reject the writes of an abandoned attempt.
  */
 
 import type { EventOf } from "./world-event.ts";
 
-/** Tokens that one attempt has given. */
+/** The range of tokens that one attempt has used. */
 type Given = { readonly attempt: string; least: number; greatest: number };
 
 export class TokenOrder {
-  /** By row, in the order in which the attempts left the engine. */
+  /** The attempts for each row, in the order in which the engine sent them. */
   readonly #rows = new Map<string, Given[]>();
 
   attemptStarted(row: string, { invocation, attempt }: EventOf<"attempt-started">): void {
     const attempts = this.#rows.get(row) ?? [];
-    // Those that executed nothing have nothing to be compared with.
+    // Drop an attempt that executed nothing, because it has no tokens to compare.
     if (attempts.at(-1)?.greatest === 0) attempts.pop();
     attempts.push({ attempt: `${invocation}#${attempt}`, least: Number.POSITIVE_INFINITY, greatest: 0 });
     this.#rows.set(row, attempts);
   }
 
-  /** Returns what is wrong with the token, if anything. */
+  /** Records a token. Returns a description of the violation, if there is one. */
   note(row: string, { invocation, attempt, fencingToken, name }: EventOf<"step-began">): string | undefined {
     const attempts = this.#rows.get(row) ?? [];
     const index = attempts.findLastIndex((given) => given.attempt === `${invocation}#${attempt}`);

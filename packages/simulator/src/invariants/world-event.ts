@@ -1,6 +1,7 @@
 /**
- * Events of a simulated world for the invariants, in the order in which they happened. The world emits them between the product
- * and its surroundings (log, wire, handler, client). So the invariants judge what the product did, and not what it reports.
+ * The events that a simulated world reports to the invariants, in the order in which they happened. The world emits them at
+ * the boundaries between the product and its environment (log, transport, handler, client). The invariants therefore check
+ * what the product did, not what it reports.
  */
 
 import type { JournalEntry, LogRecord, Tables } from "@holdfast/engine";
@@ -8,7 +9,7 @@ import type { SdkMessage } from "@holdfast/protocol";
 
 import type { StepExecution } from "../programs/host.ts";
 
-/** A batch as the log holds it. `hash` is of the payload's bytes. */
+/** A batch as the log stores it. `hash` is the hash of the payload bytes. */
 export type LoggedBatch = {
   readonly position: number;
   readonly records: readonly LogRecord[];
@@ -16,21 +17,21 @@ export type LoggedBatch = {
 };
 
 export type WorldEvent =
-  /** A batch was handed to the log: decoded records in order. Not durable yet. */
+  /** A batch was passed to the log but is not durable yet. The event contains the decoded records in order. */
   | {
       readonly kind: "appended";
       readonly life: number;
       readonly position: number;
       readonly epoch: number;
       readonly records: readonly LogRecord[];
-      /** Of the payload's bytes. */
+      /** The hash of the payload bytes. */
       readonly hash: string;
     }
-  /** The log said ok. Comes before whatever the engine does because of it. */
+  /** The log acknowledged a batch. This event precedes anything that the engine does as a result. */
   | { readonly kind: "durable"; readonly life: number; readonly position: number }
   /**
-   * A new process life has recovered and has not acted yet: what the log holds after recovery, from its first batch that is
-   * left on, and the checkpoint that the tables began with.
+   * A new engine process has recovered but has not acted yet. The event contains the log after recovery, starting at its
+   * first remaining batch, and the position of the checkpoint that the tables started from.
    */
   | {
       readonly kind: "recovered";
@@ -40,13 +41,13 @@ export type WorldEvent =
       readonly batches: readonly LoggedBatch[];
       readonly tables: Tables;
     }
-  /** The checkpoint store reflects this position, durably. */
+  /** The checkpoint store durably reflects this position. */
   | { readonly kind: "checkpointed"; readonly life: number; readonly position: number }
-  /** The log was told that it may let go of every batch up to this one, itself included. `head`: the first that it then has. */
+  /** The log was allowed to drop all batches up to and including `upTo`. `head` is the first batch that remains. */
   | { readonly kind: "trimmed"; readonly life: number; readonly upTo: number; readonly head: number }
-  /** The engine process ended without cleaning up. "power": unsynced bytes may be lost. */
+  /** The engine process died without cleaning up. With "power", unsynced bytes may be lost. */
   | { readonly kind: "crashed"; readonly life: number; readonly how: "kill" | "power" }
-  /** Engine to handler, at the moment it leaves the engine. `journal` is what follows the Start message: `knownEntries` of it. */
+  /** The engine sent an attempt to a handler. `journal` contains the `knownEntries` entries that follow the Start message. */
   | {
       readonly kind: "attempt-started";
       readonly life: number;
@@ -57,7 +58,7 @@ export type WorldEvent =
       readonly knownEntries: number;
       readonly journal: readonly JournalEntry[];
     }
-  /** A notification left the engine for the handler of a running attempt. */
+  /** The engine sent a notification to the handler of a running attempt. */
   | {
       readonly kind: "delivered";
       readonly life: number;
@@ -73,7 +74,7 @@ export type WorldEvent =
       readonly attempt: number;
       readonly completionId: number;
     }
-  /** Handler to engine, as the engine takes it from the wire (before any record). */
+  /** The engine read a handler's message from the transport. No record has been proposed for it yet. */
   | {
       readonly kind: "received";
       readonly life: number;
@@ -82,8 +83,8 @@ export type WorldEvent =
       readonly message: SdkMessage;
     }
   /**
-   * A step's closure began in a process of handlers (ledger of the outside). `execution` tells it from all others, `key` names
-   * the step as "<invocation>:<completion id>", `elapsed` is in ms and never goes back.
+   * A step's function started in a handler process, as recorded by the external ledger. `execution` uniquely identifies this
+   * execution. `key` identifies the step as "<invocation>:<completion id>". `elapsed` is a monotonic time in milliseconds.
    */
   | (StepExecution & {
       readonly kind: "step-began";
@@ -92,16 +93,16 @@ export type WorldEvent =
       readonly process: number;
       readonly elapsed: number;
     })
-  /** Its signal aborted. Also when it had ended, should its result not be wanted any more. */
+  /** An execution's abort signal fired. This can also happen after it has finished, if its result is no longer wanted. */
   | {
       readonly kind: "step-stopped";
       readonly execution: number;
       readonly elapsed: number;
       readonly reason: string;
-      /** The step, or its attempt, took too long. */
+      /** True if the step or its attempt timed out. */
       readonly hasTimedOut: boolean;
     }
-  /** It ended, and did what it does to the outside if `ok`. */
+  /** An execution finished. If `ok` is true, its external effect took place. */
   | {
       readonly kind: "step-ended";
       readonly execution: number;
@@ -111,19 +112,22 @@ export type WorldEvent =
       readonly key: string;
       readonly ok: boolean;
     }
-  /** A process of handlers has closed its endpoint. */
+  /** A handler process has closed its endpoint. */
   | { readonly kind: "handlers-stopping"; readonly process: number }
-  /** A process of handlers died, and what it was executing with it: that has a beginning without an end. */
+  /** A handler process died along with its running executions. Those have a "step-began" event but no "step-ended" event. */
   | { readonly kind: "handlers-died"; readonly process: number }
-  /** A fault begins that may keep the engine and handlers that live from hearing of each other. */
+  /** A fault started that may prevent the engine and live handler processes from communicating. */
   | { readonly kind: "divided" }
   /**
-   * A client's operation. `invocation`: the one it is about, where the client knows it. `detail`: for calls and sends whose
-   * effect on an object can be checked, what `describeObjectOperation` makes of it, of an object that nothing else writes;
-   * free text otherwise.
+   * A client started an operation. `invocation` is the invocation that it refers to, if the client knows the id. For a call
+   * or send whose effect on an object can be checked, `detail` is the output of `describeObjectOperation`, and nothing else
+   * may write to that object. Otherwise `detail` is free text.
    *
-   * Verbs that are judged: call (waits for the outcome), send (does not), attach and output (ask for the outcome of what was
-   * submitted before, waiting for it or not), status (the body's text is the status), signal, cancel, kill. Others may occur.
+   * The following verbs are checked, but others may occur:
+   * - call, which waits for the outcome, and send, which does not
+   * - attach and output, which request the outcome of an earlier submission with and without waiting
+   * - status, whose response body is the status
+   * - signal, cancel and kill
    */
   | {
       readonly kind: "client-sent";
@@ -134,14 +138,17 @@ export type WorldEvent =
       readonly detail: string;
     }
   /**
-   * What the client learned. ok: done, the body is the answer. refused: the engine did not do it. failed: the invocation's
-   * outcome is a failure. unknown: the connection broke before an answer.
+   * A client received the result of an operation. The outcome is one of:
+   * - "ok": the operation succeeded, and the body is the response.
+   * - "refused": the engine did not perform the operation.
+   * - "failed": the invocation's outcome is a failure.
+   * - "unknown": the connection broke before a response arrived.
    */
   | {
       readonly kind: "client-told";
       readonly operation: number;
       readonly outcome: "ok" | "refused" | "failed" | "unknown";
-      /** HTTP status; 0 when there was no answer. */
+      /** The HTTP status, or 0 if there was no response. */
       readonly status: number;
       readonly invocation: string | undefined;
       readonly body: string;
@@ -149,5 +156,5 @@ export type WorldEvent =
 
 export type EventOf<Kind extends WorldEvent["kind"]> = Extract<WorldEvent, { readonly kind: Kind }>;
 
-/** What an engine and a handler tell each other. */
+/** The messages that an engine and a handler exchange. */
 export type Effect = EventOf<"attempt-started" | "delivered" | "run-acked" | "received">;

@@ -1,13 +1,13 @@
 /**
- * What happens to a call before it queues (docs/scopes.md): delay and debounce, then the singleton of its group, then the time in which
- * it has to begin.
+ * Models what happens to a call before it is queued (docs/scopes.md): first the delay and debounce, then its group's
+ * singleton rule, and then the deadline by which it must start.
  */
 
 import { cancel, complete, start } from "./lifecycle.ts";
 import { latest, memberOf, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { engineFailure } from "./texts.ts";
 
-/** When a new call is due. It takes the place of the debounced one of its group. */
+/** Returns when a new call is due. The call replaces the debounced call of its group. */
 export function debounced(state: ModelState, invocation: ModelInvocation, startAt: number): number {
   const { debounceMs = 0, debounceMaxMs = Infinity } = invocation.queueing;
   if (debounceMs === 0) return startAt;

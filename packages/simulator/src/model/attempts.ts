@@ -1,8 +1,13 @@
 /**
- * Messages of attempts. Rules: only messages of the newest attempt count. A refused message takes everything behind it
- * along; what came before it stays. The first result of a step is its result. A suspension whose wait is over starts the
- * next attempt at once, unless nothing was recorded since the attempt began: that would repeat without end. The engine's
- * test: `rules/suspension.test.ts`.
+ * Models the messages of attempts. Rules:
+ *
+ * - Only messages of the newest attempt count.
+ * - If a message is rejected, all later messages are dropped. Earlier messages remain in effect.
+ * - The first result of a step is final.
+ * - A suspension whose wait is already over starts the next attempt immediately. The exception is when nothing was recorded
+ *   since the attempt started, because that would loop forever.
+ *
+ * The engine's test is `rules/suspension.test.ts`.
  */
 
 import { type RecordBody, type SessionMessage } from "@holdfast/engine";
@@ -110,14 +115,14 @@ function applyMessage(
   }
 }
 
-/** The newest output of any attempt. None, or one that says nothing, is an empty value. */
+/** Returns the latest output of any attempt. A missing or void output is an empty value. */
 export function outputOf({ journal }: ModelInvocation): Result {
   const output = journal.findLast(({ message }) => message.type === MessageType.Output)?.message;
   const result = output?.type === MessageType.Output ? output.result : ({ kind: "void" } as const);
   return result.kind === "void" ? { kind: "value", value: new Uint8Array(0) } : result;
 }
 
-/** Acknowledged, and not delivered: it is the run's completion for the attempt that proposed it. */
+/** Records a step's result. The proposing attempt gets an acknowledgement instead of a delivered completion. */
 function proposeResult(
   state: ModelState,
   invocation: ModelInvocation,
@@ -139,7 +144,7 @@ function proposeResult(
   state.tell(invocation.id, `ack ${invocation.attempt} ${completionId}`);
 }
 
-/** Executions that failed are counted through attempts. Of a step that is not open it means nothing. */
+/** Counts a step's failed executions across attempts. A failure of a step that is not open is ignored. */
 function stepFailed(invocation: ModelInvocation, message: RunAttemptFailedMessage): void {
   const command = openOf(invocation).get(message.completionId);
   if (command === undefined) return;
@@ -151,7 +156,7 @@ function suspend(state: ModelState, invocation: ModelInvocation, message: Suspen
   const { completions, signals, namedSignals } = message;
   if (completions.length + signals.length + namedSignals.length === 0) throw violation();
   const isOver = hasArrived(invocation, message);
-  // The next attempt would begin with the same journal and say the same.
+  // The next attempt would start with the same journal and suspend in the same way.
   if (isOver && invocation.journal.length === invocation.knownEntries) throw violation();
   madeProgress(invocation);
   invocation.failuresSinceCommand = 0;
@@ -162,8 +167,8 @@ function suspend(state: ModelState, invocation: ModelInvocation, message: Suspen
 }
 
 /**
- * Whether the wait is over already. What was never asked for can never come. A cancel counts when it came during this
- * attempt; an earlier one was in the journal that the attempt began with, and may have been consumed.
+ * Returns true if the wait is already over. A completion that was never requested can never arrive. A cancel counts only if
+ * it arrived during this attempt. An earlier one was in the attempt's initial journal and may already have been consumed.
  */
 function hasArrived(invocation: ModelInvocation, awaiting: AwaitingSet): boolean {
   const { journal, knownEntries } = invocation;

@@ -1,10 +1,11 @@
 /**
- * Calls, sends and attaches. Rules (docs/decisions/engine-deadlocks.md):
+ * Models calls, sends and attaches. Rules (docs/decisions/engine-deadlocks.md):
  *
- * - The callee's id is delivered at once, its outcome when there is one.
- * - An idempotency key belongs to one input, and a workflow is called once. A caller that was restarted joins what it had called.
- * - An invocation that would wait for itself, through calls, attaches and locks, gets an error at once. A callee that the call
- *   itself has created ends with that failure. An invocation that existed before continues.
+ * - The callee's id is delivered immediately. Its outcome is delivered when it is available.
+ * - An idempotency key belongs to one input, and a workflow is called once. A restarted caller joins the calls that it had
+ *   made.
+ * - An invocation that would wait for itself through calls, attaches and locks gets an error immediately. A callee that the
+ *   call itself created completes with that failure. A callee that already existed continues.
  */
 
 import { hashBytes, hashJson, isHashOf } from "@holdfast/engine";
@@ -91,7 +92,8 @@ function submitCall(
       inherited,
       queueing: command.queueing,
     });
-  // What the new call has superseded or cancelled is in the journal before it, like anything that arrives while a command is on its way.
+  // Entries for calls that the new call superseded or cancelled precede it in the journal, like anything that arrives while
+  // a command is in transit.
   record();
   answer(state, caller, command.invocationIdCompletionId, { kind: "invocation-id", id: callee.id });
   if (command.type === MessageType.OneWayCall) return;
@@ -113,14 +115,14 @@ function submitCall(
   }
 }
 
-/** The ids of an invocation and of all from which it was restarted. */
+/** Returns the ids of an invocation and of all invocations that it was restarted from. */
 function runsBefore(state: ModelState, { id, source }: ModelInvocation): string[] {
   const before = source.kind === "restart" ? state.invocations.get(source.id) : undefined;
   if (before !== undefined) return [id, ...runsBefore(state, before)];
   return source.kind === "restart" ? [id, source.id] : [id];
 }
 
-/** Whether an earlier run of the caller has started this workflow. */
+/** Returns true if an earlier run of the caller started this workflow. */
 function repeats(state: ModelState, caller: ModelInvocation, workflow: ModelInvocation): boolean {
   const first = state.invocations.get(runsBefore(state, workflow).at(-1) ?? "");
   const starter = first?.source.kind === "invocation" ? first.source.id : undefined;
@@ -151,7 +153,7 @@ function waitForKnown(
   else waitFor(state, caller, completionId, target);
 }
 
-/** Waits for an outcome, or has it at once. */
+/** Waits for the target's outcome, or delivers it immediately if it already exists. */
 export function waitFor(
   state: ModelState,
   caller: ModelInvocation,
@@ -164,8 +166,8 @@ export function waitFor(
 }
 
 /**
- * Whether waiting for `target` means that `waiter` waits for itself, in a circle with at least one handler that is not of
- * Restate's SDKs: those among themselves may wait.
+ * Returns true if waiting for `target` would make `waiter` wait for itself. The cycle must include at least one handler that
+ * does not use a Restate SDK. Cycles among only Restate SDK handlers are allowed to wait.
  */
 function closesCircle(state: ModelState, waiter: ModelInvocation, target: ModelInvocation): boolean {
   const seen = new Set<string>();
@@ -196,7 +198,7 @@ function usesHoldfastSdk(invocation: ModelInvocation): boolean {
   return invocation.attempt > 0 && !usesRestateSdk(invocation);
 }
 
-/** Reschedules one that waits for its start. */
+/** Reschedules an invocation that is waiting for its start time. */
 export function reschedule(state: ModelState, invocation: ModelInvocation, startAt: number): void {
   if (invocation.status !== "scheduled") throw new Refused("invocation-not-scheduled");
   state.clearTimers(({ id }) => id === invocation.id);
@@ -205,7 +207,7 @@ export function reschedule(state: ModelState, invocation: ModelInvocation, start
   else schedule(state, invocation, startAt);
 }
 
-/** The command: it completes with nothing, or with a failure that says why it is too late. */
+/** Applies the reschedule command. It completes with a void result, or with a failure that explains why it is too late. */
 export function moveStart(state: ModelState, caller: ModelInvocation, command: RescheduleCommand): void {
   const { target, invokeAt, completionId } = command;
   try {

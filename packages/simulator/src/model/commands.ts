@@ -1,7 +1,12 @@
 /**
- * The commands of an attempt. Rules: a command is recorded before it counts. Its completion id is not in use. A full
- * journal takes no further command but the output (docs/errors.md#journal-too-long). A command that is never allowed pauses the
- * invocation; one that may be possible later is tried again. The engine's tests: `records/attempt-messages/`.
+ * Models the commands of an attempt. Rules:
+ *
+ * - A command is recorded before it takes effect.
+ * - Its completion id must not be in use.
+ * - A full journal accepts no further command except the output (docs/errors.md#journal-too-long).
+ * - A command that can never be allowed pauses the invocation. A command that may become possible later is retried.
+ *
+ * The engine's tests are in `records/attempt-messages/`.
  */
 
 import {
@@ -33,14 +38,14 @@ import { sendSignal } from "./signals.ts";
 type HandlerCommand = Exclude<Command, InputCommand>;
 
 export type RecordFacts = {
-  /** Gives the next of the ids that the record brings along. */
+  /** Returns the next of the invocation ids that the record carries. */
   readonly takeId: () => string;
   readonly hasStep: boolean;
-  /** A result in it went into a journal beyond its limits. The invocation pauses when no step is under way. */
+  /** True if a result in the record pushed the journal over its limits. The invocation pauses once no step is in flight. */
   hasOverfilled: boolean;
 };
 
-/** All of it, or nothing and an error. */
+/** Applies a command atomically. It either takes full effect or throws without any effect. */
 export function applyCommand(
   state: ModelState,
   invocation: ModelInvocation,

@@ -1,4 +1,4 @@
-/** Describes differences between the model and the product in readable names. */
+/** Describes the differences between the model and the product, using readable names. */
 
 import { objectKeyOf, type Effect, type ObjectName, type Outcome, type Tables } from "@holdfast/engine";
 
@@ -19,9 +19,9 @@ import {
 } from "./view.ts";
 
 export type Difference = {
-  /** E.g. "invocation inv_1…", "object cart/ada", "outcome of cancel". */
+  /** The subject, such as "invocation inv_1…", "object cart/ada" or "outcome of cancel". */
   readonly of: string;
-  /** E.g. "status", "lock holder", "journal[3]". */
+  /** The field, such as "status", "lock holder" or "journal[3]". */
   readonly field: string;
   readonly model: string;
   readonly product: string;
@@ -34,7 +34,7 @@ export function describeDifference({ of, field, model, product }: Difference): s
 const NOTHING: Fields = new Map();
 const ABSENT = "nothing";
 
-/** Everything that the model knows, against everything that the tables hold. */
+/** Compares the entire model with the entire contents of the tables. */
 export function compare(model: Model, tables: Tables): Difference[] {
   const expected = viewModel(model.state);
   const found = viewTables(tables);
@@ -82,7 +82,7 @@ function isSame(expected: Field, found: Field): boolean {
   return found[0] >= expected[0] && found[1] <= expected[1];
 }
 
-/** Where the model does not know the words, it knows what is before and behind them. */
+/** Compares two strings. Where the model does not know the exact wording, it compares only the prefix and the suffix. */
 function isSameText(expected: Field, found: Field): boolean {
   if (typeof expected !== "string" || typeof found !== "string") return expected === found;
   const [before = "", behind] = expected.split(ANY_WORDS);

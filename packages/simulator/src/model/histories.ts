@@ -1,4 +1,4 @@
-/** Compares the fold with the model over random histories of records, without a world around them. */
+/** Compares the state machine with the model over random histories of records, without a simulated world. */
 
 import { playHistory } from "../../../engine/src/testing/any-history.ts";
 import type { WorldWatcher } from "../../../engine/src/testing/world.ts";
@@ -7,11 +7,11 @@ import { THEMES } from "../themes.ts";
 import { describeDifference } from "./compare.ts";
 import { ModelDifferential } from "./model-differential.ts";
 
-/** All of the tables are compared once in so many records; what a record concerns, with each. */
+/** All tables are compared once per this many records. The rows that a record affects are compared after every record. */
 const COMPARE_ALL_EVERY = 16;
 const NUMBERS = 1_500;
 
-/** Throws at the first record after which model and product differ. */
+/** Returns a watcher that throws at the first record after which the model and the product differ. */
 export function modelWatcher(): WorldWatcher {
   const beside = new ModelDifferential();
   let records = 0;
@@ -26,7 +26,7 @@ export function modelWatcher(): WorldWatcher {
   };
 }
 
-/** Plays the history of a number. Returns why it fails, if it does. */
+/** Plays the history with the given number. Returns the failure message, if any. */
 export function failureOfHistory(number: number, theme?: string): string | undefined {
   const random = createRandom(`history-${number}`);
   try {

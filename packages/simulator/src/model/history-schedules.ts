@@ -1,4 +1,7 @@
-/** Adds schedules to random histories: every change of an operator, code that declares and drops them, and ticks, also stale ones. */
+/**
+ * Adds schedules to random histories: every kind of operator change, deployments that declare and drop schedules, and ticks,
+ * including stale ones.
+ */
 
 import { timerDue, type ScheduleChange, type ScheduleTick } from "@holdfast/engine";
 import { OVERLAPS, type ScheduleFields } from "@holdfast/protocol";
@@ -15,7 +18,7 @@ const TARGETS = [
   { service: "flow", handler: "run" },
   { service: "hasty", handler: "go" },
 ];
-/** More make a history slow. */
+/** More invocations than this make a history slow. */
 const INVOCATIONS_MAX = 24;
 
 export const scheduleHistories: HistoryTheme = {
@@ -39,9 +42,9 @@ function drawFields(draws: Draws): ScheduleFields {
 function drawTimes(world: World, draws: Draws): ScheduleTick["times"] {
   const count =
     [...world.tables.invocations.all()].length > INVOCATIONS_MAX ? 0 : draws.oneOf([1, 1, 1, 2, 3]);
-  // Few different times, so that the run of a workflow is asked for twice.
+  // Use few distinct times, so that the same workflow run is sometimes requested twice.
   return Array.from({ length: count }, () => {
-    // Some lie around the present, where a pause decides their outcome.
+    // Some times are close to the present, where a pause determines their outcome.
     const due = draws.below(2) === 0 ? 1_000 * draws.below(6) : world.now + draws.oneOf([-20, 0, 1]);
     const covers = { calendar: draws.oneOf([1, 1, 1, 2]), until: due + (due < 6_000 ? 1_000 : 1) };
     return { due, covers, id: world.idOf({ service: "mail", handler: "send", key: "" }, undefined) };
@@ -121,7 +124,7 @@ function fire(world: World, draws: Draws): void {
       ? { next: { due, at: due + draws.oneOf([0, 30]) } }
       : draws.oneOf([{}, { problem: "no such zone" }])),
   };
-  // A server that has died may have written it too.
+  // A server that has since died may also have written this tick.
   const again = draws.below(6) === 5 ? [{ ...tick, times: drawTimes(world, draws) }] : [];
   draws.apply({ kind: "schedules-due", ticks: [tick, ...again] });
 }

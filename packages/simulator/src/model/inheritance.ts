@@ -1,6 +1,9 @@
 /**
- * What a restart takes over (docs/identities.md). Rules: an invocation with an idempotency key has a seed for what was asked of it; a
- * call that the earlier invocation had made is made once; signals for the earlier one reach the restart that goes on with its work.
+ * Models what a restart inherits (docs/identities.md). Rules:
+ *
+ * - An invocation with an idempotency key has a seed that is derived from its request.
+ * - A call that the earlier invocation made is not made again.
+ * - Signals for the earlier invocation reach the restart that continues its work.
  */
 import { fingerprintOf, hashText, type CarryOver, type InheritedCall } from "@holdfast/engine";
 import { completionIdOf, MessageType, type CallCommand, type OneWayCallCommand } from "@holdfast/protocol";
@@ -52,7 +55,7 @@ export function useUp(caller: ModelInvocation, call: InheritedCall | undefined):
     caller.inherited = { ...inherited, calls: inherited.calls.filter((each) => each !== call) };
 }
 
-/** The restart of a completed invocation that takes its signals and has not completed. */
+/** Returns the unfinished restart that receives the signals of a completed invocation, if there is one. */
 export function heirOf(
   state: ModelState,
   { status, restartedAs = "" }: ModelInvocation,

@@ -1,6 +1,6 @@
 /**
- * How long a journal may be (docs/errors.md#journal-too-long). Steps under way may add a margin to it. What was cancelled, or
- * undoes its steps, may have twice the limit with its margin.
+ * Models the limits on journal size (docs/errors.md#journal-too-long). In-flight steps may exceed a limit by a margin. An
+ * invocation that was cancelled or is undoing its steps may use twice the sum of the limit and the margin.
  */
 
 import { isUndoName, MessageType, type JournalMessage } from "@holdfast/protocol";
@@ -15,7 +15,7 @@ export function hasOpenStep(invocation: ModelInvocation): boolean {
   return [...openOf(invocation).values()].some(({ type }) => type === MessageType.Run);
 }
 
-/** What is left, which is negative beyond the limits. `next`: the command to add. */
+/** Returns the remaining capacity, which is negative if a limit is exceeded. `next` is the command to be added. */
 export function roomOf(
   { settings }: ModelState,
   invocation: ModelInvocation,

@@ -1,6 +1,6 @@
 /**
- * Reads facts from a journal. Stores nothing beside it: each question reads the entries again. Rules: a completion id is used
- * once and answered once (message.ts); signals are counted by name, awakeables by index.
+ * Derives facts from a journal. Nothing is cached, so each function rereads the entries. Rules: a completion id is used once
+ * and completed once (message.ts). Signals are counted by name, and awakeables by index.
  */
 
 import {
@@ -16,7 +16,7 @@ import {
 
 import type { ModelEntry, ModelInvocation } from "./model-state.ts";
 
-/** Every entry counts for its bytes and this many more. */
+/** The overhead that is counted for each entry in addition to its bytes. */
 export const ENTRY_OVERHEAD_BYTES = 16;
 
 export function entryOf(
@@ -32,7 +32,7 @@ export function isNotification({ message }: ModelEntry): boolean {
   return isNotificationType(message.type);
 }
 
-/** Completion ids that a command claims: a call claims two, the first for the callee's id. */
+/** Returns the completion ids that a command claims. A call claims two, the first of which is for the callee's id. */
 export function idsOf(message: JournalMessage): number[] {
   const ids: number[] = [];
   if (isNotificationType(message.type)) return ids;
@@ -41,7 +41,7 @@ export function idsOf(message: JournalMessage): number[] {
   return ids;
 }
 
-/** Whether a completion id has its answer; of this type, where one is given. */
+/** Returns true if a completion id has its completion. If `type` is given, the completion must be of that type. */
 export function isCompleted(journal: readonly ModelEntry[], completionId: number, type?: number): boolean {
   return journal.some(
     (entry) =>
@@ -70,7 +70,10 @@ const EDITABLE: ReadonlySet<number> = new Set([
   MessageType.AttachInvocation,
 ]);
 
-/** The prefix as if its last command had had this result. `undefined` for commands that do not return a value of others. */
+/**
+ * Returns the prefix with the result of its last command replaced by `result`. Returns `undefined` if that command does not
+ * return an externally produced value.
+ */
 export function withResult({ entries, unanswered }: Prefix, result: Result): Prefix | undefined {
   const command = entries.findLast((entry) => !isNotification(entry))?.message;
   const type = command === undefined ? undefined : completionTypeOf(command.type);
@@ -87,7 +90,7 @@ export function withResult({ entries, unanswered }: Prefix, result: Result): Pre
   };
 }
 
-/** Id of the invocation that a call created or joined. */
+/** Returns the id of the invocation that a call created or joined. */
 export function calleeOf(journal: readonly ModelEntry[], command: JournalMessage): string | undefined {
   if (command.type !== MessageType.Call) return undefined;
   const at = journal.findIndex(({ message }) => message === command);
@@ -101,7 +104,7 @@ export function calleeOf(journal: readonly ModelEntry[], command: JournalMessage
     : undefined;
 }
 
-/** Type of the completion that answers a command under this id. */
+/** Returns the type of the completion that a command expects under this id. */
 export function answerType(command: JournalMessage, completionId: number) {
   const isCalleeId =
     "invocationIdCompletionId" in command && command.invocationIdCompletionId === completionId;
@@ -123,21 +126,21 @@ export function bytesOf(journal: readonly ModelEntry[]): number {
   return journal.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
-/** Deployment that recorded the newest command. */
+/** Returns the deployment that recorded the latest command. */
 export function recordedOn({ journal }: ModelInvocation): string {
   return journal.findLast(({ deployment }) => deployment !== "")?.deployment ?? "";
 }
 
 export type Prefix = {
   readonly entries: ModelEntry[];
-  /** Commands that never had their result, by completion id. */
+  /** The commands that never received their result, by completion id. */
   readonly unanswered: ReadonlyMap<number, JournalMessage>;
 };
 
 /**
- * The entries that a restart keeps: commands up to the one with this index, their completions wherever they lie, and the
- * signals in between. A cancel is repeated if a kept command came after it. `undefined` when the prefix cannot be kept: it holds the
- * output, or ends behind the end.
+ * Returns the entries that a restart keeps: the commands up to index `fromCommand`, their completions at any position, and
+ * the signals in between. A cancel is kept only if a kept command came after it. Returns `undefined` if the prefix contains
+ * the output or extends past the end of the journal.
  */
 export function prefixOf(
   journal: readonly ModelEntry[],
@@ -152,7 +155,7 @@ export function prefixOf(
   const next = commands[fromCommand + 1];
   const end = next === undefined ? journal.length : journal.indexOf(next);
   const last = journal.indexOf(commands[fromCommand]);
-  // A handler that lies may give an id again that is free: each command has one answer, the next one after it.
+  // A misbehaving handler may reuse a free completion id, so each command is matched with the next completion after it.
   const unanswered = new Map<number, JournalMessage>();
   const entries = journal.filter((entry, index) => {
     if (!isNotification(entry)) {

@@ -1,12 +1,12 @@
 /**
- * The life of an invocation, from its start to its outcome. Rules:
+ * Models the lifecycle of an invocation, from its start to its outcome. Rules:
  *
- * - There is one attempt at a time, each with the next number.
- * - An object's lock goes to the first in its queue. It is held from the first attempt to the outcome, and passes on in the record
- *   that ends its holder.
- * - A notification wakes the suspended invocation that waits for it, and is delivered to a running one.
- * - Every waiter gets the recorded outcome.
- * - Cancel and kill also reach awaited callees, but not sends. A kill of a handler with Restate's SDK reaches both.
+ * - There is one attempt at a time, and attempts are numbered consecutively.
+ * - An object's lock goes to the first invocation in its queue. It is held from the first attempt until the outcome, and
+ *   passes on in the record that completes its holder.
+ * - A notification wakes a suspended invocation that is waiting for it, and is delivered to a running one.
+ * - Every waiter receives the recorded outcome.
+ * - Cancel and kill propagate to awaited callees, but not to sends. Killing a Restate SDK handler propagates to both.
  */
 
 import { isInputRefusal, type InvocationStatus } from "@holdfast/engine";
@@ -31,9 +31,9 @@ import { durationFor, hasLazyState, usesRestateSdk, restateVersionFor, serviceOf
 import { failure, messageText, resultText, textOf } from "./texts.ts";
 import { limitUnclaimed } from "./unclaimed.ts";
 
-// -- starting --------------------------------------------------------------------------------------------------------
+// -- Starting --
 
-/** It is time: runs, or queues for the lock of its object. */
+/** Starts an invocation that is due, or queues it for its object's lock. */
 export function start(state: ModelState, invocation: ModelInvocation): void {
   if (invocation.target.kind === "exclusive") {
     const object = state.object(invocation.target);
@@ -54,7 +54,7 @@ export function startAttempt(state: ModelState, invocation: ModelInvocation): vo
     return;
   }
   const handlerBucket = handlerBucketFor(state, invocation.target);
-  // One that is still running, or was a moment ago, goes on in its slot if no rate or pause holds it.
+  // An invocation that still holds its slot keeps it, unless a rate limit or a pause blocks the start.
   const mayGoOn = bucketsOf(invocation).every((bucket) => allowsStart(state, bucket));
   if (!mayGoOn || handlerBucket !== invocation.handlerBucket || !takesSlot(invocation))
     stopRunning(state, invocation, "ready");
@@ -69,7 +69,7 @@ function run(state: ModelState, invocation: ModelInvocation): void {
   countStart(state, invocation);
   invocation.expiresAt = undefined;
   state.clearTimers(({ id, kind }) => id === invocation.id && kind === "expiry");
-  // Also if its handler has gone since the call was accepted: the attempt then says so.
+  // This applies even if the handler was removed after the call was accepted. The attempt then reports the error.
   invocation.deployment ??= serviceOf(state, invocation.target.service)?.deployment;
   invocation.restateVersion = restateVersionFor(state, invocation);
   invocation.attempt += 1;
@@ -78,7 +78,10 @@ function run(state: ModelState, invocation: ModelInvocation): void {
   state.tell(invocation.id, `start ${startText(state, invocation)}`);
 }
 
-/** The invocation has no attempt any more, or does not wait for one. Starts those that can run in its slot. */
+/**
+ * Call this when an invocation stops running or stops waiting for a slot. Starts the invocations that can use the freed
+ * slot.
+ */
 export function stopRunning(state: ModelState, invocation: ModelInvocation, status: InvocationStatus): void {
   const hadSlot = takesSlot(invocation);
   const wasQueued = invocation.readySince !== undefined;
@@ -93,13 +96,13 @@ export function startReady(state: ModelState): void {
   for (let next = nextToStart(state); next !== undefined; next = nextToStart(state)) run(state, next);
 }
 
-/** Neither suspended nor waiting for a start or a retry any more. */
+/** Ends an invocation's suspension and its wait for a start time or a retry. */
 export function stopWaiting(state: ModelState, invocation: ModelInvocation): void {
   invocation.awaiting = undefined;
   state.clearTimers(({ id, kind }) => id === invocation.id && kind !== "sleep" && kind !== "expiry");
 }
 
-/** What an attempt is started with. */
+/** Describes the data that an attempt starts with. */
 function startText(state: ModelState, invocation: ModelInvocation): string {
   const { target, journal, attempt, deployment, failuresSinceCommand, stepFailures } = invocation;
   const isPlain = target.kind === "plain";
@@ -134,7 +137,7 @@ export function startedText(started: Started): string {
   return textOf({ ...started, state });
 }
 
-// -- notifications ---------------------------------------------------------------------------------------------------
+// -- Notifications --
 
 /**
  * Appends a notification to an invocation's journal. Delivers it to a running attempt, and starts an attempt of a suspended
@@ -161,7 +164,7 @@ function isAwaited({ awaiting, journal }: ModelInvocation, message: Notification
   return awaiting.namedSignals.some(([name, consumed]) => name === signalName && count > consumed);
 }
 
-/** Answers the command that waits under this id, if one still does. */
+/** Completes the command that is waiting under this completion id, if there still is one. */
 export function answer(
   state: ModelState,
   invocation: ModelInvocation,
@@ -176,12 +179,13 @@ export function answer(
   notify(state, invocation, { type, completionId, result }, cause);
 }
 
-// -- the end ---------------------------------------------------------------------------------------------------------
+// -- Completion --
 
 export function complete(state: ModelState, invocation: ModelInvocation, result: Result): void {
   const { id, target } = invocation;
   state.clearTimers((timer) => timer.id === id);
-  // An ended invocation waits for nothing, so remove it from all waiters. Promises can only be those of its own workflow.
+  // A completed invocation waits for nothing, so remove it from all waiter lists. It can await only its own workflow's
+  // promises.
   for (const waitedFor of invocation.targets.values())
     forget(state.invocations.get(waitedFor)?.waiters ?? [], id);
   for (const promise of state.object(target).promises.values()) forget(promise.waiters, id);
@@ -201,7 +205,7 @@ export function complete(state: ModelState, invocation: ModelInvocation, result:
   retain(state, invocation);
 }
 
-/** The end of a singleton starts the call that replaces it. */
+/** When a singleton completes, the call that replaces it starts. */
 function leaveGroup(state: ModelState, invocation: ModelInvocation): void {
   const next = invocation.role === "active" ? memberOf(state, invocation, "next") : undefined;
   invocation.role = undefined;
@@ -223,7 +227,7 @@ function releaseLock(state: ModelState, { id, target }: ModelInvocation): void {
   if (next !== undefined) startAttempt(state, next);
 }
 
-/** An invocation that waits for a promise when its workflow ends learns that there will be no outcome. */
+/** Fails every wait for a promise of a workflow that has completed, because the promise will never be settled. */
 function closePromises(state: ModelState, { target }: ModelInvocation): void {
   for (const [name, promise] of state.object(target).promises) {
     const closed = promisesClosed(target);
@@ -239,8 +243,9 @@ export function promisesClosed({ service, key }: { readonly service: string; rea
 }
 
 /**
- * Retention (docs/configuration.md): the journal for one time, the outcome for as long as the key of a workflow or an
- * idempotency key stands for it. What is not kept at all is gone with the record that ends it.
+ * Applies retention (docs/configuration.md). The journal has its own retention period. The outcome is kept for as long as a
+ * workflow key or an idempotency key refers to it. With zero retention, the record that completes an invocation also removes
+ * it.
  */
 function retain(state: ModelState, invocation: ModelInvocation): void {
   const until = (name: Parameters<typeof durationFor>[2]): number =>
@@ -255,7 +260,7 @@ function retain(state: ModelState, invocation: ModelInvocation): void {
   expire(state, invocation);
 }
 
-/** Removes what is not kept any longer. */
+/** Removes the invocation or its journal if its retention has ended. */
 export function expire(state: ModelState, invocation: ModelInvocation): boolean {
   if (invocation.keptUntil <= state.now) {
     forgetInvocation(state, invocation);
@@ -266,7 +271,10 @@ export function expire(state: ModelState, invocation: ModelInvocation): boolean 
   return true;
 }
 
-/** A restart goes on with what an earlier run has begun. A handler whose input was refused has begun nothing. */
+/**
+ * Returns true if the invocation has started any work. A restart counts as started, because it continues an earlier run. A
+ * handler whose input was rejected does not.
+ */
 export function hasBegun({ attempt, source, journal, result, restateVersion }: ModelInvocation): boolean {
   const commands = journal.filter(({ message }) => isCommandType(message.type));
   const isRefused = commands.length === 2 && isInputRefusal(result, restateVersion !== 0);
@@ -274,8 +282,8 @@ export function hasBegun({ attempt, source, journal, result, restateVersion }: M
 }
 
 /**
- * State and promises of a workflow go with its newest run; but of one that never began, not what was settled. No run outlives the
- * one that it was restarted as.
+ * Removes an invocation. A workflow's state and promises are removed with its newest run, except that settled promises are
+ * kept if that run never started. A run never outlives its own restart.
  */
 export function forgetInvocation(state: ModelState, invocation: ModelInvocation): void {
   const { id, target, source } = invocation;
@@ -298,17 +306,17 @@ export function forgetInvocation(state: ModelState, invocation: ModelInvocation)
   limitUnclaimed(state, object);
 }
 
-// -- from above ------------------------------------------------------------------------------------------------------
+// -- Cancel and kill --
 
-/** Callees whose outcome is waited for. */
+/** Returns the callees whose outcome the invocation is waiting for. */
 function callees(invocation: ModelInvocation): string[] {
   const open = [...openOf(invocation)].filter(([, { type }]) => type === MessageType.Call);
   return open.flatMap(([completionId]) => invocation.targets.get(completionId) ?? []);
 }
 
 /**
- * Ends invocations that have not begun, and sends all others the cancel signal. Those that are backing off or paused start an
- * attempt at once.
+ * Completes invocations that have not started, and sends the cancel signal to all others. Invocations that are backing off
+ * or paused start an attempt immediately.
  */
 export function cancel(state: ModelState, root: ModelInvocation, by?: ModelInvocation): void {
   const seen = new Set<string>();
@@ -337,7 +345,10 @@ export function cancel(state: ModelState, root: ModelInvocation, by?: ModelInvoc
   }
 }
 
-/** A handler of Restate's SDK hears of a further cancel when it is suspended, and for nothing that can be its clean-up. */
+/**
+ * Delivers a held cancel. A Restate SDK handler receives a repeated cancel only while it is suspended and not waiting for
+ * anything that could be part of its cleanup.
+ */
 export function tellHeldCancel(state: ModelState, invocation: ModelInvocation): void {
   const { awaiting, journal } = invocation;
   if (invocation.cancel !== "held" || invocation.status !== "suspended" || awaiting === undefined) return;
@@ -357,7 +368,8 @@ export function tellHeldCancel(state: ModelState, invocation: ModelInvocation): 
 const CANCEL: Notification = { type: MessageType.Signal, index: CANCEL_SIGNAL, result: { kind: "void" } };
 
 /**
- * Ids of invocations that a handler of Restate's SDK has created, without those that it only joined through an idempotency key.
+ * Returns the ids of the invocations that a Restate SDK handler created, excluding those that it only joined through an
+ * idempotency key.
  */
 function createdBy(state: ModelState, invocation: ModelInvocation): string[] {
   if (!usesRestateSdk(invocation)) return [];
@@ -388,7 +400,10 @@ export function abort(state: ModelState, { id, status, attempt }: ModelInvocatio
 
 const HOUR_MS = 3_600_000;
 
-/** An hour after its cancel it is at rest, and has no step or call under way that it began since. */
+/**
+ * Returns true if the invocation has moved on from its last cancel: at least an hour has passed, it is running or suspended,
+ * and no step or call that it started since then is still in flight.
+ */
 function hasGoneOn({ now }: ModelState, invocation: ModelInvocation): boolean {
   const { status, journal, cancelledAt = now } = invocation;
   if (!["suspended", "running"].includes(status) || now - cancelledAt < HOUR_MS) return false;

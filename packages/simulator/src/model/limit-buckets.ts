@@ -1,6 +1,7 @@
 /**
- * Concurrency limits and rates (docs/decisions/engine-limit-buckets.md; docs/glossary.md "limit bucket", "limit rule", "ready"). There are
- * no counters: running and waiting invocations are counted each time. Only the debts of rates are stored, with the times of their timers.
+ * Models concurrency limits and rate limits (docs/decisions/engine-limit-buckets.md; docs/glossary.md "limit bucket", "limit
+ * rule", "ready"). The model has no counters and recounts running and waiting invocations each time. It stores only the
+ * debts of rate limits and the due times of their timers.
  */
 
 import type { Rate } from "@holdfast/protocol";
@@ -8,14 +9,14 @@ import type { Rate } from "@holdfast/protocol";
 import { limitsOf, prefixes, scopeBuckets } from "./limit-rules.ts";
 import type { ModelDebt, ModelInvocation, ModelState } from "./model-state.ts";
 
-/** The lateness of a timer that costs no start, ms. */
+/** How late a rate timer may fire without costing a start. */
 const LATE_MS = 100;
 
 export function bucketsOf({ target, handlerBucket }: ModelInvocation): string[] {
   return [...prefixes(handlerBucket), ...scopeBuckets(target)];
 }
 
-/** Invocations that are running, or will be again in a moment. */
+/** Returns true if the invocation holds a concurrency slot, because it is running or is about to be retried. */
 export function takesSlot(invocation: ModelInvocation): boolean {
   const { status, isRetriedSoon } = invocation;
   return (
@@ -23,7 +24,7 @@ export function takesSlot(invocation: ModelInvocation): boolean {
   );
 }
 
-/** Those that wait for their handler with the slots of their scope. */
+/** Counts the invocations that hold slots in their scope while they wait for a slot of their handler. */
 function holdersIn(state: ModelState, bucket: string): number {
   const holders = [...state.invocations.values()].filter(({ claim }) => claim?.holdsSlots === true);
   return holders.filter(({ target }) => scopeBuckets(target).includes(bucket)).length;
@@ -34,7 +35,10 @@ export function slotsTakenIn(state: ModelState, bucket: string): number {
   return running.filter((each) => bucketsOf(each).includes(bucket)).length + holdersIn(state, bucket);
 }
 
-/** In parts of a start: as many as the rate's period has milliseconds. A debt from an earlier rule is at most the new burst. */
+/**
+ * Returns the debt, in units where one start equals the rate's period in milliseconds. A debt from an earlier rule is capped
+ * at the new burst.
+ */
 function owed(debt: ModelDebt | undefined, { periodMs, burst }: Rate): number {
   if (debt === undefined) return 0;
   const amount =
@@ -42,7 +46,7 @@ function owed(debt: ModelDebt | undefined, { periodMs, burst }: Rate): number {
   return Math.min(amount, burst * periodMs);
 }
 
-/** As of the newest start or timer: time alone changes nothing. */
+/** Returns true if the bucket allows a start. This is as of the latest start or timer. Elapsed time alone changes nothing. */
 export function allowsStart(state: ModelState, bucket: string): boolean {
   const { rate, concurrency } = limitsOf(state, bucket);
   if (rate === undefined || concurrency === 0) return concurrency > 0;
@@ -60,7 +64,7 @@ export function areOpen(state: ModelState, buckets: readonly string[]): boolean 
   return buckets.every((bucket) => isOpen(state, bucket));
 }
 
-/** Every attempt counts: the first, a retry, and one after a suspension. */
+/** Charges a start to the invocation's rate limits. Every attempt counts, including retries and attempts after a suspension. */
 export function countStart(state: ModelState, invocation: ModelInvocation): void {
   for (const bucket of bucketsOf(invocation)) {
     const { rate } = limitsOf(state, bucket);
@@ -78,7 +82,7 @@ export function countStart(state: ModelState, invocation: ModelInvocation): void
   }
 }
 
-/** A timer is due when the next start is allowed, or else when the debt is paid. It is never put off. */
+/** Sets each bucket's timer to when the next start is allowed, or otherwise to when the debt is paid. It is never postponed. */
 export function setTimers(state: ModelState, buckets: Iterable<string>): void {
   for (const bucket of buckets) {
     const debt = state.debts.get(bucket);
@@ -92,7 +96,7 @@ export function setTimers(state: ModelState, buckets: Iterable<string>): void {
   }
 }
 
-/** False if the bucket has no such timer. */
+/** Fires a bucket's timer and reduces its debt. Returns false if the bucket has no such timer. */
 export function payDebt(state: ModelState, bucket: string, due: number): boolean {
   const debt = state.debts.get(bucket);
   if (debt?.due !== due || due > state.now) return false;
