@@ -5,8 +5,10 @@
  * - EXT-1: A step is not executed again without a reason.
  * - SDK-4: An undo waits for the step that it undoes to finish. The steps of an object's next call wait for those of a
  *   failed call.
- * - SDK-5: Fencing tokens increase. Only an undo may wait longer than a step allows.
+ * - SDK-5: Fencing tokens increase.
  * - SDK-6: A process that is stopping starts no step.
+ *
+ * Only an undo may wait longer than the earlier step's stop timeout.
  */
 
 import { MessageType } from "@holdfast/protocol";
