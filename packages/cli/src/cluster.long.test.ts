@@ -1,4 +1,4 @@
-/** Several servers on one log in PostgreSQL: what a caller and a workflow notice when one of them dies. */
+/** Tests several servers that share a log in PostgreSQL, and what callers and workflows observe when one server dies. */
 
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
@@ -16,7 +16,7 @@ import {
 } from "@holdfast/testkit";
 
 const STEPS = 12;
-/** The first is the default, which the server there keeps from others. */
+/** The first is the default directory, which the first server locks. */
 const DIRECTORIES = ["holdfast-data", "second", "third"];
 
 if (postgresPrograms() === undefined) {
@@ -24,7 +24,7 @@ if (postgresPrograms() === undefined) {
 } else {
   describe("servers that share a log", () => {
     const folder = new TemporaryDirectory();
-    /** Executed steps, "key number". */
+    /** The executed steps, each as "key number". */
     const executed: string[] = [];
     const steps = workflow("steps", async (ctx) => {
       for (let step = 0; step < STEPS; step++) {
@@ -53,7 +53,10 @@ if (postgresPrograms() === undefined) {
       });
       return { status: answer.status, body: await answer.json() };
     };
-    /** Index of the server that leads, as another one says. What a server prints arrives later than its answers. */
+    /**
+     * Returns the index of the leader, as reported by `asked`. Polls because a server's output arrives later than its
+     * responses.
+     */
     const leading = (asked: EngineProcess): Promise<number> =>
       until(async () => {
         const [leader] = (await clusterOf(asked)).servers;
@@ -66,7 +69,7 @@ if (postgresPrograms() === undefined) {
       database = await PostgresServer.start();
       endpoint = await serve({ services: [steps, greeter], port: 0 });
       for (const number of [0, 1, 2]) servers.push(await start(number));
-      // By one that follows.
+      // Register through a follower.
       await servers[2].register(`http://127.0.0.1:${endpoint.port}`);
     });
     after(async () => {
@@ -76,10 +79,10 @@ if (postgresPrograms() === undefined) {
       folder[Symbol.dispose]();
     });
 
-    it("any of them takes requests", async () => {
+    it("accept requests at every server", async () => {
       for (const server of servers)
         assert.deepEqual(await call(server, "/greeter/greet", "Ada"), { status: 200, body: "Hello, Ada!" });
-      // On a machine that stands still for seconds, another one takes over.
+      // If the machine stalls for several seconds, another server takes over, so poll.
       await until(async () => {
         const metrics = await Promise.all(
           servers.map(async ({ adminUrl }) => (await fetch(`${adminUrl}/metrics`)).text()),
@@ -89,12 +92,12 @@ if (postgresPrograms() === undefined) {
       }, "metrics that one leads");
     });
 
-    it("when the leader is killed, its work goes on, and who waits gets the answer", async () => {
+    it("resume the work of a killed leader and respond to waiting callers", async () => {
       const follower = servers[1];
       const old = await leading(follower);
       const asked = servers[(old + 1) % 3];
       const waiting = call(asked, "/steps/killed/run");
-      // This one waits at the server that dies, and knows the others.
+      // This client waits at the server that will die, and has the addresses of the others.
       const urls = [...servers.slice(old), ...servers.slice(0, old)].map(({ ingressUrl }) => ingressUrl);
       const own = connect({ url: urls }).workflow(steps, "own");
       await own.submit();
@@ -105,14 +108,14 @@ if (postgresPrograms() === undefined) {
       assert.equal(await attached, STEPS);
       const ours = executed.filter((step) => step.startsWith("killed"));
       assert.deepEqual(new Set(ours).size, STEPS);
-      // The one that was running when the server died may run again: its result was not recorded.
+      // The step that was running when the server died may run again, because its result was not recorded.
       assert.ok(ours.length <= STEPS + 1, ours.join(", "));
       servers[old] = await start(old);
       const again = (await call(servers[old], "/greeter/greet", "Ada")).status;
       assert.equal(again, 200);
     });
 
-    it("a leader that was frozen follows when it comes back, and answers those who have waited there", async () => {
+    it("demote a frozen leader when it wakes up, and respond to the callers that waited there", async () => {
       const old = await leading(servers[1]);
       const frozen = servers[old];
       const other = servers[(old + 1) % 3];
@@ -131,20 +134,20 @@ if (postgresPrograms() === undefined) {
     const operate = (...words: readonly string[]) =>
       holdfast(["cluster", ...words], { environment: { HOLDFAST_ADMIN_URL: servers[0]?.adminUrl ?? "" } });
 
-    it("any of them knows the others", async () => {
+    it("each report the other servers", async () => {
       await until(async () => (await clusterOf(servers[0])).servers.length === 3);
       const { code, stdout } = await operate();
       assert.equal(code, 0);
       assert.match(stdout, /^NAME +ROLE +SINCE +BEHIND +VERSION +ADDRESS\n\S+ +leading .*\n\S+ +following /);
     });
 
-    it("the disk of the one that leads is watched", async () => {
+    it("monitor the leader's disk", async () => {
       const { disk } = await (await fetch(`${servers[0]?.adminUrl}/health`)).json();
       assert.ok(disk.usedBytes > 0 && disk.freeBytes > 0, JSON.stringify(disk));
       assert.equal(disk.logBytes, 0);
     });
 
-    it("one that finds the default directory in use takes another one, and says which", async () => {
+    it("choose another directory if the default is in use, and print which one", async () => {
       const words = ["serve", "--log", database.url(), "--ingress-port", "0", "--admin-port", "0"];
       await using server = new HoldfastProcess(words, { directory: folder.path });
       const said = (name: string) =>
@@ -154,7 +157,7 @@ if (postgresPrograms() === undefined) {
       assert.ok((await said("Shared log")).startsWith(`${name} leads, and this one, `));
     });
 
-    it("a planned hand-over fails no request", async () => {
+    it("fail no request during a planned handover", async () => {
       const [before] = (await clusterOf(servers[0])).servers;
       const answers: number[] = [];
       let isOver = false;
@@ -173,7 +176,7 @@ if (postgresPrograms() === undefined) {
       assert.deepEqual([...new Set(answers)], [200]);
     });
 
-    it("a leader that is told to stop ends, and another one leads at once", async () => {
+    it("elect a new leader immediately when the leader is stopped", async () => {
       const old = await leading(servers[0]);
       const other = servers[(old + 1) % 3];
       const { epoch } = await clusterOf(other);
@@ -183,7 +186,7 @@ if (postgresPrograms() === undefined) {
       servers[old] = await start(old);
     });
 
-    it("a leader ends when it is told to, also if its log cannot be reached", async () => {
+    it("stop on request even if the leader cannot reach its log", async () => {
       const other = await PostgresServer.start();
       const settings = { "log.url": other.url() };
       await using alone = await EngineProcess.start({ data: folder.file("cut-off"), settings });
@@ -193,7 +196,7 @@ if (postgresPrograms() === undefined) {
       await late;
     });
 
-    it("work moves from a directory into a shared log, and back, while it is under way", async () => {
+    it("migrate in-flight work from a directory into the shared log and back", async () => {
       const data = folder.file("alone");
       const shared = database.url("moved");
       await using alone = await EngineProcess.start({ data });

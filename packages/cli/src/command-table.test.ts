@@ -21,7 +21,7 @@ function paths(entries: readonly CommandEntry[] = commandTable, above: Path = []
 
 const visible = paths().filter((path) => path.every(({ isHidden }) => isHidden !== true));
 
-/** As a shell would, as far as the examples need it. */
+/** Splits a line into arguments like a shell, with only the quoting rules that the examples need. */
 function words(line: string): string[] {
   const found = line.match(/(?:'[^']*'|"[^"]*"|[^\s'"])+/g) ?? [];
   return found.map((word) =>
@@ -29,7 +29,7 @@ function words(line: string): string[] {
   );
 }
 
-test("every command loads, and its examples are accepted by its own options", async () => {
+test("every command loads and accepts its own examples", async () => {
   for (const path of visible) {
     const entry = path.at(-1);
     assert.ok(entry !== undefined && "load" in entry);
@@ -45,7 +45,7 @@ test("every command loads, and its examples are accepted by its own options", as
   }
 });
 
-test("help stays within a terminal's width, and says what each option is for", async () => {
+test("help fits a terminal's width and describes every option", async () => {
   for (const path of visible) {
     const entry = path.at(-1);
     assert.ok(entry !== undefined && "load" in entry);
@@ -72,13 +72,13 @@ test("the documentation names every command and every exit code", () => {
   }
 });
 
-test("options may stand before the command", () => {
+test("options may come before the command", () => {
   const { path, rest } = findCommand(["--json", "--admin-url", "http://x", "deployments", "list", "-y"]);
   assert.equal(nameOf(path), "deployments list");
   assert.deepEqual(rest, ["--json", "--admin-url", "http://x", "-y"]);
 });
 
-test("what follows a command belongs to it, also when it is called like a command", () => {
+test("arguments after a command belong to it, even if they match a command name", () => {
   const { path, rest } = findCommand(["call", "list", "help"]);
   assert.equal(nameOf(path), "call");
   assert.deepEqual(rest, ["list", "help"]);

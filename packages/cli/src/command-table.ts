@@ -1,4 +1,4 @@
-/** All commands. Each is loaded when it is used, so that it does not slow down the others. */
+/** The table of all commands. Each command is loaded on demand, so that it does not slow down the others. */
 import { ACTION_NAMES, actionInfo } from "@holdfast/protocol";
 
 import type { Command } from "./command.ts";
@@ -6,9 +6,9 @@ import type { Command } from "./command.ts";
 export type CommandEntry = {
   readonly name: string;
   readonly summary: string;
-  /** Not shown in the help: started by this program itself. */
+  /** True for internal commands that the CLI starts itself. They are not shown in the help. */
   readonly isHidden?: boolean;
-  /** Runs when only its group is named. */
+  /** True if the command runs when its group is given without a subcommand. */
   readonly isDefault?: boolean;
 } & ({ readonly load: () => Promise<Command> } | { readonly subcommands: readonly CommandEntry[] });
 

@@ -1,4 +1,4 @@
-/** A command: data for its help and for the parser, and a function that runs it. */
+/** Defines the shape of a command: the data for its help and parser, and the function that runs it. */
 import type { Environment } from "./environment.ts";
 import type { ExitCode } from "./exit-code.ts";
 import type { Output } from "./output/output.ts";
@@ -9,9 +9,9 @@ export type OptionSpec =
       readonly type: "string";
       readonly short?: string;
       readonly help: string;
-      /** Placeholder for the value in the help: "URL". */
+      /** The placeholder for the value in the help, such as "URL". */
       readonly value: string;
-      /** May be given several times. */
+      /** True if the option can be repeated. */
       readonly multiple?: boolean;
     };
 
@@ -30,7 +30,7 @@ export type ArgumentSpec = {
   readonly name: string;
   readonly help: string;
   readonly optional?: boolean;
-  /** Takes all arguments that follow. Only for the last one. */
+  /** True if the argument consumes all remaining arguments. Valid only for the last argument. */
   readonly many?: boolean;
 };
 
@@ -46,7 +46,7 @@ export type Context<Specs extends OptionSpecs = OptionSpecs> = {
 };
 
 export interface Command<Specs extends OptionSpecs = OptionSpecs> {
-  /** A paragraph of the help, if the summary in the table is not enough. */
+  /** An additional help paragraph, for when the summary in the command table is not enough. */
   readonly description?: string;
   readonly args: readonly ArgumentSpec[];
   readonly options: Specs;
@@ -59,14 +59,14 @@ export function defineCommand<const Specs extends OptionSpecs>(command: Command<
   return command as unknown as Command;
 }
 
-/** Options of every command. */
+/** Options that every command accepts. */
 export const globalOptions = {
   json: { type: "boolean", help: "print JSON: one document, or one line per item" },
   help: { type: "boolean", short: "h", help: "show this help" },
   "no-color": { type: "boolean", help: "print without colours" },
 } as const satisfies OptionSpecs;
 
-/** Options of commands that talk to a server. */
+/** Options for commands that connect to a server. */
 export const connectionOptions = {
   "admin-url": {
     type: "string",
@@ -80,7 +80,7 @@ export const connectionOptions = {
   },
 } as const satisfies OptionSpecs;
 
-/** Options of commands that change something on a server. */
+/** Options for commands that change something on a server. */
 export const changeOptions = {
   because: {
     type: "string",
@@ -92,7 +92,7 @@ export const changeOptions = {
 
 export type ConnectionValues = ValuesOf<typeof connectionOptions>;
 
-/** Option of commands that ask for a confirmation before they do something that cannot be undone. */
+/** The option for commands that ask for confirmation before an irreversible action. */
 export const confirmOption = {
   yes: { type: "boolean", short: "y", help: "do not ask for a confirmation" },
 } as const satisfies OptionSpecs;

@@ -1,4 +1,4 @@
-/** An operator does the work of a failing step by hand, and gives its result to the paused run. */
+/** Tests `complete-step`: an operator does a failing step's work manually and supplies its result to the paused run. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -21,7 +21,7 @@ function shopOf(body) {
   return service("shop", ONCE, { order: body });
 }
 
-/** An engine with one run of the handler, which has paused. */
+/** Returns an engine with one paused run of the handler. */
 async function paused(t, body, options = {}) {
   const shop = shopOf(body);
   const engine = await createTestEngine({ services: [shop], log: () => {}, ...options });
@@ -65,7 +65,7 @@ test("the run keeps its id, its lock, its caller and the keys of its steps", asy
   assert.deepEqual(executed, [`${id}:1`, `${id}:3`, "next"]);
 });
 
-test("the undo of the step gets the result, also after a crash", async (t) => {
+test("the step's undo function receives the supplied result, even after a crash", async (t) => {
   const undone = [];
   const { engine, run } = await paused(t, async (ctx) => {
     await ctx.run("charge", down, { undo: (receipt) => void undone.push(receipt) });
@@ -79,14 +79,14 @@ test("the undo of the step gets the result, also after a crash", async (t) => {
   assert.deepEqual(undone, [null]);
 });
 
-test("a step with the name of the clock's has to be named", async (t) => {
+test("a step that has the same name as the built-in clock step must be named explicitly", async (t) => {
   const { run } = await paused(t, (ctx) => ctx.run("now", down));
   await assert.rejects(run.act("complete-step", { value: 1 }), /If it is yours, give its name/);
   await run.act("complete-step", { step: "now", value: 1 });
   assert.equal(await run.attach(), 1);
 });
 
-test("beside other steps without a result it stays paused, and each refusal says what there is", async (t) => {
+test("the run stays paused while other steps have no result, and each rejection lists the candidates", async (t) => {
   const { engine, run } = await paused(t, async (ctx) => {
     await ctx.run("reserve", () => 1);
     await ctx.sleep("1s");
@@ -119,7 +119,7 @@ test("beside other steps without a result it stays paused, and each refusal says
   await assert.rejects(give({}), { code: "invocation-completed" });
 });
 
-test("a request that is repeated does not complete the next step", async (t) => {
+test("a repeated request does not complete the next step", async (t) => {
   const { engine, run } = await paused(t, async (ctx) => {
     await ctx.run("reserve", () => "r-17");
     return [await ctx.run("charge", down), await ctx.run("mail", down), await ctx.run("mail", down)];
@@ -136,7 +136,7 @@ test("a request that is repeated does not complete the next step", async (t) => 
   assert.deepEqual(await run.attach(), ["r-17", "r-17", "r-17"]);
 });
 
-test("it is refused unless the run is paused in a step, and the journal has room", async (t) => {
+test("the request is rejected unless the run is paused in a step and the journal has room", async (t) => {
   const body = async (ctx) => [await ctx.run("charge", down), await ctx.sleep("1d")];
   const { engine, run } = await paused(t, body, { settings: { journalBytesMax: 2_000 } });
   await assert.rejects(run.act("complete-step", { value: "x".repeat(2_000) }), { code: "message-too-large" });
@@ -147,7 +147,7 @@ test("it is refused unless the run is paused in a step, and the journal has room
   await assert.rejects(run.act("complete-step", { value: 2 }), { message: /not paused in a step/ });
 });
 
-test("the record of who did what says that a run stays paused", async (t) => {
+test("the audit log records that a run stays paused", async (t) => {
   const { server } = await QueryHarness.start(t);
   const client = connect({ url: server.ingressUrl, adminUrl: server.adminUrl });
   const shop = shopOf((ctx) => Promise.all([ctx.run("charge", down), ctx.run("mail", down)]));
@@ -160,7 +160,7 @@ test("the record of who did what says that a run stays paused", async (t) => {
   assert.equal((await client.admin.audit({ contains: id })).items[0].detail, "charge; stays paused");
 });
 
-test("from the command line, for a handler that encrypts, with a newer deployment beside its own", async (t) => {
+test("the CLI completes a step of an encrypting handler while a newer deployment is registered", async (t) => {
   const codec = aesGcmCodec({ keys: { k: new Uint8Array(32) }, current: "k", acceptPlain: ["input"] });
   const { server } = await QueryHarness.start(t);
   const client = connect({ url: server.ingressUrl, adminUrl: server.adminUrl });

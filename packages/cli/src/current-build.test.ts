@@ -27,26 +27,26 @@ describe("the compiled program in a checkout", () => {
     utimesSync(join(root, "source.ts"), SAVED, SAVED);
   }
 
-  it("is current while its sources are as they were", () => {
+  it("is current while its sources are unchanged", () => {
     assert.ok(isCurrent());
   });
 
-  it("is not when a source has another length", () => {
+  it("is stale when a source has a different length", () => {
     save("longer than before");
     assert.ok(!isCurrent());
   });
 
-  it("is not when a source was written again", () => {
+  it("is stale when a source was rewritten", () => {
     utimesSync(join(root, "source.ts"), SAVED + 1, SAVED + 1);
     assert.ok(!isCurrent());
   });
 
-  it("is not when a source is gone", () => {
+  it("is stale when a source is missing", () => {
     rmSync(join(root, "source.ts"));
     assert.ok(!isCurrent());
   });
 
-  it("is not when it was never made, or what says so is damaged", () => {
+  it("is stale when it was never built or its inputs file is damaged", () => {
     writeFileSync(join(root, INPUTS_FILE), '{"source.ts":');
     assert.ok(!isCurrent());
     rmSync(join(root, INPUTS_FILE));

@@ -1,4 +1,4 @@
-/** `holdfast dev` as someone at work meets it: save, break, mend, crash, stop, start again. */
+/** Tests `holdfast dev` as a developer uses it: saving, breaking and fixing code, crashing, stopping and restarting. */
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, realpathSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -47,14 +47,14 @@ const deploy = workflow("deploy", { promises: { approval: anything } }, async (c
 export default [deploy];
 `;
 
-/** A project with the SDK installed. */
+/** Creates a project with the SDK installed. */
 function project(): Disposable & { readonly path: string; write(name: string, text: string): void } {
   const directory = new TemporaryDirectory();
   const path = realpathSync(directory.path);
   const sdk = dirname(dirname(dirname(fileURLToPath(import.meta.resolve("@holdfast/sdk")))));
   mkdirSync(join(path, "node_modules", "@holdfast"), { recursive: true });
   symlinkSync(sdk, join(path, "node_modules", "@holdfast", "sdk"), "dir");
-  // Renamed into place, so that `holdfast dev` never reads a file that is half written.
+  // Write and rename, so that `holdfast dev` never reads a partially written file.
   const write = (name: string, text: string): void => {
     writeFileSync(join(path, `${name}.new`), text);
     renameSync(join(path, `${name}.new`), join(path, name));
@@ -89,7 +89,7 @@ async function stopped(dev: HoldfastProcess, ready: Event, ingressUrl: string): 
   await assert.rejects(fetch(ready["serviceUrl"]));
 }
 
-test("what is saved is served, also what the file imports, and work under way goes on with it", async () => {
+test("saving the file or one of its imports reloads it, and in-flight work resumes on the new code", async () => {
   using files = project();
   await using dev = start(files.path);
   const { ingressUrl, adminUrl, data } = await dev.event("server");
@@ -145,7 +145,7 @@ test("a compiled project is reloaded when an aliased file or a tsconfig changes"
   assert.equal(await call(ingressUrl, "greeter/greet", "Ada"), "Ahoy Ada");
 });
 
-test("a file that is broken is shown, and the engine keeps running until it is mended", async () => {
+test("an error in the file is reported, and the engine keeps running until it is fixed", async () => {
   using files = project();
   files.write("services.ts", `${SERVICES}const color = = "red";\n`);
   await using dev = start(files.path);
@@ -156,7 +156,7 @@ test("a file that is broken is shown, and the engine keeps running until it is m
 
   files.write("services.ts", SERVICES.replace("./greeting.ts", "./salute.ts"));
   assert.match((await dev.event("failed"))["error"].message, /Cannot find module 'salute\.ts'/);
-  // That the missing file appears is enough.
+  // Creating the missing file is enough to trigger a reload.
   files.write("salute.ts", 'export const greeting = "Ahoy";\n');
   const ready = await dev.event("ready");
   assert.equal(await call(ingressUrl, "greeter/greet", "Ada"), "Ahoy Ada");
@@ -171,7 +171,7 @@ test("a file that is broken is shown, and the engine keeps running until it is m
   await stopped(dev, mended, ingressUrl);
 });
 
-test("a process that is killed, or ends itself, is started again, and what it was at goes on", async () => {
+test("a process that is killed or exits is restarted, and its work resumes", async () => {
   using files = project();
   await using dev = start(files.path);
   const { ingressUrl } = await dev.event("server");
@@ -188,7 +188,7 @@ test("a process that is killed, or ends itself, is started again, and what it wa
   await stopped(dev, third, ingressUrl);
 });
 
-test("data and address stay from run to run, until --fresh", async () => {
+test("the data and the address persist across runs unless --fresh is given", async () => {
   using files = project();
   let serviceUrl: string;
   {
@@ -197,7 +197,7 @@ test("data and address stay from run to run, until --fresh", async () => {
     const ready = await dev.event("ready");
     serviceUrl = ready["serviceUrl"];
     await call(ingressUrl, "deploy/kept/run/send", "kept");
-    // Not even a chance to say goodbye.
+    // Kill it without a chance to shut down.
     dev.signal("SIGKILL");
     await dev.ended;
     await until(() => !isRunning(ready["pid"]));
@@ -228,7 +228,7 @@ test("data and address stay from run to run, until --fresh", async () => {
   ]);
 });
 
-test("for people, what to call and their own output stand beside each other", async () => {
+test("text output shows the example calls alongside the output of the services", async () => {
   using files = project();
   await using dev = new HoldfastProcess(["dev", "services.ts", ...PORTS], { directory: files.path });
   const [, curl = ""] = await dev.says(/holdfast │ {3}curl (\S+\/greeter\/greet) --json/);
@@ -242,7 +242,7 @@ test("for people, what to call and their own output stand beside each other", as
   assert.equal((await dev.ended).code, 0);
 });
 
-test("a service that is not exported is named, and a step that takes longer than a reload waits ends before dev does", async () => {
+test("an unexported service is reported, and a step that outlasts the reload timeout finishes before dev exits", async () => {
   using files = project();
   files.write(
     "services.ts",
@@ -271,19 +271,19 @@ export const bank = service("bank", {
   assert.match((await dev.ended).stdout, /transfer ended/);
 });
 
-test("a program in Go is refused with the way to run it", async () => {
+test("a Go program is rejected with instructions for running it", async () => {
   const program = `${import.meta.dirname}/../../../examples/go/main.go`;
   assert.match((await refused(2, "usage", "dev", program)).hint, /holdfast serve .* --service-url/);
 });
 
-test("a file that is not there is exit code 3", async () => {
+test("a missing file results in exit code 3", async () => {
   assert.match(
     (await refused(3, "file-not-found", "dev", "nowhere.ts")).message,
     /There is no file nowhere\.ts/,
   );
 });
 
-test("a run that the saved code does not fit is listed, and goes on when code is saved that fits", async () => {
+test("a run that is incompatible with the saved code is listed, and resumes when compatible code is saved", async () => {
   using files = project();
   const order = (step: string): string => `import { workflow } from "@holdfast/sdk";
 export const order = workflow("order", { retry: { attempts: 1 }, inactivityTimeout: 0 }, async (ctx) => {

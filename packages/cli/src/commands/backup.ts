@@ -66,7 +66,7 @@ export const backup: Command = defineCommand({
 
 type Target = { readonly path: string; readonly write: (backup: PackedBackup) => Promise<void> };
 
-/** Checks the target before anything is asked of the server. */
+/** Resolves and validates the target before any request is sent to the server. */
 function placeFor(target: string, environment: Environment): Target {
   const name = backupName(environment.now());
   if (target === STDOUT) return { path: STDOUT, write: ({ contents }) => writeOut(contents, environment) };
@@ -109,7 +109,7 @@ function requireFree(path: string): void {
 async function writeOut(contents: AsyncIterable<Uint8Array>, { stdout }: Environment): Promise<void> {
   if (stdout.isTTY === true)
     throw usageError("A backup cannot be written to a terminal", { hint: "Pipe it into a program." });
-  // A pipe takes what its reader has read.
+  // Wait for each write, so that a slow reader of the pipe applies backpressure.
   for await (const piece of contents)
     await new Promise<void>((resolve, reject) => {
       stdout.write(piece, (error) => (error ? reject(error) : resolve()));

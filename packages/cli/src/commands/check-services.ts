@@ -32,7 +32,7 @@ const LEFT_OUT: Verdict = {
   edit: "Check against the server, or read the field only inside of steps",
 };
 
-/** Started by `check`, with an IPC channel. Ends when `check` ends. */
+/** An internal command that `check` starts with an IPC channel. It exits when `check` exits. */
 export const checkServices: Command = defineCommand({
   args: [{ name: "file", help: "the services file" }],
   options: {},
@@ -49,7 +49,7 @@ export const checkServices: Command = defineCommand({
       });
       let queue: Promise<unknown> = Promise.resolve();
       process.on("message", (line: JournalLine) => {
-        // One after the other, so that `check` knows which one keeps the thread.
+        // Start replays one at a time, so that `check` knows which one blocks the event loop.
         queue = queue.then(() => {
           tell({ kind: "begins", id: line.id });
           void verdictOf(endpoint, line, own !== undefined).then((verdict) =>
@@ -81,11 +81,11 @@ async function verdictOf(endpoint: HandlerEndpoint, line: JournalLine, hasCodec:
   const [start, ...journal] = messagesOf(line);
   const seen = { mark: false };
   if (quotesMark(bytes)) watchMarks([start, ...journal], () => (seen.mark = true));
-  // The journals of an older server have no `lookAhead`, and no stored data for it.
+  // Journals from an older server have neither `lookAhead` nor the stored data that it needs.
   const trial = { lookAhead: { now: Date.now() }, ...(start as StartMessage) };
   const verdict = await judge(endpoint, trial, journal as JournalMessage[]);
   if (seen.mark || (verdict.kind === "stops" && quotesMark(verdict.detail))) return LEFT_OUT;
-  // Where the code will run, it may have other keys than here.
+  // The environment in which the code will run may have different encryption keys.
   return verdict.kind !== "goes-on" && verdict.cause === "unreadable" ? { ...verdict, ...NO_KEY } : verdict;
 }
 

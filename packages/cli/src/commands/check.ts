@@ -76,7 +76,10 @@ function hasUnjudged({ unknown, otherServices }: Pick<CheckReport, "unknown" | "
   return unknown > 0 || Object.keys(otherServices).length > 0;
 }
 
-/** Schedules decide this only if no invocation is open. */
+/**
+ * Returns true if there was something to check but nothing got a definite verdict. Schedules count only if no invocation is
+ * in flight.
+ */
 function hasJudgedNothing(report: CheckReport): boolean {
   const part = report.total > 0 || hasUnjudged(report) ? report : report.schedules;
   return part.compatible + part.incompatible === 0 && hasUnjudged(part);

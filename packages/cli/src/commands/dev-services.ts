@@ -11,7 +11,7 @@ import { DRAIN_MS, type FromServices, type ToServices } from "../dev/messages.ts
 import { ExitCode } from "../exit-code.ts";
 import { readPort } from "../shared/read-option.ts";
 
-/** Started by `dev`, with an IPC channel. Ends when `dev` ends, even if that was killed. */
+/** An internal command that `dev` starts with an IPC channel. It exits when `dev` exits, even if `dev` was killed. */
 export const devServices: Command = defineCommand({
   args: [{ name: "file", help: "the services file" }],
   options: { port: { type: "string", value: "PORT", help: "where to serve them, if it is free" } },
@@ -19,7 +19,7 @@ export const devServices: Command = defineCommand({
   async run({ args, options, environment }) {
     const file = resolve(environment.directory, args[0] ?? "");
     process.on("disconnect", () => process.exit());
-    // A terminal sends Ctrl-C and its hang-up to both processes; `dev` decides when this one ends.
+    // A terminal sends SIGINT and SIGHUP to both processes. Ignore them, because `dev` decides when this process exits.
     for (const signal of ["SIGINT", "SIGHUP"]) process.on(signal, () => {});
     const stopped = untilStopped();
     try {
@@ -30,7 +30,7 @@ export const devServices: Command = defineCommand({
       await tell({ kind: "failed", error: fileError(error, environment.directory) });
       process.exit(ExitCode.failed);
     }
-    // The file may have open connections and timers.
+    // Exit explicitly, because the services file may have open connections and timers.
     process.exit(ExitCode.ok);
   },
 });
@@ -39,14 +39,14 @@ async function start(file: string, port: number): Promise<ServedEndpoint> {
   const sdk = new UsedSdk();
   const reported = new Set<string>();
   const services = await loadServices(file, (imported) => {
-    // Only the first report has the version that was read.
+    // Only the first report has the stamp of the version that was actually read.
     if (reported.has(imported)) return;
     reported.add(imported);
     void tell({ kind: "imported", file: imported, stamp: fileStamp(imported) }); // The import continues even if this fails.
   });
   const { serve } = await sdk.load();
   const serveAt = (at: number): Promise<ServedEndpoint> =>
-    // For older SDKs, whose `close` takes no time limit.
+    // `drainTimeout` is for older SDKs, whose `close` takes no timeout.
     serve({ services: services as Servable[], port: at, drainTimeout: `${DRAIN_MS.reload}ms` });
   return serveAt(port).catch((error: NodeJS.ErrnoException) => {
     if (error.code === "EADDRINUSE") return serveAt(0);
@@ -54,7 +54,7 @@ async function start(file: string, port: number): Promise<ServedEndpoint> {
   });
 }
 
-/** Resolves with the time for running steps, ms. */
+/** Waits for a stop request. Resolves with the drain timeout for running steps, in milliseconds. */
 function untilStopped(): Promise<number> {
   return new Promise((resolve) => {
     process.on("SIGTERM", () => resolve(DRAIN_MS.stop));
@@ -64,7 +64,7 @@ function untilStopped(): Promise<number> {
   });
 }
 
-/** Resolves when the message has been sent, so that the process can end. */
+/** Sends a message to `dev`. Resolves once it has been sent, so that the process can then exit. */
 function tell(message: FromServices): Promise<void> {
   return new Promise((resolve) => {
     if (process.send === undefined) resolve();

@@ -18,7 +18,7 @@ import { exitCodeOfFailure, startFailure } from "../server/start-failure.ts";
 import { stopSignal } from "../server/stop-signal.ts";
 import { readPort } from "../shared/read-option.ts";
 
-/** Those that Restate has SDKs for. */
+/** The file extensions of the other languages for which Restate has SDKs. */
 const OTHER_LANGUAGE = /\.(go|py|java|kt|rs)$/;
 
 export const dev: Command = defineCommand({
@@ -87,7 +87,10 @@ function adminOf({ adminFetch }: RunningServer, adminToken: string) {
   return connect({ fetch: adminFetch, ...(adminToken === "" ? {} : { adminToken }) }).admin;
 }
 
-/** Programs print no colours to a pipe, but this output ends up on a terminal. */
+/**
+ * Returns the child's environment with color forced if appropriate. Programs print no color to a pipe, but this output ends
+ * up on a terminal.
+ */
 function variablesFor({ variables, stdout }: Environment, out: Output): Environment["variables"] {
   const isColoured = !out.isJson && wantsColour(stdout, variables);
   return isColoured ? { FORCE_COLOR: "1", ...variables } : variables;

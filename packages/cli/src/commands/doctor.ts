@@ -41,7 +41,7 @@ export const doctor: Command = defineCommand({
   },
 });
 
-/** A backup is restored into a temporary directory, and that is checked. */
+/** Inspects a data directory. A backup is first restored into a temporary directory. */
 async function inspect(path: string, environment: Environment): Promise<DataDirectoryReport> {
   const isFile = statSync(path, { throwIfNoEntry: false })?.isFile() === true;
   if (!isFile && !isS3Address(path)) return inspectDataDirectory(path);

@@ -108,7 +108,7 @@ function partIn({ name, isLeading, leader }: ClusterPart): string {
 
 type Registration = Pick<RegisterDeploymentRequest, "url" | "release" | "force" | "breaking">;
 
-/** Registers services. If that is refused, the server keeps running with what was registered before. */
+/** Registers services. If the registration is rejected, the server keeps running with its existing registrations. */
 async function register(
   request: Registration,
   scope: {
@@ -153,7 +153,7 @@ async function register(
   }
 }
 
-/** Ends the process without closing anything, because nothing may be acknowledged any more. */
+/** Exits the process without a graceful shutdown, because nothing more may be acknowledged. */
 function fail(reason: Error, out: Output): void {
   if (out.isJson) out.jsonLine({ event: "failed", message: reason.message });
   process.exit(exitCodeOfFailure(reason));

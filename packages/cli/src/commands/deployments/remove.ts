@@ -33,7 +33,10 @@ export const remove: Command = defineCommand({
   },
 });
 
-/** Why the server refuses to remove it; `undefined` if it was removed. */
+/**
+ * Tries to remove the deployment without force. Returns the server's reason if it is in use, or `undefined` if it was
+ * removed.
+ */
 async function removeUnforced(
   deployments: Client["admin"]["deployments"],
   id: string,

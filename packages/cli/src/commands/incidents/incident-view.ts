@@ -18,7 +18,7 @@ export function sentence(text: string, out: Output): string {
   return shownLine(withClockTimes(text, out.now));
 }
 
-/** `isComplete`: also list the invocations that need manual repair. */
+/** Prints an incident. If `isComplete` is true, also lists the invocations that need manual repair. */
 export function showIncident(incident: Incident, out: Output, isComplete = false): void {
   const { id, severity, title, impact, tags, cause, outlook, actions, acknowledged, healedAt } = incident;
   const { invocations = [], schedules = [], calls } = incident;

@@ -1,4 +1,4 @@
-/** The commands of all actions on invocations, made from their rows in the protocol's table. */
+/** Builds the command for an invocation action from its row in the protocol's action table. */
 import { actionInfo, type InvocationAction } from "@holdfast/protocol";
 
 import { changeOptions, defineCommand, type Command } from "../../command.ts";
@@ -30,7 +30,7 @@ export function actionCommand(name: InvocationAction): Command {
   return defineCommand({
     description,
     args: [{ name: "invocation", help: ADDRESS_HELP, optional: true, many: true }],
-    // Its own options come first in the help, and take the place of filters with the same name.
+    // The action's own options come first in the help and override filters with the same name.
     options: { ...own, ...selectionOptions, ...(own as object) },
     examples,
     run: async (context) => {

@@ -42,7 +42,7 @@ export const compare: Command = defineCommand({
     if (before === undefined)
       throw usageError(`${named.id} is no restart: give a second id to compare it with`);
     const other = await read(before);
-    // The older one comes first.
+    // The older run comes first.
     const [first, second] = given === undefined ? [other, named] : [named, other];
     const steps = compareRuns(first, second);
     const shown = options.all ? steps : steps.filter(({ differences }) => differences.length > 0);

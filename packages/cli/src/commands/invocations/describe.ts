@@ -31,11 +31,11 @@ import { connectTo } from "../../shared/connect-to.ts";
 import { showWhile, watchOption } from "../../shared/watch.ts";
 
 const ENTRIES_AT_END = 30;
-/** A larger journal is not read on, only to say where the time went. */
+/** The largest journal that is read in full just to compute the time breakdown. */
 const TIMED_BYTES_MAX = 16 * 1024 * 1024;
 const DEEDS_SHOWN = 10;
 const EVENTS_SHOWN = 20;
-/** Most waits that the sentence of a reason names. */
+/** The maximum number of waits that the text of a reason names. */
 const NAMED_IN_REASON = 2;
 
 export const describe: Command = defineCommand({
@@ -87,7 +87,7 @@ export const describe: Command = defineCommand({
   },
 });
 
-/** The beginning and the end of a long journal: how it started, and where it is. */
+/** Returns the first and last entries of a long journal, which show how the invocation started and where it is now. */
 async function endsOf(
   { admin }: Client,
   { id, journal, journalEntries }: InvocationDetail,
@@ -101,18 +101,18 @@ async function endsOf(
   return [...journal.slice(0, ENTRIES_AT_END), ...end];
 }
 
-/** What operators did to it, the oldest first. */
+/** Returns the operator actions on the invocation, oldest first. */
 async function auditOf({ admin }: Client, id: string): Promise<readonly AuditEntry[]> {
   try {
     return (await admin.audit({ contains: id, limit: DEEDS_SHOWN })).items.toReversed();
   } catch (error) {
-    // Older servers keep no record.
+    // Older servers have no audit log.
     if (error instanceof HoldfastClientError && error.code === "not-found") return [];
     throw error;
   }
 }
 
-/** Bytes that are no text are printed in base64. */
+/** Prints a payload as text, or in base64 if it is not valid UTF-8. */
 function printPayload(bytes: Uint8Array, out: Output): void {
   const isText = isUtf8(bytes);
   const text = Buffer.from(bytes).toString(isText ? "utf8" : "base64");
@@ -167,7 +167,10 @@ function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: Outpu
   ]);
 }
 
-/** "5m 20s: calls 4m, your steps 1m 20s". Older servers do not say when there was no attempt. */
+/**
+ * Formats the time breakdown, such as "5m 20s: calls 4m, your steps 1m 20s". Returns undefined for older servers, which do
+ * not report the gaps between attempts.
+ */
 function timeText(detail: InvocationDetail, now: number): string | undefined {
   if (detail.breaks === undefined || !detail.journalKept) return undefined;
   const { totalMs, parts } = timeSpent(detail, detail.journal, now);
@@ -192,7 +195,7 @@ function callerOf(invokedBy: InvokedBy | undefined): string {
   }
 }
 
-/** All waits, if the reason does not name all. Older servers give no reason. */
+/** Returns all waits, unless the reason already names them all. Older servers send no reason. */
 function waitsOf({ reason, waitingFor = [] }: InvocationDetail): readonly WaitInfo[] {
   return reason === undefined || waitingFor.length > NAMED_IN_REASON ? waitingFor : [];
 }
@@ -217,7 +220,10 @@ function failureCell(
   return { text: lines.join("\n"), style: "red" };
 }
 
-/** The last step or call that failed with the failure that ended the invocation. Handlers often add to its message. */
+/**
+ * Finds the last step or call whose failure caused the invocation to fail. Matches by substring, because handlers often
+ * extend the message.
+ */
 function originOf(failure: FailureInfo, detail: InvocationDetail): FailureInfo["relatedEntry"] {
   const { journal, journalEntries } = detail;
   if (failure !== detail.failure || journal.length < journalEntries) return undefined;
@@ -230,7 +236,7 @@ function originOf(failure: FailureInfo, detail: InvocationDetail): FailureInfo["
   return { index: commandIndex, type: "command", name, entryIndex: index };
 }
 
-/** With the numbers of the journal's first two columns. Older servers give only that of the command. */
+/** Formats a position using the numbers in the journal table's first two columns. Older servers send only the command index. */
 function placeText(
   { index, name, entryIndex }: NonNullable<FailureInfo["relatedEntry"]>,
   { journalEntries }: InvocationDetail,
@@ -289,7 +295,7 @@ function resultCell(entry: JournalEntryInfo, hasEnded: boolean): Cell {
   return completedBy === undefined ? "" : `see ${completedBy}`;
 }
 
-/** What the called systems were asked, so that their books can be compared. */
+/** Prints each step's executions and idempotency key, so that an operator can reconcile them with the external systems. */
 function showSteps(entries: readonly JournalEntryInfo[], out: Output): void {
   const rows = entries.flatMap((entry) => {
     const { index, name = "", idempotencyKey = "" } = entry;

@@ -80,7 +80,7 @@ function show({ items, completeSince, isOld }: FailureReport, out: Output): void
   if (isOld === true) out.note("The store cannot be written, so the newest failures are missing.");
 }
 
-/** "ada", or "20: ada, bob, cy, …" */
+/** Formats a tag's values, such as "ada" or "20: ada, bob, cy, …". */
 function valuesText({ tags = {} }: FailureGroupInfo, name: string): string {
   const values = Object.hasOwn(tags, name) ? tags[name] : undefined;
   if (values === undefined) return "";

@@ -53,7 +53,7 @@ export const list: Command = defineCommand({
     const selection = await selectionOf(args, options, { client, now: out.now });
     const limit = options.all ? Number.POSITIVE_INFINITY : readCount(options.limit, "--limit", LIMIT_DEFAULT);
     const { sort, order } = options;
-    // Only sent if given, because older servers refuse them.
+    // Send these only if given, because older servers reject them.
     const sorting = {
       ...(sort === undefined ? {} : { sort: choiceOf(INVOCATION_SORTS, sort, "--sort") }),
       ...(order === undefined ? {} : { order: choiceOf(SORT_DIRECTIONS, order, "--order") }),
@@ -81,7 +81,7 @@ export const list: Command = defineCommand({
 
 type Shown = { readonly sort?: InvocationSort; readonly order?: SortDirection; readonly limit: number };
 
-/** A list shows what it is sorted by, and the durations by which it is selected. */
+/** Returns the extra columns to show: the sort column, and the duration if the list is filtered by duration. */
 function extrasOf(selection: Selection, sort: InvocationSort | undefined): readonly ExtraColumn[] {
   const { longerThan, shorterThan } = selection.kind === "filter" ? selection.filter : {};
   return [
@@ -90,7 +90,10 @@ function extrasOf(selection: Selection, sort: InvocationSort | undefined): reado
   ];
 }
 
-/** A misspelt service matches nothing, and is no mistake to the server: it may have been removed. */
+/**
+ * Returns a note if the filter names an unknown service. The server does not treat that as an error, because the service may
+ * have been removed.
+ */
 async function unknownService(client: Client, selection: Selection): Promise<string> {
   const service = selection.kind === "filter" ? selection.filter.service : undefined;
   if (service === undefined) return "";
@@ -100,7 +103,10 @@ async function unknownService(client: Client, selection: Selection): Promise<str
   return ` There is no service "${service}"${meant === undefined ? "." : `: did you mean "${meant}"?`}`;
 }
 
-/** Nor is a misspelt tag a mistake to the server: older invocations may have it. */
+/**
+ * Returns a note if the filter names an unknown tag. The server does not treat that as an error, because older invocations
+ * may have the tag.
+ */
 async function unknownTag(client: Client, selection: Selection): Promise<string> {
   const wanted = Object.keys((selection.kind === "filter" ? selection.filter.tags : undefined) ?? {});
   if (wanted.length === 0) return "";

@@ -82,7 +82,10 @@ function lineWithout(omission: Omission, line: JournalLine): string {
   );
 }
 
-/** The message of an error may quote an omitted field, and a short value can be guessed from its hash. */
+/**
+ * Removes values from a baseline. An error message may quote an omitted field, and a short value can be guessed from its
+ * hash.
+ */
 function withoutValues(baseline: Baseline): Baseline {
   if (typeof baseline === "string") return baseline;
   const rest: Baseline = { ...baseline, ...(baseline.stepValues && { stepValues: "unreadable" }) };
@@ -91,7 +94,10 @@ function withoutValues(baseline: Baseline): Baseline {
   return { ...rest, failure };
 }
 
-/** `holdfast journals export services.ts` is one slip away from `holdfast check services.ts`. */
+/**
+ * Throws unless the file is new or an earlier export. `holdfast journals export services.ts` is an easy mistake for
+ * `holdfast check services.ts`.
+ */
 async function requireReplaceable(file: string): Promise<void> {
   if (!existsSync(dirname(file))) {
     const options = { exitCode: ExitCode.notFound, hint: "Create it first." };

@@ -11,7 +11,7 @@ import {
   settledArgs,
 } from "../../shared/promise-address.ts";
 
-/** Code that the ingress gives a rejection without one. */
+/** The code that the ingress assigns to a rejection that specifies none. */
 const REJECTION_CODE = 500;
 
 export const reject: Command = defineCommand({

@@ -65,7 +65,7 @@ export const backfill: Command = defineCommand({
   },
 });
 
-/** A date stays a date, because only the server knows the schedule's zone. */
+/** Parses a range bound. A date is not converted to an instant, because only the server knows the schedule's time zone. */
 function boundOf(text: string, option: string, now: number): string {
   const instant = instantOf(text, option, now);
   return /^\d{4}[-/]\d\d?[-/]\d\d?$/.test(text.trim()) ? instant.slice(0, "2030-01-31".length) : instant;

@@ -42,7 +42,7 @@ export const scheduleOptions = {
   description: { type: "string", value: "TEXT", help: "purpose of the schedule" },
 } as const satisfies OptionSpecs;
 
-/** Only those that are given. */
+/** Returns only the options that were given on the command line. */
 export function readScheduleOptions(options: ValuesOf<typeof scheduleOptions>): ScheduleOptions {
   const { cron, every, zone, start, end, jitter, key, scope, description } = options;
   const all = {

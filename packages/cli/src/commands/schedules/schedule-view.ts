@@ -22,13 +22,13 @@ function changedLine(out: Output, info: ScheduleInfo): string {
   return shownLine(`${info.name}: ${scheduleTargetText(info)}, ${scheduleTimingText(info)}, ${state}`);
 }
 
-/** One line, after a change. */
+/** Prints a one-line summary after a change. */
 export function showChanged(out: Output, info: ScheduleInfo): void {
   out.result(info, () => out.print(changedLine(out, info)));
   out.warnings(info.warnings);
 }
 
-/** After the times were set, so that a mistake in them is visible immediately. */
+/** Prints the summary and the next occurrences after the timing was set, so that a mistake is visible immediately. */
 export function showPlanned(out: Output, info: ScheduleInfo): void {
   out.result(info, () => {
     out.print(changedLine(out, info));
@@ -89,7 +89,7 @@ function dueText({ due, lastDue }: ScheduleTime): string {
   return lastDue === undefined ? due : `${due} to ${lastDue}`;
 }
 
-/** Undefined if this machine does not know the zone, which the server does. */
+/** Formats a time in the given zone. Returns undefined if the server knows the zone but this machine does not. */
 function wallTime(iso: string, timeZone = "UTC"): string | undefined {
   try {
     return new Date(iso).toLocaleString("en-GB", { timeZone, dateStyle: "full", timeStyle: "medium" });

@@ -73,7 +73,7 @@ export const rollBack: Command = defineCommand({
         out.note("Nothing was done.");
         return ExitCode.failed;
       }
-      // What was confirmed, and nothing else.
+      // Restrict the request to exactly the plan that the operator confirmed.
       const confirmed = {
         to: plan.releases?.to.id ?? plan.to.id,
         from: confirmedFrom(plan),

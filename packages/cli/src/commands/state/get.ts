@@ -23,7 +23,7 @@ export const get: Command = defineCommand({
   ],
   async run({ args, options, out, environment }) {
     const { service, key } = objectAddress(args[0] ?? "");
-    // The output may be edited and written back.
+    // Keep integers exact, because the output may be edited and written back.
     const state = await connectTo(options, environment).admin.state.get(service, key, {
       exactIntegers: true,
     });
