@@ -2,7 +2,7 @@
 import { cwd } from "node:process";
 
 export type OutputStream = {
-  /** `done` is called when the reader can take more. */
+  /** `done` is called when the reader can accept more data. */
   write(text: string | Uint8Array, done?: (error?: Error | null) => void): unknown;
   readonly isTTY?: boolean;
   readonly columns?: number;

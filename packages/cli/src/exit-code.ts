@@ -1,12 +1,15 @@
 /** Exit codes of the process. Scripts may rely on them; docs/cli.md lists them. */
 export const ExitCode = {
   ok: 0,
-  /** The command failed, or a handler ended with a failure. */
+  /** The command or a handler failed. */
   failed: 1,
   /** The command line is not valid. Nothing was done. */
   usage: 2,
   notFound: 3,
-  /** The present state does not allow it: it exists already, has changed, has completed, or several match. */
+  /**
+   * The current state does not allow the operation: the item already exists, has changed or has completed, or several items
+   * match.
+   */
   conflict: 4,
   unreachable: 5,
   /** serve, dev: cannot listen on an address. */
@@ -17,7 +20,7 @@ export const ExitCode = {
   dataDamaged: 12,
   /** serve, dev, doctor: the data has a format that this version does not support. */
   dataUnsupported: 13,
-  /** serve, dev: the engine has stopped. Start it again: it recovers everything that is durable. */
+  /** serve, dev: the engine has stopped. A restart recovers everything that is durable. */
   engineFailed: 70,
 } as const;
 

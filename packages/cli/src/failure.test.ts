@@ -10,7 +10,7 @@ function answered(status: number, source: HoldfastClientError["source"]): Holdfa
   return new HoldfastClientError("It did not work", { code: "some-code", status, hint: "Do this.", source });
 }
 
-test("the exit code follows from what the server answered", () => {
+test("the exit code depends on the status of the server's response", () => {
   for (const [status, expected] of [
     [400, 1],
     [401, 1],
@@ -25,11 +25,11 @@ test("the exit code follows from what the server answered", () => {
   }
 });
 
-test("a failure of a handler is exit code 1, whatever its status", () => {
+test("a handler failure has exit code 1 regardless of its status", () => {
   for (const status of [404, 409, 500]) assert.equal(failureOf(answered(status, "invocation")).exitCode, 1);
 });
 
-test("a missing token is asked for by the variable that takes it", () => {
+test("the hint for a missing token names the environment variable to set", () => {
   for (const [source, variable] of [
     ["admin", "HOLDFAST_TOKEN"],
     ["ingress", "HOLDFAST_CALLER_TOKEN"],
@@ -40,14 +40,14 @@ test("a missing token is asked for by the variable that takes it", () => {
   }
 });
 
-test("only a defect of this program shows a stack", () => {
+test("only a bug in the CLI shows a stack trace", () => {
   assert.match(failureOf(new TypeError("x is not a function")).message, /at .*failure\.test/);
   const enoent = Object.assign(new Error("ENOENT: no such file"), { code: "ENOENT", syscall: "open" });
   assert.deepEqual(failureOf(enoent), { error: "ENOENT", message: "ENOENT: no such file", exitCode: 1 });
   assert.equal(failureOf("a text").message, "a text");
 });
 
-test("message, places, hint, id and code, in this order", () => {
+test("the message, details, hint, id and code are printed in that order", () => {
   const error = new HoldfastClientError("The input does not match", {
     code: "input-invalid",
     status: 400,
@@ -71,7 +71,7 @@ test("message, places, hint, id and code, in this order", () => {
   ]);
 });
 
-test("a word that is the beginning of only one candidate means it", () => {
+test("a prefix of exactly one candidate suggests that candidate", () => {
   const meant = { word: "dep", candidates: ["deployments", "doctor"] };
   assert.equal(failureOf(usageError("no", { meant })).hint, 'Did you mean "deployments"?');
   const unclear = { word: "d", candidates: ["deployments", "doctor"] };

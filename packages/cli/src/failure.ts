@@ -18,9 +18,9 @@ import { CliError } from "./cli-error.ts";
 import { ExitCode } from "./exit-code.ts";
 import { plain, type Paint } from "./output/paint.ts";
 
-/** An error as it is shown. With --json, this is printed on stderr. */
+/** An error prepared for display. With --json, this object is printed on stderr. */
 export type Failure = {
-  /** Stable code, from the error catalogue or from this program. */
+  /** A stable code, from the error catalog or from the CLI. */
   readonly error: string;
   readonly message: string;
   readonly hint?: string;
@@ -30,7 +30,10 @@ export type Failure = {
   readonly exitCode: ExitCode;
 };
 
-/** Many messages repeat an argument, which may be an address with a password. */
+/**
+ * Converts an error to a `Failure` and redacts its addresses. Many messages repeat an argument, which may be a URL with a
+ * password.
+ */
 export function failureOf(error: unknown): Failure {
   const failure = ofAnything(error);
   const { message, hint } = failure;
@@ -52,7 +55,7 @@ function ofAnything(error: unknown): Failure {
   return ofSystem(error);
 }
 
-/** The lines to print: what happened, what to do, and the code to search for. */
+/** Returns the lines to print: what happened, what to do, and the code to search for. */
 export function failureLines(failure: Failure, paint: Paint = plain): string[] {
   const { error, message, hint, docs, details, invocationId } = failure;
   const lines = labeled(paint("red", "Error:"), message);
@@ -85,7 +88,7 @@ function ofCommandLine({ code, message, options }: CliError): Failure {
   };
 }
 
-/** The closest candidate, or the only one that begins with the word. */
+/** Suggests the only candidate that starts with the word, or else the closest candidate. */
 function suggestion(meant: CliError["options"]["meant"]): string | undefined {
   if (meant === undefined) return undefined;
   const beginning = meant.candidates.filter((candidate) => candidate.startsWith(meant.word));
@@ -93,7 +96,7 @@ function suggestion(meant: CliError["options"]["meant"]): string | undefined {
   return closest === undefined ? undefined : `Did you mean "${closest}"?`;
 }
 
-/** The server speaks of headers, which a command does not take. */
+/** The environment variable for each API's token. The server's own hint refers to headers, which CLI users do not set. */
 const TOKEN_VARIABLES: Readonly<Record<string, string>> = {
   admin: "HOLDFAST_TOKEN",
   ingress: "HOLDFAST_CALLER_TOKEN",
@@ -119,7 +122,7 @@ const NOT_FOUND = new Set([404, 410]);
 const CONFLICT = new Set([409, 412, 425]);
 
 function exitCodeFor(error: { readonly status: number; readonly source: string }): ExitCode {
-  // Failures of a handler always have the same exit code, whatever status the handler chose.
+  // A handler failure always has the same exit code, regardless of the status that the handler chose.
   if (error.source === "invocation") return ExitCode.failed;
   if (error.status === 0) return ExitCode.unreachable;
   if (NOT_FOUND.has(error.status)) return ExitCode.notFound;
@@ -132,13 +135,13 @@ function shownCause(cause: unknown): string {
   return reason === "" ? "" : `: ${reason}`;
 }
 
-/** An error of the operating system, or a defect of this program. Only a defect needs its stack. */
+/** Converts an operating system error or a bug in the CLI. Only a bug needs its stack trace. */
 function ofSystem(error: unknown): Failure {
   if (!(error instanceof Error)) {
     return { error: "unexpected", message: String(error), exitCode: ExitCode.failed };
   }
   const code = "code" in error && typeof error.code === "string" ? error.code : "system";
-  // An error from another thread has only its code left.
+  // An error from another thread loses `syscall` and keeps only its code.
   if ("syscall" in error || Object.hasOwn(constants.errno, code)) {
     return { error: code, message: error.message, exitCode: ExitCode.failed };
   }
@@ -150,7 +153,7 @@ function ofSystem(error: unknown): Failure {
   };
 }
 
-/** Invalid places in an input, or ids that match a prefix. */
+/** Returns one line for each validation problem in an input, or for each id that matches a prefix. */
 function detailLines(details: Failure["details"]): string[] {
   const problems = listOf(details?.["problems"]).map(({ at, message }) =>
     at === undefined || at === "" ? `${message}` : `${at}: ${message}`,

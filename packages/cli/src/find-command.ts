@@ -3,15 +3,15 @@ import { commandTable, type CommandEntry } from "./command-table.ts";
 import { connectionOptions, globalOptions, type OptionSpecs } from "./command.ts";
 
 export type FoundCommand = {
-  /** From the outermost group to the command. Empty if no command was given. */
+  /** The entries from the outermost group down to the command. Empty if no command was given. */
   readonly path: readonly CommandEntry[];
-  /** All other words, in their order. */
+  /** All other arguments, in order. */
   readonly rest: readonly string[];
 };
 
 const leadingOptions: OptionSpecs = { ...globalOptions, ...connectionOptions };
 
-/** Separates the words that name a command from the rest. Options may come before the command or after it. */
+/** Separates the arguments that name a command from the rest. Options may come before or after the command. */
 export function findCommand(words: readonly string[]): FoundCommand {
   const path: CommandEntry[] = [];
   const rest: string[] = [];

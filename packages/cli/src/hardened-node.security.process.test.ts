@@ -1,4 +1,4 @@
-/** The flags of docs/hardening.md: the server does its work under them, and what they forbid is forbidden. */
+/** Tests that the server works under the flags in docs/hardening.md and that their restrictions take effect. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -18,7 +18,7 @@ const counter = object("counter", {
   }),
 });
 
-test("a server under the recommended flags registers, checks schemas, runs, checkpoints and starts again", async () => {
+test("a server under the recommended flags registers, validates schemas, runs, checkpoints and restarts", async () => {
   using directory = new TemporaryDirectory();
   await using handlers = await served([counter]);
   const words = ["serve", "--data", directory.path, "--ingress-port", "0", "--admin-port", "0", "--json"];
@@ -33,7 +33,7 @@ test("a server under the recommended flags registers, checks schemas, runs, chec
     await server.event("registered");
     const call = (input: string) =>
       commandsWith().run("call", "counter/a/add", input, "--ingress-url", ingressUrl);
-    // The schema is checked by a library, which must not need to make code from text.
+    // A library validates the schema, and it must work without generating code from strings.
     const refused = await call('{"by":"three"}');
     assert.match(refused.stderr, /does not match|Expected|type/i, `round ${round}`);
     assert.notEqual(refused.code, 0);

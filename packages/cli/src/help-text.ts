@@ -46,7 +46,7 @@ export function commandLines(name: string, summary: string, command: Command, pa
   return lines;
 }
 
-/** The help of a command as data, for --json. */
+/** Returns a command's help as data, for --json. */
 export function commandDocument(name: string, summary: string, command: Command): object {
   const { description, args, options, examples } = command;
   const all: OptionSpecs = { ...options, ...globalOptions };
@@ -86,9 +86,9 @@ function argumentText({ name, optional, many }: ArgumentSpec): string {
   return optional === true ? `[${text}]` : text;
 }
 
-/** Longest line. Most terminals are at least this wide. */
+/** The maximum line width. Most terminals are at least this wide. */
 const WIDTH = 100;
-/** Smallest left column, wide enough for most entries, so that the blocks of a page line up. */
+/** The minimum width of the left column. Most entries fit, so the sections of a help page line up. */
 const LEFT_MIN = 22;
 
 function pairs(rows: ReadonlyArray<readonly [left: string, right: string]>, paint: Paint): string[] {
@@ -101,7 +101,7 @@ function pairs(rows: ReadonlyArray<readonly [left: string, right: string]>, pain
   });
 }
 
-/** Lines of at most `width` columns, unless a single word is longer. */
+/** Wraps text into lines of at most `width` columns, unless a single word is longer. */
 function wrapped(text: string, width: number): string[] {
   const lines: string[] = [];
   let line = "";

@@ -1,4 +1,7 @@
-/** Names and values that programs written in JavaScript stumble over, through everything that takes JSON, in a process that throws. */
+/**
+ * Passes names that trip up JavaScript programs, such as `__proto__`, through every interface that accepts JSON. The process
+ * throws on any use of the `__proto__` accessor.
+ */
 import assert from "node:assert/strict";
 import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -7,7 +10,7 @@ import { fileURLToPath } from "node:url";
 
 import { holdfast, HoldfastProcess, TemporaryDirectory, type Json } from "@holdfast/testkit";
 
-/** Whoever assigns to or reads the accessor gets an error instead of another prototype. */
+/** Makes reading or assigning the `__proto__` accessor throw instead of touching a prototype. */
 const STRICT = { NODE_OPTIONS: "--disable-proto=throw" };
 const NAMES = [
   "__proto__",
@@ -19,7 +22,7 @@ const NAMES = [
   "valueOf",
 ];
 
-/** Services called "constructor" and so on, with state and promises of such names. */
+/** Services with names such as "constructor", whose state and promises have such names too. */
 const SERVICES = `import { object, service, TerminalError, workflow } from "@holdfast/sdk";
 const anything = { "~standard": { version: 1, vendor: "test", validate: (value: unknown) => ({ value }) } } as const;
 const handlers = {
@@ -50,7 +53,10 @@ export const flow = workflow("flow", { promises: { constructor: anything, valueO
 ]);
 `;
 
-/** JSON text in which every object has this name as a key, as a program would not write it. */
+/**
+ * Returns JSON text in which every object has `name` as a key. It is built by hand because ordinary code would not produce
+ * it.
+ */
 function hostile(name: string): string {
   return `{"a":1,"${name}":{"polluted":true,"${name}":[{"${name}":"deep"}]}}`;
 }
@@ -102,7 +108,7 @@ function command(...words: readonly string[]) {
   });
 }
 
-test("values with such keys come back from handlers as they were, text for text", async () => {
+test("values with such keys come back from handlers byte for byte", async () => {
   for (const service of ["constructor", "toString"]) {
     for (const name of NAMES) {
       assert.deepEqual(await ask(`${ingressUrl}/${service}/echo`, hostile(name)), {
@@ -114,7 +120,7 @@ test("values with such keys come back from handlers as they were, text for text"
   assert.deepEqual(await ask(`${ingressUrl}/constructor/constructor`, ""), { status: 200, text: '"made"' });
 });
 
-test("such names are as good as others for keys, state, idempotency keys and promises", async () => {
+test("such names work for keys, state, idempotency keys and promises", async () => {
   for (const name of NAMES) {
     const put = await ask(
       `${ingressUrl}/things/${name}/put`,
@@ -143,7 +149,7 @@ test("a workflow's promises may have such names, and only declared ones exist", 
   assert.equal(outcome.text, `[${hostile("constructor")},${hostile("constructor")}]`);
 });
 
-test("failures with such names and data are answered as failures", async () => {
+test("failures with such names and data are returned as failures", async () => {
   for (const name of NAMES) {
     const { status, text } = await ask(`${ingressUrl}/constructor/fail`, hostile(name));
     assert.equal(status, 500);
@@ -153,7 +159,7 @@ test("failures with such names and data are answered as failures", async () => {
   }
 });
 
-test("the admin API refuses keys that occur twice and __proto__, and knows no other key it was not made for", async () => {
+test("the admin API rejects duplicate keys, __proto__ and unknown keys", async () => {
   const bodies = [
     '{"url":"http://127.0.0.1:1","url":"http://127.0.0.1:2"}',
     '{"url":"http://127.0.0.1:1","__proto__":{"force":true}}',
@@ -169,14 +175,14 @@ test("the admin API refuses keys that occur twice and __proto__, and knows no ot
   }
 });
 
-test("the command line takes such JSON and hands it on unharmed", async () => {
+test("the CLI passes such JSON through unchanged", async () => {
   const all = `[${NAMES.map(hostile).join()}]`;
   const called = await command("call", "constructor/echo", all, "--json");
   assert.deepEqual([called.code, called.stdout.trim()], [0, all], called.stderr);
 });
 
-test("no object in the handlers' process has got a property by all this, and the engine goes on", async () => {
-  // The handler looks at an object of its own.
+test("no prototype in the handlers' process was polluted, and the engine is still running", async () => {
+  // The handler inspects an object of its own.
   const { status, text } = await ask(`${ingressUrl}/constructor/echo`, "1");
   assert.deepEqual([status, text], [200, "1"]);
   for (const path of ["/health", "/deployments", "/services", "/invocations", "/config", "/limits"])

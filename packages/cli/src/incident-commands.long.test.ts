@@ -1,4 +1,7 @@
-/** Raises every kind of incident, and runs each command that `holdfast incidents` prints for it, split into words by a real shell. */
+/**
+ * Raises every kind of incident and runs each command that `holdfast incidents` prints for it, split into arguments by a
+ * real shell.
+ */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
@@ -250,7 +253,7 @@ test("an acknowledgement names the operator, is audited, and changes the exit co
   await harness.after(0);
   const [{ id }] = (await harness.after(1)).open;
   const shell = await shellOf(t, harness);
-  // These forms worked when the command had no subcommands.
+  // These forms predate the subcommands and must keep working.
   for (const line of ["incidents", "incidents --all", "--json incidents", "incidents --admin-url $URL --all"])
     assert.equal((await shell(`holdfast ${line}`)).code, 1, line);
   const report = JSON.parse((await shell("holdfast incidents --all --json")).stdout);

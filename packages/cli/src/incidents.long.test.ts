@@ -24,7 +24,7 @@ function open(webhook: string, services = [billing], dir = new TemporaryDirector
   });
 }
 
-test("incidents shows a call that fails, and the command that it offers works", async () => {
+test("incidents shows a failing call, and the suggested command works", async () => {
   await using engine = await open("");
   const holdfast = (...words: string[]) =>
     runHere([...words, "--admin-url", engine.consoleUrl], { now: Date.now });
@@ -38,7 +38,7 @@ test("incidents shows a call that fails, and the command that it offers works", 
   assert.equal((await holdfast(...words.split(" "), "--yes")).code, 0);
 });
 
-test("a delayed send whose handler is gone needs someone", async () => {
+test("a delayed send whose handler was removed raises an incident", async () => {
   const dir = new TemporaryDirectory().path;
   const before = await open("", [billing], dir);
   await before.send(billing.charge, undefined, { delay: "3d" });

@@ -9,7 +9,7 @@ import { lastPort, rememberPort, wipe } from "./dev-directory.ts";
 
 const directory = new TemporaryDirectory().path;
 
-test("the port is remembered, and a damaged note is as good as none", () => {
+test("the port is remembered, and a damaged notes file is ignored", () => {
   const data = join(directory, "a", "dev");
   assert.equal(lastPort(data), undefined);
   rememberPort(data, 4711);
@@ -18,11 +18,11 @@ test("the port is remembered, and a damaged note is as good as none", () => {
   assert.equal(lastPort(data), undefined);
 });
 
-test("only what an engine keeps is wiped", async () => {
+test("only the engine's own files are wiped", async () => {
   const data = join(directory, "b");
   mkdirSync(join(data, "log"), { recursive: true });
   const files = ["checkpoint.db", "checkpoint.db-wal", "lock.db", "lock.json", "log-position", "dev.json"];
-  // The second is left where the process ended while it made the key.
+  // The second file is left behind if the process exits while generating the key.
   files.push("identity.pem", "identity.pem.new");
   for (const name of files) writeFileSync(join(data, name), "");
   await wipe(data);

@@ -12,7 +12,7 @@ export const DEV_DIRECTORY = ".holdfast/dev";
 const NOTES_FILE = "dev.json";
 const OWN_ENTRY = /^(log|log-position|checkpoint\.db.*|lock\..*|running|identity\.pem(\.new)?|dev\.json)$/;
 
-/** Deletes the data in the directory. Refused while a server uses it, and if it contains other files. */
+/** Deletes the data in the directory. Throws if a server is using the directory or if it contains other files. */
 export async function wipe(directory: string): Promise<void> {
   if (!existsSync(directory)) return;
   const foreign = readdirSync(directory).find((entry) => !OWN_ENTRY.test(entry));
@@ -33,7 +33,7 @@ export async function wipe(directory: string): Promise<void> {
       hint: "Stop that process first.",
     });
   }
-  // The inspection may have left files of SQLite.
+  // List the directory again, because the inspection may have left SQLite files behind.
   for (const entry of readdirSync(directory)) {
     if (OWN_ENTRY.test(entry)) rmSync(join(directory, entry), { recursive: true });
   }
@@ -43,13 +43,13 @@ async function holderOf(directory: string): Promise<string | undefined> {
   try {
     return (await inspectDataDirectory(directory)).inUseBy;
   } catch {
-    return undefined; // There is no readable data in it, so no process uses it.
+    return undefined; // The directory has no readable data, so no process is using it.
   }
 }
 
 /**
- * Port on which the services were served last. Invocations that started there continue there, so the address has to stay the
- * same.
+ * Returns the port on which the services were last served. The address must stay the same, because invocations resume where
+ * they started.
  */
 export function lastPort(directory: string): number | undefined {
   try {
@@ -58,7 +58,7 @@ export function lastPort(directory: string): number | undefined {
     };
     return typeof notes.port === "number" ? notes.port : undefined;
   } catch {
-    return undefined; // The first run, or an edited file: any port will do.
+    return undefined; // This is the first run, or the file was edited. Any port will do.
   }
 }
 

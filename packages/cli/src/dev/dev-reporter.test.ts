@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { Output } from "../output/output.ts";
 import { DevReporter } from "./dev-reporter.ts";
 
-test("the server's log says nothing about services that are away while they reload, and how a pause ends", () => {
+test("log lines about unreachable services are hidden, and a pause is shown with the command to resume", () => {
   let printed = "";
   const stream = { write: (text: string) => (printed += text), isTTY: false };
   const environment = {

@@ -23,7 +23,7 @@ export type ReadyFacts = {
   readonly ingressUrl: string;
   readonly serviceUrl: string;
   readonly deployment: string;
-  /** Process id of the services. */
+  /** The id of the services process. */
   readonly pid: number | undefined;
   readonly services: readonly ServiceInfo[];
   readonly ms: number;
@@ -33,7 +33,7 @@ export type ReadyFacts = {
 export class DevReporter {
   readonly #out: Output;
   readonly #directory: string;
-  /** The calls that were shown last. They are shown again only if they have changed. */
+  /** The example calls that were last shown. They are shown again only if they change. */
   #shownCalls = "";
 
   constructor(out: Output, directory: string) {
@@ -79,7 +79,7 @@ export class DevReporter {
     for (const { curl } of calls) this.#say(`  ${shownLine(curl)}`, "cyan");
   }
 
-  /** The invocations that the present code does not fit. */
+  /** Reports the invocations that are incompatible with the current code. */
   unserved(report: CheckReport): void {
     if (report.total === 0) return;
     if (this.#out.isJson) {
@@ -136,8 +136,8 @@ export class DevReporter {
   }
 
   /**
-   * A line of the server's log. The services' own process tells what fails there, and each change of the file makes it unreachable for
-   * a moment.
+   * Reports a line of the server's log if it is relevant. Lines about the services process are skipped, because that process
+   * reports its own failures and is briefly unreachable on every reload.
    */
   log({ level, message, fields: { by = "engine", deployment, status, invocation } }: LogLine): void {
     if (level !== "info" && by === "engine" && deployment === undefined) this.warning(message);

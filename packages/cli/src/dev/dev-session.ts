@@ -1,6 +1,6 @@
 /**
- * Runs the services file beside the server: starts its process, registers it, and restarts it when the file changes or the
- * process ends.
+ * Runs the services file alongside the server. Starts its process, registers it, and restarts it when the file changes or
+ * the process exits.
  */
 import { setTimeout as wait } from "node:timers/promises";
 
@@ -18,18 +18,18 @@ export type DevSessionOptions = {
   readonly file: string;
   readonly data: string;
   readonly ingressUrl: string;
-  /** Port from the command line. */
+  /** The port given on the command line. */
   readonly servicePort: number | undefined;
   readonly admin: AdminClient;
   readonly reporter: DevReporter;
-  /** Called before each start of the services' process. */
+  /** Called before each start of the services process. */
   readonly onLoad: () => void;
   readonly stop: AbortSignal;
 } & Pick<ServicesProcessOptions, "directory" | "variables">;
 
 const AGAIN_MS_MIN = 250;
 const AGAIN_MS_MAX = 5_000;
-/** A process that ran for this time is restarted without a longer pause. */
+/** The restart backoff is reset after a process has run for this long. */
 const HEALTHY_MS = 10_000;
 
 type Ended =
@@ -37,7 +37,7 @@ type Ended =
   | { readonly why: "changed" }
   | { readonly why: "exited"; readonly how: string };
 
-/** Facts about one process of the services, for messages. */
+/** Information about one run of the services process, for use in messages. */
 type Life = { readonly began: number; readonly pid: number | undefined };
 
 export class DevSession {
@@ -71,7 +71,7 @@ export class DevSession {
     }
   }
 
-  /** Runs the services' process once. It has ended when this resolves. */
+  /** Runs the services process once. Resolves after the process has exited. */
   async #runOnce(began: number): Promise<Ended> {
     const { file, directory, variables, reporter, stop } = this.#options;
     this.#options.onLoad();
@@ -88,7 +88,7 @@ export class DevSession {
     const stopped = untilAborted(stop).then((): Ended => ({ why: "stopped" }));
     const outcome = await Promise.race([services.started, changed, stopped]);
     if ("kind" in outcome) await this.#report(outcome, { began, pid: services.pid });
-    // A file with an error is only replaced when it changes. The end of its process needs no message.
+    // If the file has an error, wait for it to change before restarting. The exit of its process needs no message.
     const isReady = "kind" in outcome && outcome.kind === "ready";
     const exited = services.exited.then((how): Ended => ({ why: "exited", how }));
     const ended = await Promise.race([changed, stopped, ...(isReady ? [exited] : [])]);
@@ -139,20 +139,20 @@ export class DevSession {
     });
     this.#hasBeenReady = true;
     await this.#retryNow(id);
-    // Not awaited, because the next change of the file does not wait for replays. That change, or a stop, may also cut them off.
+    // Not awaited, so that the next reload does not wait for replays. A reload or a stop may also interrupt them.
     admin.deployments.unserved().then(
       (report) => reporter.unserved(report),
       () => {},
     );
   }
 
-  /** Retries invocations at once that failed with the previous code, or while no process was running. */
+  /** Immediately retries invocations that failed on the previous code or while no process was running. */
   async #retryNow(deployment: string): Promise<void> {
     const { admin } = this.#options;
     await admin.invocations.bulk({ action: "resume", filter: { deployment, status: ["backing-off"] } });
   }
 
-  /** Waits before a restart, so that a file that crashes at once does not use up the processor. A change ends the wait. */
+  /** Waits before a restart, so that a file that crashes immediately does not saturate the CPU. A file change ends the wait. */
   async #pause(): Promise<void> {
     using interrupted = new Interruption(this.#options.stop);
     const pause = wait(this.#againMs, undefined, { signal: interrupted.signal }).catch(() => {
@@ -163,7 +163,7 @@ export class DevSession {
   }
 }
 
-/** A signal that aborts when its block ends, or when `outer` aborts. */
+/** A signal that aborts when its `using` block exits or when `outer` aborts. */
 class Interruption implements Disposable {
   readonly signal: AbortSignal;
   readonly #controller = new AbortController();

@@ -14,10 +14,10 @@ async function errorOf(text: string, others: Files = {}): Promise<FileError> {
   return error;
 }
 
-/** Compiling these two lines changes the numbers of the following lines. */
+/** Compiling these two lines shifts the line numbers that follow. */
 const COMPILED = "enum Color { Red, Green }\nexport {};\n";
 
-test("a syntax error shows the line, and no frame of Node's", async () => {
+test("a syntax error shows the source line and no Node frames", async () => {
   const { message, places } = await errorOf("export const a = = 1;\n");
   assert.match(message, /^services\.ts:1\nexport const a = = 1;\n {17}\^\n\nSyntaxError: /);
   assert.deepEqual(places, []);
@@ -41,7 +41,7 @@ for (const type of ["module", "commonjs"]) {
     assert.ok(watched.includes("later.ts") && watched.includes("later"), watched.join());
   });
 
-  test(`a missing package is to be installed (${type})`, async () => {
+  test(`a missing package gets an install hint (${type})`, async () => {
     const { hint } = await errorOf('import "left-pad-nowhere/deep";', manifest);
     assert.equal(hint, "Install it: npm install left-pad-nowhere");
   });
@@ -58,14 +58,14 @@ test("an import of a name that is not exported shows the source line", async () 
   assert.match(message, /^services\.ts:3\n[^]*does not provide an export named 'typo'/);
 });
 
-test("an error that the file throws comes with its cause", async () => {
+test("an error that the file throws includes its cause", async () => {
   const text = "throw new Error('no database', { cause: new Error('refused') });\nexport {};\n";
   const { message, places } = await errorOf(text);
   assert.equal(message, "Error: no database (cause: refused)");
   assert.deepEqual(places, ["at services.ts:1:7"]);
 });
 
-test("an alias of the project is never proposed as a package", (t) => {
+test("a project alias is never suggested as a package to install", (t) => {
   const directory = temporaryDirectory(t);
   writeFiles(directory, {
     "app/package.json": '{ "type": "module", "dependencies": { "@shop/money": "workspace:*" } }',
@@ -95,7 +95,7 @@ test("an alias of the project is never proposed as a package", (t) => {
   for (const name of ["tools-nowhere", "lib"]) assert.equal(hintFor(name), `Install it: npm install ${name}`);
 });
 
-test("a file without services says what it exports instead", async () => {
+test("the error for a file without services lists its exports", async () => {
   const { message, places } = await errorOf("export const answer = 42;\n");
   assert.match(message, /^services\.ts exports no services: it exports answer\./);
   assert.deepEqual(places, []);
@@ -105,11 +105,11 @@ test("a file without services says what it exports instead", async () => {
   assert.match(foreign.message, /exports services of Restate's SDK/);
 });
 
-test("something thrown that is no error is shown as it is", () => {
+test("a thrown value that is not an Error is shown as is", () => {
   assert.deepEqual(fileError("a text", "/"), { message: "The file threw a text", places: [] });
 });
 
-test("definitions are found as exports and in exported lists, each once", async () => {
+test("definitions are found in exports and exported arrays, without duplicates", async () => {
   const text = `import { service } from "@holdfast/sdk";
 export const a = service("a", { go: async () => 1 });
 export const all = [a, service("b", { go: async () => 2 })];

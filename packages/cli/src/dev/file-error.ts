@@ -1,4 +1,4 @@
-/** Describes an error in a services file: the message, the place in the user's code, and what to do. */
+/** Describes an error in a services file: the message, the location in the user's code, and a hint. */
 import { relative } from "node:path";
 import { isSea } from "node:sea";
 import { fileURLToPath } from "node:url";
@@ -31,7 +31,7 @@ export function fileError(error: unknown, directory: string): FileError {
   };
 }
 
-/** The executable has a single source file, with the name that tools/package gives it. */
+/** Identifies the CLI's own stack frames. The single executable has one source file, which tools/package names. */
 const OWN_SOURCES = isSea() ? "holdfast.cjs:" : new URL("../", import.meta.url).href;
 
 function withoutUrls(line: string, directory: string): string {

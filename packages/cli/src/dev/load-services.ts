@@ -9,7 +9,7 @@ import type * as Sdk from "@holdfast/sdk";
 import { registerProject } from "../loader/module-hooks.ts";
 import type { OnFile } from "../loader/projects.ts";
 
-/** Where it is installed, and in a checkout. */
+/** The SDK's package name when installed, and its name in a checkout. */
 const SDK_NAMES: readonly string[] = ["holdfast", "@holdfast/sdk"];
 /**
  * Imports a file through another module, because a module that the executable imports itself counts as the main program
@@ -34,7 +34,7 @@ export class UsedSdk {
 
   async load(): Promise<typeof Sdk> {
     this.#hooks.deregister();
-    // A file that was bundled with its SDK imports none. Our copy serves it.
+    // A file that is bundled with its SDK does not import one, so our own copy serves it.
     return this.#url === undefined ? import("@holdfast/sdk") : ((await import(this.#url)) as typeof Sdk);
   }
 }
@@ -72,7 +72,7 @@ export async function exportsOf(file: string): Promise<Readonly<Record<string, u
   return await load(pathToFileURL(file).href);
 }
 
-/** Has no stack, because it concerns the whole file. */
+/** An error without a stack trace, because it concerns the whole file. */
 export class NoServicesError extends Error {
   override readonly name = "NoServicesError";
   override readonly stack: string;
@@ -83,7 +83,10 @@ export class NoServicesError extends Error {
   }
 }
 
-/** Such a definition has a name, and its handlers under the word for its kind. */
+/**
+ * Returns true for a definition from Restate's SDK, which has a name and keeps its handlers under `service`, `object` or
+ * `workflow`.
+ */
 function isOfRestate(value: unknown): boolean {
   const { name, service, object, workflow } = (value ?? {}) as Readonly<Record<string, unknown>>;
   return typeof name === "string" && typeof (service ?? object ?? workflow) === "object";

@@ -2,9 +2,9 @@
 
 /** An error in the services file, ready to be shown. */
 export type FileError = {
-  /** The message: one line, or the few lines of the compiler with the place in the code. */
+  /** One line, or a few lines of compiler output that show the location in the code. */
   readonly message: string;
-  /** Places in the user's code, the innermost first. */
+  /** Locations in the user's code, innermost first. */
   readonly places: readonly string[];
   readonly hint?: string;
 };
@@ -17,5 +17,8 @@ export type FromServices =
 
 export type ToServices = { readonly kind: "stop"; readonly drainMs: number };
 
-/** Time for running steps, ms. Steps that are cut off are executed again. A reload is short, because somebody waits for it. */
+/**
+ * The drain timeouts for running steps, in milliseconds. Interrupted steps are executed again. The reload timeout is short
+ * because the developer is waiting.
+ */
 export const DRAIN_MS = { reload: 1_000, stop: 10_000 } as const;

@@ -1,6 +1,6 @@
 /**
- * What to do about an import of a package that Node does not find. The name may be an alias of the project's own, and then a package of
- * that name is a stranger's code.
+ * Builds the hint for an imported package that Node cannot find. The name may be one of the project's own aliases, in which
+ * case installing a package of that name would pull in unrelated third-party code.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, isAbsolute, join, resolve } from "node:path";
@@ -8,12 +8,12 @@ import { dirname, isAbsolute, join, resolve } from "node:path";
 import type { FailedImport } from "../loader/module-hooks.ts";
 
 const PACKAGE_NAME = /^(?:@[a-z\d][\w.-]*\/)?[a-z\d][\w.-]*$/i;
-/** Also tsconfig.base.json and the like, which others extend or refer to. */
+/** Also matches files such as tsconfig.base.json, which other configs extend or reference. */
 const CONFIG_NAME = /^[tj]sconfig(?:\..+)?\.json$/;
-/** An entry of `paths` with its first target. The files may have comments, so they are searched and not parsed. */
+/** Matches an entry of `paths` and its first target. The files may contain comments, so they are searched instead of parsed. */
 const PATH_ENTRY = /"([^"\n]+)"\s*:\s*\[\s*"([^"\n]*)"/g;
 
-/** Undefined if the import is a path. */
+/** Returns the hint, or undefined if the import is a path. */
 export function missingPackageHint({ specifier, importer }: FailedImport): string | undefined {
   if (/^(\.|file:)/.test(specifier) || isAbsolute(specifier)) return undefined;
   const name = specifier.split("/", specifier.startsWith("@") ? 2 : 1).join("/");
@@ -55,7 +55,7 @@ function configsIn(folders: readonly string[]): readonly string[] {
         .map((name) => join(folder, name)),
     ),
   );
-  // The loop also visits what it adds.
+  // The loop also visits the configs that it adds.
   for (const config of configs) {
     const extended = /"extends"\s*:\s*(\[[^\]]*|"[^"]*")/.exec(textOf(config))?.[1] ?? "";
     for (const [, path = ""] of extended.matchAll(/"(\.[^"]*?)(?:\.json)?"/g))
@@ -73,7 +73,7 @@ function namesIn(folder: string): readonly string[] {
   try {
     return readdirSync(folder);
   } catch {
-    return []; // A folder above the project may belong to another user.
+    return []; // A parent directory of the project may belong to another user.
   }
 }
 
@@ -81,6 +81,6 @@ function textOf(file: string): string {
   try {
     return readFileSync(file, "utf8");
   } catch {
-    return ""; // Most folders have no such file.
+    return ""; // Most directories have no such file.
   }
 }

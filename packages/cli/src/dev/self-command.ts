@@ -1,7 +1,7 @@
 import { isSea } from "node:sea";
 import { fileURLToPath } from "node:url";
 
-/** Command that starts this program again. As a single executable, it is its own runtime. */
+/** Returns the command that starts another instance of the CLI. The single executable is its own runtime. */
 export function selfCommand(): { readonly file: string; readonly args: readonly string[] } {
   if (isSea()) return { file: process.execPath, args: [] };
   const program = fileURLToPath(import.meta.resolve("#command"));
@@ -9,7 +9,7 @@ export function selfCommand(): { readonly file: string; readonly args: readonly 
     file: process.execPath,
     // These warnings (a package.json without "type", an experimental feature) do not help a user of `dev`.
     args: [
-      // A test may have called the command. The child is no test, and would write over its report.
+      // The command may be running inside a test. Drop the test flags, or the child would write over the test report.
       ...process.execArgv.filter((word) => !word.startsWith("--test")),
       "--disable-warning=MODULE_TYPELESS_PACKAGE_JSON",
       "--disable-warning=ExperimentalWarning",

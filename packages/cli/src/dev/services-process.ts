@@ -1,4 +1,4 @@
-/** The process of the user's services file. It can crash, hang or be replaced while the server keeps running. */
+/** Manages the process that runs the user's services file. It can crash, hang or be replaced while the server keeps running. */
 import { spawn, type ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
@@ -6,7 +6,7 @@ import type { Readable } from "node:stream";
 import type { FileError, FromServices, ToServices } from "./messages.ts";
 import { selfCommand } from "./self-command.ts";
 
-/** Time for the process to end after its steps have had theirs, ms. */
+/** The time that the process has to exit after the drain timeout, in milliseconds. */
 const EXIT_MS_MAX = 2_000;
 
 export type ServicesProcessOptions = {
@@ -23,9 +23,9 @@ export type StartOutcome =
   | { readonly kind: "failed"; readonly error: FileError };
 
 export class ServicesProcess {
-  /** Result of importing and serving the file. */
+  /** The result of importing and serving the file. */
   readonly started: Promise<StartOutcome>;
-  /** Describes how the process ended, for an end that was not requested. */
+  /** Resolves with a description of how the process exited, which is shown if the exit was unexpected. */
   readonly exited: Promise<string>;
   readonly #child: ChildProcess;
 
@@ -47,7 +47,7 @@ export class ServicesProcess {
     return this.#child.pid;
   }
 
-  /** Resolves when the process has ended. */
+  /** Stops the process. Resolves after it has exited. */
   async stop(drainMs: number): Promise<void> {
     const stop: ToServices = { kind: "stop", drainMs };
     if (this.#child.connected) this.#child.send(stop, () => {});

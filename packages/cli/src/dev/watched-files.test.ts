@@ -17,7 +17,7 @@ function watching(...names: readonly string[]): WatchedFiles & Disposable {
   return Object.assign(files, { [Symbol.dispose]: () => files.close() });
 }
 
-test("a save is a change, and so is a new file in the place of the old one", async () => {
+test("saving or replacing a file counts as a change", async () => {
   const path = join(directory, "a.ts");
   writeFileSync(path, "1");
   using files = watching("a.ts");
@@ -38,7 +38,7 @@ test("files saved together are one change", async () => {
   assert.deepEqual(changed?.toSorted(), [join(directory, "b.ts"), join(directory, "c.ts")]);
 });
 
-test("a file that is not there yet may appear", async () => {
+test("creating a watched file counts as a change", async () => {
   using files = watching("later.ts");
   writeFileSync(join(directory, "later.ts"), "1");
   assert.deepEqual(await files.change(forever), [join(directory, "later.ts")]);
@@ -52,7 +52,7 @@ test("a change between being read and being watched is not lost", async () => {
   assert.deepEqual(await files.change(forever), [path]);
 });
 
-test("other files, and a look at a file, are no change", async () => {
+test("reading a file or changing an unwatched file does not count as a change", async () => {
   const path = join(directory, "e.ts");
   writeFileSync(path, "1");
   using files = watching("e.ts");
@@ -61,7 +61,7 @@ test("other files, and a look at a file, are no change", async () => {
   const change = files.change(calledOff.signal);
   setImmediate(() => calledOff.abort());
   assert.equal(await change, undefined);
-  // Whoever waits next still hears of what comes.
+  // The next caller still sees later changes.
   utimesSync(path, 1, 1);
   assert.deepEqual(await files.change(forever), [path]);
 });

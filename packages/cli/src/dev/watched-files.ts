@@ -1,6 +1,6 @@
 /**
- * Watches the files of a program. It watches directories and not files, because many editors save by replacing the file, and the
- * watch would stay with the old one.
+ * Watches the files of a program. It watches directories instead of files, because many editors save by replacing the file,
+ * and a file watch would stay on the old one.
  */
 import { watch, type FSWatcher } from "node:fs";
 import { dirname, join } from "node:path";
@@ -8,8 +8,8 @@ import { dirname, join } from "node:path";
 import { fileStamp } from "./file-stamp.ts";
 
 /**
- * Time without further changes before a change is reported, ms. An editor may save several files one after the other, and a
- * reload in between would show errors that do not exist.
+ * The debounce interval for changes, in milliseconds. An editor may save several files in a row, and a reload in between
+ * would show spurious errors.
  */
 const SETTLE_MS = 80;
 
@@ -25,16 +25,16 @@ export class WatchedFiles {
     this.#onProblem = onProblem;
   }
 
-  /** Watches a file. It need not exist yet: its appearance is a change. */
+  /** Watches a file. The file need not exist yet; its creation counts as a change. */
   add(file: string, stamp: string = fileStamp(file)): void {
     this.#stamps.set(file, stamp);
     const directory = dirname(file);
     if (!this.#watchers.has(directory)) this.#watch(directory);
-    // It may have changed after it was read and before it was watched.
+    // The file may have changed between being read and being watched.
     this.#check(file);
   }
 
-  /** Files that changed since the last call. Waits until there are some. Undefined if `signal` aborts. */
+  /** Waits for a change and returns the files that changed since the last call. Returns undefined if `signal` aborts. */
   async change(signal: AbortSignal): Promise<readonly string[] | undefined> {
     if (!this.#isSettled()) {
       const { promise, resolve } = Promise.withResolvers<void>();

@@ -3,10 +3,13 @@ import { once } from "node:events";
 
 import type { Environment } from "../environment.ts";
 
-/** As in bin/holdfast.mjs. */
+/** Must match the value in bin/holdfast.mjs. */
 const NODE_MIN = { major: 24, minor: 15 };
 
-/** How a package manager adds packages for development, and packages that it may leave out on other platforms. */
+/**
+ * Each package manager's arguments for adding development dependencies, and optional dependencies that it may skip on other
+ * platforms.
+ */
 const MANAGERS = {
   npm: { development: "install --save-dev", optional: "install --save-optional" },
   pnpm: { development: "add --save-dev", optional: "add --save-optional" },
@@ -16,7 +19,7 @@ const MANAGERS = {
 
 export type Installation = { readonly packages: readonly string[]; readonly command: string };
 
-/** The machine and its programs. `userAgent` is how the package manager that started this program names itself. */
+/** Describes the machine and its tools. `userAgent` identifies the package manager that started the CLI. */
 export type Machine = {
   readonly platform: string;
   readonly arch: string;
@@ -24,7 +27,10 @@ export type Machine = {
   readonly userAgent?: string | undefined;
 };
 
-/** What a project needs: types for the editor, and a newer Node if this one is too old to run an engine. */
+/**
+ * Returns the packages that a project needs: types for the editor, and a newer Node if the current one is too old to run an
+ * engine.
+ */
 export function installationsFor(machine: Machine): readonly Installation[] {
   const name = /^(pnpm|yarn|bun)\//.exec(machine.userAgent ?? "")?.[1] as keyof typeof MANAGERS | undefined;
   const manager = name ?? "npm";
@@ -42,21 +48,21 @@ function isNewEnough(version: string): boolean {
 }
 
 /**
- * Node for one platform; with it, it is the `node` of the project's scripts. The package `node` suits all platforms, but gets Node in
- * an install script, which npm 12 does not run.
+ * Returns the Node package for one platform. Once installed, it provides the `node` that the project's scripts use. The
+ * `node` package works on all platforms, but it fetches Node in an install script, which npm 12 does not run.
  */
 function nodePackage({ platform, arch }: Machine): string {
   const name = `${platform === "win32" ? "win" : platform}-${arch}`;
   return `node-${name === "darwin-arm64" ? "bin-" : ""}${name}@${NODE_MIN.major}`;
 }
 
-/** Resolves with whether it worked. */
+/** Runs the install command. Resolves with true if it succeeded. */
 export async function install(
   { command }: Installation,
   directory: string,
   { variables }: Pick<Environment, "variables">,
 ): Promise<boolean> {
-  // On Windows package managers are batch files, which only a shell runs. None of the words comes from users.
+  // On Windows, package managers are batch files, which need a shell. No part of the command comes from user input.
   const child = spawn(command, {
     cwd: directory,
     env: variables as NodeJS.ProcessEnv,

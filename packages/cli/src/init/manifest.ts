@@ -1,4 +1,4 @@
-/** The package.json of a project: what `init` adds to it, and what it leaves as it is. */
+/** Reads and updates a project's package.json for `init`, preserving its existing contents. */
 import { CliError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
 
@@ -7,12 +7,15 @@ export type Manifest = Readonly<Record<string, unknown>> & {
   readonly scripts?: Readonly<Record<string, unknown>>;
 };
 
-/** What `npm install` writes in an empty folder, so that nothing there depends on the kind of module yet. */
+/**
+ * The keys that `npm install` writes in an empty directory. A project with only these keys does not depend on a module type
+ * yet.
+ */
 const DEPENDENCIES_ONLY = /^(private|(dev)?[dD]ependencies)$/;
-/** What `npm init` writes in the place of a test script. */
+/** Matches the placeholder test script that `npm init` writes. */
 const NO_TEST = /no test specified/;
 
-/** `text`: the file as it is, `undefined` where there is none. */
+/** Parses package.json. `text` is the file's contents, or `undefined` if the file does not exist. */
 export function readManifest(text: string | undefined, file: string): Manifest {
   const manifest = text === undefined ? { private: true } : parse(text, file);
   const isNew = Object.keys(manifest).every((key) => DEPENDENCIES_ONLY.test(key));
@@ -25,7 +28,7 @@ export function ownScripts({ scripts = {} }: Manifest): Readonly<Record<string, 
   return Object.fromEntries(own.filter(([, script]) => !NO_TEST.test(script)));
 }
 
-/** The file with the scripts that it lacks. Its indentation, line ends and byte order mark stay. */
+/** Returns the file's contents with the missing scripts added. Preserves indentation, line endings and the byte order mark. */
 export function writeManifest(
   manifest: Manifest,
   scripts: Readonly<Record<string, string>>,

@@ -1,6 +1,9 @@
-/** The files of a new project: a workflow, its test, and what an editor needs to complete and check them. */
+/**
+ * The files of a new project: a workflow, its test, and the configuration that an editor needs for completion and type
+ * checking.
+ */
 
-/** `extension`: "ts", or "mts" in a package whose plain .ts files are CommonJS. */
+/** Returns the source files by path. `extension` is "ts", or "mts" in a package whose .ts files are CommonJS. */
 export function sourceFiles(extension: string): Readonly<Record<string, string>> {
   return {
     [`src/services.${extension}`]: SERVICES,
@@ -9,7 +12,7 @@ export function sourceFiles(extension: string): Readonly<Record<string, string>>
   };
 }
 
-/** What git should not keep: installed packages, and the data of `holdfast dev`. */
+/** The .gitignore entries: installed packages and the data of `holdfast dev`. */
 export const IGNORED = ["node_modules/", ".holdfast/"] as const;
 
 const SERVICES = `import { workflow } from "holdfast";

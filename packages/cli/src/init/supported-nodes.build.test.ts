@@ -1,6 +1,7 @@
 /**
- * The packed product in an empty project, on the oldest supported Node and on the newest that `holdfast init` would install. No turn names
- * this file, so every CI run includes it. HOLDFAST_NODES lists other versions to try instead.
+ * Tests the packed product in an empty project, on the oldest supported Node and on the newest that `holdfast init` would
+ * install. This file is not assigned to a CI shard, so every CI run includes it. Set HOLDFAST_NODES to test other versions
+ * instead.
  */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -18,7 +19,7 @@ const OLDEST = `${engines.node.replace(">=", "")}.0`;
 const onOldNode = { platform: process.platform, arch: process.arch, nodeVersion: "20.0.0" };
 const [NODE_PACKAGE, RANGE_OF_INIT] = installationsFor(onOldNode).at(-1).packages[0].split("@");
 const VERSIONS = process.env["HOLDFAST_NODES"]?.split(",") ?? [OLDEST, RANGE_OF_INIT];
-/** A call whose handler keeps failing never gets a response. */
+/** The response timeout. A call whose handler keeps failing would otherwise wait forever. */
 const RESPONSE_MS = 60_000;
 const FREE_PORTS = ["--ingress-port", "0", "--admin-port", "0", "--json"];
 
@@ -45,12 +46,12 @@ import { clock, counter, order } from "./shop.mts";
 console.log((await serve({ services: [order, counter, clock], port: 0, log: () => {} })).url);
 `;
 
-/** The shape of what `restate invocations list` sends. */
+/** A query of the form that `restate invocations list` sends. */
 const INVOCATION_LIST = `SELECT inv.*, inv.retry_count AS num_retries, dp.id IS NOT NULL AS pinned_deployment_exists
   FROM sys_invocation inv LEFT JOIN sys_deployment dp ON dp.id = inv.pinned_deployment_id
   WHERE status != 'completed' AND target_service_name = 'order' ORDER BY inv.created_at DESC, inv.id LIMIT 100`;
 
-/** A folder outside of the repository, whose commands find its own Node first. */
+/** A project directory outside the repository. Its own Node comes first on the PATH of its commands. */
 class Project {
   readonly folder = new TemporaryDirectory().path;
   readonly #children: Child[] = [];
@@ -125,7 +126,7 @@ function testFirstProject(project: Project, version: string): void {
   });
 }
 
-/** Each test continues with the server and the data that the one before it left. */
+/** Each test continues with the server and data that the previous test left. */
 function testServer(project: Project): void {
   let server, handlersUrl;
   const serve = async (data) => {
@@ -157,7 +158,7 @@ function testServer(project: Project): void {
     await until(async () => (await sql(ran)).length > 0, "a scheduled run", { pauseMs: 250 });
   });
 
-  it("answers SQL on every view, and Restate's list of invocations", async () => {
+  it("runs SQL queries on every view, and Restate's invocation list query", async () => {
     const filled = [];
     for (const { table_schema: schema, table_name: view } of await sql("SHOW TABLES"))
       if ((await sql(`SELECT * FROM ${schema}.${view}`)).length > 0) filled.push(view);
@@ -170,7 +171,7 @@ function testServer(project: Project): void {
     await assert.rejects(sql("SELECT * FROM main.invocations"), /may not use/);
   });
 
-  it("checks the open invocations against a services file", async () => {
+  it("checks the in-flight invocations against a services file", async () => {
     const check = (file) => project.start("holdfast", "check", file, "--admin-url", server.adminUrl).ended;
     writeFileSync(
       join(project.folder, "changed.mts"),

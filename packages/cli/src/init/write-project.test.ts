@@ -17,7 +17,7 @@ function project(t, files = {}) {
   return { init, read: (path) => readFileSync(join(directory, path), "utf8") };
 }
 
-test("an empty folder gets a project, and a second run changes nothing", async (t) => {
+test("an empty directory gets a project, and a second run changes nothing", async (t) => {
   const { init, read } = project(t);
   assert.deepEqual((await init()).written, [
     "package.json",
@@ -34,7 +34,7 @@ test("an empty folder gets a project, and a second run changes nothing", async (
   assert.deepEqual(again.commands, { dev: "npm run dev", test: "npm test" });
 });
 
-test("scripts of other tools are kept, and are not what `init` tells to run", async (t) => {
+test("scripts of other tools are kept, and `init` does not suggest running them", async (t) => {
   const scripts = { dev: "nodemon index.js", test: "jest" };
   const { init } = project(t, { "package.json": JSON.stringify({ type: "module", scripts }) });
   const commands = {
@@ -45,14 +45,14 @@ test("scripts of other tools are kept, and are not what `init` tells to run", as
   assert.deepEqual((await init()).commands, commands);
 });
 
-test("what `npm install` wrote is kept", async (t) => {
+test("the dependencies that `npm install` wrote are kept", async (t) => {
   const dependencies = { holdfast: "file:../holdfast-0.1.0.tgz" };
   const { init, read } = project(t, { "package.json": JSON.stringify({ dependencies }) });
   assert.equal((await init()).services, "src/services.ts");
   assert.deepEqual(JSON.parse(read("package.json")).dependencies, dependencies);
 });
 
-test("a project of CommonJS stays one, with its own scripts and in its own spelling", async (t) => {
+test("a CommonJS project keeps its module type, its scripts and its formatting", async (t) => {
   const text = `\uFEFF{\r\n\t"name": "shop",\r\n\t"scripts": {\r\n\t\t"dev": "vite",\r\n\t\t"test": "echo \\"Error: no test specified\\" && exit 1"\r\n\t}\r\n}\r\n`;
   const { init, read } = project(t, { "package.json": text, ".gitignore": "/node_modules\r\ndist" });
   const { services, commands } = await init();
@@ -68,7 +68,7 @@ test("a project of CommonJS stays one, with its own scripts and in its own spell
   assert.match(read("src/services.test.mts"), /from "\.\/services\.mts"/);
 });
 
-test("a package.json that is no JSON is named, and nothing is written", async (t) => {
+test("an invalid package.json is reported, and nothing is written", async (t) => {
   const { init, read } = project(t, { "package.json": "{ name: 'shop' }" });
   const { code, error, message } = await init();
   assert.deepEqual([code, error], [1, "manifest-unreadable"]);

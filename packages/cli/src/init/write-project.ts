@@ -7,7 +7,7 @@ import { ownScripts, readManifest, writeManifest } from "./manifest.ts";
 import { IGNORED, sourceFiles } from "./project-files.ts";
 
 export type Project = {
-  /** Paths in the project, of files that are new or have changed. */
+  /** The project-relative paths of the files that were created or changed. */
   readonly written: readonly string[];
   /** The file that exports the services. */
   readonly services: string;
@@ -15,12 +15,12 @@ export type Project = {
   readonly commands: { readonly dev: string; readonly test: string };
 };
 
-/** Adds what the folder lacks. Nothing that is there is replaced, so that it can be run again. */
+/** Adds whatever the project directory is missing. Nothing is replaced, so it is safe to run again. */
 export function writeProject(directory: string): Project {
   const manifestFile = join(directory, "package.json");
   const manifestText = read(manifestFile);
   const manifest = readManifest(manifestText, manifestFile);
-  // Node reads .ts files as the package's `type` says, and .mts files always as modules.
+  // Node loads .ts files according to the package's `type`, but always loads .mts files as ES modules.
   const extension = manifest.type === "module" ? "ts" : "mts";
   const services = `src/services.${extension}`;
   const files = {
@@ -36,7 +36,7 @@ export function writeProject(directory: string): Project {
     if (write(join(directory, path), text)) written.push(path);
   }
   const { dev = "holdfast dev", test = "node --test" } = ownScripts(manifest);
-  // Scripts of the project's own that have these names do something else.
+  // The project may already have scripts with these names that do something else.
   const commands = {
     dev: dev.includes("holdfast dev") ? "npm run dev" : `npx holdfast dev ${services}`,
     // With -c, npx finds the project's own Node if there is one, and otherwise the machine's.
@@ -60,7 +60,7 @@ function read(file: string): string | undefined {
   return existsSync(file) ? readFileSync(file, "utf8") : undefined;
 }
 
-/** Whether the file had to be written. */
+/** Writes the file unless it already has these contents. Returns true if it was written. */
 function write(file: string, text: string): boolean {
   if (read(file) === text) return false;
   try {
