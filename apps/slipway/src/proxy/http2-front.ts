@@ -8,23 +8,26 @@ import {
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 
-/** How TLS tells which protocol a visitor chose. */
+/** The protocols offered to clients through ALPN. */
 export const PROTOCOLS: readonly string[] = ["h2", "http/1.1"];
 
 /**
- * How much a visitor may send before the edge has passed it on, bytes: of one request, and of all on a connection. An upload makes one
- * window in each round trip, and the protocol's default is 64 KiB.
+ * Flow-control windows per request and per connection, in bytes. An upload sends at most one window per round trip, and the
+ * protocol's default is only 64 KiB.
  */
 const REQUEST_WINDOW = 2 * 1_024 * 1_024;
 const CONNECTION_WINDOW = 2 * REQUEST_WINDOW;
 
-/** Node refuses requests on a connection that has more than this waiting for the visitor, MB. A gRPC client has all its calls on one. */
+/**
+ * Node rejects new requests on a connection that has buffered more than this many MB for the client. A gRPC client sends all
+ * its calls over one connection.
+ */
 const MEMORY_MB_MAX = 64;
 
-/** Says whether the visitor has gone, as a response of HTTP/1.1 does. */
+/** An HTTP/2 response whose `destroyed` property reports a client disconnect, as an HTTP/1.1 response does. */
 class Response extends Http2ServerResponse {
   static {
-    // Node's types have the property, and Node has not.
+    // Node's type declarations include this property, but Node does not implement it.
     Object.defineProperty(this.prototype, "destroyed", {
       get(this: Response): boolean {
         return this.stream.destroyed || this.stream.closed;
@@ -33,7 +36,10 @@ class Response extends Http2ServerResponse {
   }
 }
 
-/** Serves visitors with HTTP/2. Requests arrive as if they had come with HTTP/1.1, so that the rest of the edge has one way for both. */
+/**
+ * Serves HTTP/2 clients. Requests are converted to their HTTP/1.1 form, so the rest of the edge proxy has one code path for
+ * both protocols.
+ */
 export class Http2Front {
   readonly #server = createServer({
     settings: { enablePush: false, initialWindowSize: REQUEST_WINDOW },
@@ -46,7 +52,7 @@ export class Http2Front {
   constructor(onRequest: (request: IncomingMessage, response: ServerResponse) => void) {
     const serve = (request: Http2ServerRequest, response: unknown): void => {
       asHttp1(request);
-      // Node gives both the interface of HTTP/1.1, as far as the edge uses it.
+      // Node's compatibility API covers the parts of the HTTP/1.1 interface that the edge proxy uses.
       onRequest(request as unknown as IncomingMessage, response as ServerResponse);
     };
     this.#server.on("request", serve);
@@ -56,7 +62,7 @@ export class Http2Front {
       this.#sessions.add(session);
       session.once("close", () => this.#sessions.delete(session));
       session.on("error", () => session.destroy());
-      if (this.#isLeaving) setImmediate(() => session.close()); // After the requests that came with its first bytes.
+      if (this.#isLeaving) setImmediate(() => session.close()); // Accept the requests in its first bytes before closing.
     });
   }
 
@@ -64,7 +70,7 @@ export class Http2Front {
     this.#server.emit("connection", socket);
   }
 
-  /** Takes the connections of a server for TLS that have chosen HTTP/2. */
+  /** Takes over the connections of a TLS server that negotiated HTTP/2. */
   attachTo(server: Server): void {
     const others = server.listeners("secureConnection");
     server.removeAllListeners("secureConnection");
@@ -74,24 +80,24 @@ export class Http2Front {
     });
   }
 
-  /** Tells visitors to use another connection for what they ask next. Requests that are under way go on. */
+  /** Tells clients to open a new connection for further requests. In-flight requests continue. */
   leave(): void {
     this.#isLeaving = true;
     for (const session of this.#sessions) session.close();
   }
 
-  /** Ends all connections. */
+  /** Destroys all connections. */
   destroy(): void {
     for (const session of this.#sessions) session.destroy();
   }
 }
 
-/** Writes the headers as HTTP/1.1 has them. */
+/** Rewrites the request headers in their HTTP/1.1 form. */
 function asHttp1(request: Http2ServerRequest): void {
   const { headers, rawHeaders, stream } = request;
   headers.host ??= request.authority;
   const kept: string[] = ["Host", headers.host];
-  if (headers.cookie !== undefined) kept.push("Cookie", headers.cookie); // It may come in several parts.
+  if (headers.cookie !== undefined) kept.push("Cookie", headers.cookie); // HTTP/2 may split this header.
   for (let index = 0; index + 1 < rawHeaders.length; index += 2) {
     const name = rawHeaders[index] ?? "";
     if (!name.startsWith(":") && name !== "host" && name !== "cookie")

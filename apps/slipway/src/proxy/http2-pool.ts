@@ -4,52 +4,55 @@ import { connect as connectSocket } from "node:net";
 import type { Address } from "../model/interfaces/region.ts";
 import { CONNECT_MS_MAX } from "./proxy-request.ts";
 
-/** Requests on one connection at a time, unless the instance allows fewer. More get another connection. */
+/**
+ * Maximum concurrent requests per connection, unless the instance sets a lower limit. Further requests use another
+ * connection.
+ */
 const REQUESTS_MAX = 100;
-/** A connection has a billion numbers for its requests. It is given up long before. */
+/** A connection has about a billion stream ids. It is retired long before they run out. */
 const USES_MAX = 1_000_000;
-/** Servers close a connection on which a thousand requests were reset, and with it those of all other visitors. */
+/** Servers close a connection after 1,000 stream resets, which would also abort the requests of all other clients. */
 const RESETS_MAX = 500;
-/** How long an instance that has accepted a connection may take to send its settings, ms. */
+/** How long an instance may take to send its settings after it accepts a connection, in milliseconds. */
 const GREETING_MS_MAX = 5_000;
-/** How much an instance may send before the edge has passed it on, bytes: of one answer, and of all on a connection. */
+/** Flow-control windows for data from an instance, per response and per connection, in bytes. */
 const ANSWER_WINDOW = 512 * 1_024;
 const CONNECTION_WINDOW = 8 * ANSWER_WINDOW;
-/** Node refuses requests on a connection that has more than this waiting, MB. Flow control keeps it far below. */
+/** Node rejects new requests on a connection that has buffered more than this many MB. Flow control keeps usage far below it. */
 const MEMORY_MB_MAX = 256;
 
 interface Connection {
   readonly session: ClientHttp2Session;
   /** Resolves when the instance has sent its settings. */
   readonly greeted: Promise<void>;
-  /** Requests that it has now, that it has had, and that it had had at the last sweep. */
+  /** Request counts: in flight (`open`), in total (`uses`), and in total at the last sweep (`swept`). */
   open: number;
   uses: number;
   swept: number;
   resets: number;
 }
 
-/** A place for one request on a connection. */
+/** A slot for one request on a connection. */
 export interface Place {
   readonly session: ClientHttp2Session;
   readonly release: () => void;
-  /** Called when the edge resets the request. */
+  /** Called when the edge proxy resets the request. */
   readonly onReset: () => void;
 }
 
-/** The connections to instances that speak HTTP/2. All visitors share them. */
+/** A pool of connections to HTTP/2 instances, shared by all clients. */
 export class Http2Pool {
-  /** By address. No set is empty. */
+  /** Connections by address. Empty sets are removed. */
   readonly #connections = new Map<string, Set<Connection>>();
 
-  /** Rejects if no connection can be made. Nothing of a request has left then. */
+  /** Reserves a slot on a connection. Rejects if it cannot connect, in which case no part of the request has been sent. */
   async take(address: Address): Promise<Place> {
     const key = `${address.host} ${address.port}`;
     for (;;) {
       const known = [...(this.#connections.get(key) ?? [])].find(hasRoom);
       const connection = known ?? this.#connect(key, address);
       await connection.greeted;
-      // Others have waited for it, too, and only now its limit is known.
+      // Other requests may have waited for the same connection, and its stream limit was unknown until now.
       if (!hasRoom(connection)) {
         if (connection.uses > 0) continue;
         connection.session.close();
@@ -65,10 +68,10 @@ export class Http2Pool {
     }
   }
 
-  /** Closes the connections that nobody has used since the last call, so that none keeps an instance from ending. */
+  /** Closes connections that have been idle since the previous call, so that they do not keep an instance from exiting. */
   sweep(): void {
     for (const connection of this.#all()) {
-      if (connection.uses === 0) continue; // Somebody waits for its greeting.
+      if (connection.uses === 0) continue; // A request is waiting for the connection's settings.
       if (connection.open === 0 && connection.uses === connection.swept) connection.session.close();
       connection.swept = connection.uses;
     }
@@ -99,7 +102,7 @@ export class Http2Pool {
     });
     const greeted = new Promise<void>((resolve, reject) => {
       session.once("remoteSettings", () => resolve());
-      session.on("error", reject); // For ever: its requests hear of later errors themselves.
+      session.on("error", reject); // Stays attached. Requests receive later errors on their own streams.
       session.once("close", () => reject(new Error("it closed the connection")));
     }).finally(() => clearTimeout(patience));
     const connection = { session, greeted, open: 0, uses: 0, swept: 0, resets: 0 };

@@ -8,7 +8,7 @@ import { freePort, until } from "@holdfast/testkit";
 import { listen } from "../network/listen.ts";
 import { VisitorServer } from "./visitor-server.ts";
 
-it("an application is reached at a port of its own, by any name, as long as it has one", async (t) => {
+it("an application is reachable on its own port under any host name, while the port is assigned to it", async (t) => {
   const application = createServer((request, response) => response.end(`asked for ${request.headers.host}`));
   await listen(application, 0, "127.0.0.1");
   const blocker = createServer();
@@ -24,7 +24,7 @@ it("an application is reached at a port of its own, by any name, as long as it h
   const targets = [{ id: "fra-0", region: "fra", address }];
   const snapshot = { deployments: [["shop-1", { targets, states }]], pass: "", challenges: [] } as const;
   edge.take({ ...snapshot, hosts: [["shop.localhost", { deployment: "shop-1", version: 1, port }]] });
-  // As if an edge that is replaced still had it.
+  // Simulates an outgoing edge proxy that held the port until now.
   blocker.close();
   const url = `http://127.0.0.1:${port}/`;
   const answer = await until(() => fetch(url).catch(() => undefined));

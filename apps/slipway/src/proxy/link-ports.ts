@@ -4,9 +4,9 @@ import { listen } from "../network/listen.ts";
 import type { Snapshot } from "./snapshot.ts";
 
 const LOOPBACK = "127.0.0.1";
-/** An edge that is replaced by this one may still have the port, ms. */
+/** The delay between attempts to listen, in milliseconds. The edge proxy being replaced may still hold the port. */
 const RETRY_MS = 200;
-/** After this many tries, another program has it. */
+/** After this many attempts, assume that another program holds the port. */
 const TRIES_MAX = 50;
 
 export interface LinkPortsOptions {
@@ -15,8 +15,8 @@ export interface LinkPortsOptions {
 }
 
 /**
- * Ports of this machine that lead to one host name each. Applications call each other there: programs cannot resolve names below
- * "localhost" everywhere, where browsers can.
+ * Local ports that each route to one host name. Applications use them to call each other, because unlike browsers, programs
+ * cannot resolve subdomains of "localhost" on every system.
  */
 export class LinkPorts {
   readonly #options: LinkPortsOptions;
@@ -31,7 +31,7 @@ export class LinkPorts {
     return [...this.#servers.values()];
   }
 
-  /** The host name that is meant by a request to this port. */
+  /** Returns the host name that this port routes to. */
   hostAt(port: number | undefined): string | undefined {
     return this.#hosts.get(port ?? 0);
   }
@@ -53,7 +53,7 @@ export class LinkPorts {
     this.#servers.set(port, server);
     for (let tries = 0; this.#servers.get(port) === server; tries++) {
       if ((await listen(server, port, LOOPBACK)) !== undefined) {
-        // It may have been given up meanwhile.
+        // The port may have been released in the meantime.
         if (this.#servers.get(port) !== server) server.close();
         return;
       }
@@ -65,7 +65,7 @@ export class LinkPorts {
     }
   }
 
-  /** Stops listening. Requests that are under way go on. */
+  /** Stops listening. In-flight requests continue. */
   close(): void {
     for (const server of this.#servers.values()) if (server.listening) server.close();
     this.#servers.clear();

@@ -5,9 +5,9 @@ import type { Certificate } from "./certificate.ts";
 import type { FrontSettings, Ports } from "./front.ts";
 import type { Snapshot } from "./snapshot.ts";
 
-/** From Slipway to the edge's process. */
+/** A message from Slipway to the edge proxy process. */
 export type Order =
-  /** `last`: where visitors expect it, if it was listening before. */
+  /** `last`: the ports it listened on before, if any. Clients expect to find it there. */
   | { readonly kind: "listen"; readonly settings: FrontSettings; readonly last: Ports | undefined }
   | { readonly kind: "take"; readonly snapshot: Snapshot }
   | { readonly kind: "certificates"; readonly all: readonly Certificate[] }
@@ -17,26 +17,26 @@ export type Order =
       readonly deployment: string;
       readonly options: DrainOptions;
     }
-  /** Nobody waits for that drain any more. */
+  /** Slipway is no longer waiting for this drain. */
   | { readonly kind: "forget"; readonly id: number }
-  /** Start a program with these arguments for Node, and let it go on with the ports. */
+  /** Start a successor with these Node arguments and hand the listening ports over to it. */
   | { readonly kind: "replace"; readonly args: readonly string[] }
-  /** Finish the requests that are under way, and end. */
+  /** Finish the in-flight requests and exit. */
   | { readonly kind: "close" };
 
-/** From the edge's process to Slipway. */
+/** A message from the edge proxy process to Slipway. */
 export type Report =
-  /** `program`: which version of it runs there. */
+  /** `program`: the version of the edge proxy program that the process runs. */
   | { readonly kind: "held"; readonly pid: number; readonly program: string }
   | { readonly kind: "listening"; readonly ports: Ports }
   | { readonly kind: "failed"; readonly message: string }
   | { readonly kind: "drained"; readonly id: number }
   | { readonly kind: "wanted"; readonly host: string; readonly deployment: string }
-  /** For the people who run Slipway. */
+  /** A warning for Slipway's operators. */
   | { readonly kind: "problem"; readonly message: string }
   | { readonly kind: "traffic"; readonly hosts: readonly HostTraffic[] };
 
-/** One message a line, as JSON. Both ends are of this program, or of another version of it. */
+/** Sends a message as one line of JSON. The peer is also Slipway code, but may be a different version. */
 export function sendMessage(connection: Duplex, message: Order | Report): void {
   if (connection.writable) connection.write(`${JSON.stringify(message)}\n`);
 }

@@ -8,9 +8,9 @@ import { EdgeServer } from "./edge-server.ts";
 import type { FrontSettings } from "./front.ts";
 import type { RegionView } from "./snapshot.ts";
 
-/** How visitors reach the applications, from the command line. */
+/** Command-line settings that determine how clients reach the applications. */
 export type EdgeConfig = Pick<FrontSettings, "host" | "tlsPort" | "trustedProxies"> & {
-  /** Folder with certificates and private keys. */
+  /** The directory that contains certificates and private keys. */
   readonly certificateFolder: string | undefined;
   readonly authority: AuthoritySettings | undefined;
 };
@@ -19,7 +19,7 @@ export interface EdgeParts {
   readonly config: EdgeConfig;
   readonly clock: Clock;
   readonly dataDirectory: string;
-  /** How long it goes on without a Slipway, ms. */
+  /** How long the edge proxy keeps running without Slipway, in milliseconds. */
   readonly lingerMs: number;
   readonly regions: readonly RegionView[];
   readonly onWarning: (message: string) => void;
@@ -27,11 +27,11 @@ export interface EdgeParts {
 
 export interface OpenEdge {
   readonly edge: EdgeServer;
-  /** Undefined if it does not listen for TLS. */
+  /** Undefined if the edge proxy does not listen for TLS. */
   readonly certificates: CertificateRenewer | undefined;
 }
 
-/** The edge in a process of its own, with its certificates. */
+/** Sets up the edge proxy, which runs in its own process, and the renewal of its certificates. */
 export function openEdge({
   config,
   clock,
@@ -58,6 +58,6 @@ export function openEdge({
     onWarning,
   });
   edge.closeWith(renewer);
-  void renewer.run(); // It reports what goes wrong itself.
+  void renewer.run(); // The renewer reports its own errors.
   return { edge, certificates: renewer };
 }

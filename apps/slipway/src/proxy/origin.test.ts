@@ -17,8 +17,8 @@ function requestFrom(remoteAddress: string, headers: IncomingMessage["headers"] 
   return request;
 }
 
-describe("where a request comes from", () => {
-  it("is what the connection says, whatever a stranger claims", () => {
+describe("the origin of a request", () => {
+  it("comes from the connection, ignoring the headers of an untrusted peer", () => {
     const headers = {
       "x-forwarded-for": "6.6.6.6",
       "x-forwarded-proto": "https",
@@ -34,7 +34,7 @@ describe("where a request comes from", () => {
     });
   });
 
-  it("is what a trusted proxy says", () => {
+  it("comes from the headers of a trusted proxy", () => {
     const headers = {
       "x-forwarded-for": `6.6.6.6, ${STRANGER}, ${PROXY}`,
       "x-forwarded-proto": "https",
@@ -48,7 +48,7 @@ describe("where a request comes from", () => {
     assert.equal(origin.forwarded, `for=${STRANGER};host="public.example";proto=https`);
   });
 
-  it("may be said with the header Forwarded", () => {
+  it("can be given in the Forwarded header", () => {
     const forwarded = 'For="[2001:db8::9]:4711";Proto=https;Host="public.example", for=10.1.9.9';
     const origin = originOf(requestFrom("::1", { forwarded }), trusted);
     assert.equal(origin.address, "2001:db8::9");
@@ -58,7 +58,7 @@ describe("where a request comes from", () => {
     assert.equal(origin.forwarded, forwarded);
   });
 
-  it("is the proxy itself when that says nothing", () => {
+  it("is the proxy itself if the proxy sends no forwarding headers", () => {
     assert.equal(originOf(requestFrom(PROXY), trusted).addresses, PROXY);
     assert.equal(
       originOf(requestFrom("::1"), trusted).forwarded,
@@ -67,7 +67,7 @@ describe("where a request comes from", () => {
   });
 });
 
-it("refuses proxies that are no addresses", () => {
+it("rejects trusted proxy entries that are not addresses or networks", () => {
   for (const entry of ["proxy.example", "10.0.0.0/33", "10.0.0.0/x", "::1/129", ""]) {
     assert.throws(() => trustProxies([entry]), /neither an IP address nor a network/, entry);
   }

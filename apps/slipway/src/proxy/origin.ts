@@ -2,19 +2,19 @@ import type { IncomingMessage } from "node:http";
 import { BlockList, isIP } from "node:net";
 import { TLSSocket } from "node:tls";
 
-/** Where a request came from, as the application is told. */
+/** The origin of a request, as reported to the application. */
 export interface Origin {
-  /** Address of the visitor. */
+  /** The client's address. */
   readonly address: string;
-  /** X-Forwarded-For: the visitor's address, after those that a trusted proxy named before it. */
+  /** The X-Forwarded-For value: the client's address, preceded by any earlier addresses that a trusted proxy listed. */
   readonly addresses: string;
   readonly host: string;
   readonly protocol: string;
-  /** The header Forwarded, with the same facts. */
+  /** The Forwarded header, which carries the same information. */
   readonly forwarded: string;
 }
 
-/** Proxies whose word counts: addresses, and networks such as 10.0.0.0/8. Throws if one is neither. */
+/** Parses the trusted proxies, given as addresses or as networks such as 10.0.0.0/8. Throws if an entry is neither. */
 export function trustProxies(entries: readonly string[]): BlockList {
   const trusted = new BlockList();
   for (const entry of entries) {
@@ -29,7 +29,7 @@ export function trustProxies(entries: readonly string[]): BlockList {
   return trusted;
 }
 
-/** What the connection says, or what a trusted proxy in front of it says. */
+/** Determines a request's origin from the connection, or from the forwarding headers if the peer is a trusted proxy. */
 export function originOf(request: IncomingMessage, trusted: BlockList): Origin {
   const { headers, socket } = request;
   const peer = plainAddress(socket.remoteAddress ?? "");
@@ -55,7 +55,7 @@ function origin(facts: Omit<Origin, "forwarded">): Origin {
   return { ...facts, forwarded };
 }
 
-/** The last address that is no trusted proxy: those before it can be made up by the visitor. */
+/** Returns the last address that is not a trusted proxy. The client can forge the addresses before it. */
 function visitorOf(addresses: string, trusted: BlockList): string {
   const all = addresses.split(",").map((address) => plainAddress(address.trim()));
   return all.findLast((address) => !isTrusted(address, trusted)) ?? all[0] ?? "";
@@ -66,12 +66,12 @@ function isTrusted(address: string, trusted: BlockList): boolean {
   return version !== 0 && trusted.check(address, version === 6 ? "ipv6" : "ipv4");
 }
 
-/** An IPv4 address that arrived at an IPv6 socket, as people write it. */
+/** Converts an IPv4-mapped IPv6 address to plain IPv4 notation. */
 function plainAddress(address: string): string {
   return address.startsWith("::ffff:") && address.includes(".") ? address.slice("::ffff:".length) : address;
 }
 
-/** Reads the header Forwarded (RFC 7239), as far as it says where a visitor came from. */
+/** Parses the client's addresses, host and protocol from the Forwarded header (RFC 7239). */
 function forwardedOf(header = ""): { addresses?: string; host?: string; protocol?: string } {
   const values = (name: string): readonly string[] =>
     [...header.matchAll(new RegExp(`(?:^|[;,\\s])${name}=(?:"([^"]*)"|([^;,\\s]*))`, "gi"))].map(
@@ -87,7 +87,7 @@ function forwardedOf(header = ""): { addresses?: string; host?: string; protocol
   };
 }
 
-/** A header that may occur several times, as one. Undefined when it says nothing. */
+/** Joins the values of a repeated header. Returns undefined if the header is missing or blank. */
 function textOf(header: string | readonly string[] | undefined): string | undefined {
   const text = typeof header === "object" ? header.join(", ") : header;
   return text === undefined || text.trim() === "" ? undefined : text;

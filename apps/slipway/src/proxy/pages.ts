@@ -3,7 +3,7 @@ import { SILENCE_MS_MAX } from "./proxy-request.ts";
 
 const RETRY_S = 5;
 const BROKEN_RETRY_S = 30;
-/** Statuses, as in RFC 9110. */
+/** Status codes, as defined in RFC 9110. */
 const FOUND_ELSEWHERE = 308;
 const NOT_FOUND = 404;
 const TOO_SLOW = 408;
@@ -48,7 +48,7 @@ export function heldTooLong(host: string): EdgePage {
   };
 }
 
-/** `states`: of all instances, if there are any. */
+/** `states` describes all instances of the deployment. It is undefined if there are none. */
 export function noInstance(host: string, deployment: string, states: string | undefined): EdgePage {
   const isStarting = states === undefined || /: starting/.test(states);
   return {
@@ -65,7 +65,7 @@ export function noInstance(host: string, deployment: string, states: string | un
   };
 }
 
-/** It was started several times, or a long time ago, and never answered. */
+/** The page for an application that has never responded, after several starts or a long wait. */
 export function broken(host: string): EdgePage {
   return {
     status: UNAVAILABLE,
@@ -77,7 +77,7 @@ export function broken(host: string): EdgePage {
   };
 }
 
-/** An instance has got the request and did not answer. */
+/** The page for a request that reached an instance but got no response. */
 export function instanceFailed(deployment: string, region: string, reason: string): EdgePage {
   if (reason === "silence") {
     return {

@@ -1,20 +1,23 @@
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
 
-/** How a connection with HTTP/2 begins. No request of HTTP/1.1 does. */
+/** The start of the HTTP/2 connection preface. No HTTP/1.1 request starts with these bytes. */
 const PREFACE = Buffer.from("PRI * HTTP/2.0");
 
-/** Tells by their first bytes which connections without TLS speak HTTP/2, as gRPC clients do without asking first. */
+/** Detects cleartext HTTP/2 connections by their first bytes. gRPC clients use HTTP/2 without negotiating it. */
 export class PriorKnowledge {
   readonly #onHttp2: (socket: Socket) => void;
-  /** Connections that have not said enough yet, and since when, by `performance.now()`. The oldest is the first. */
+  /** Connections that have not yet sent enough bytes to classify, oldest first, with their `performance.now()` start times. */
   readonly #undecided = new Map<Socket, number>();
 
   constructor(onHttp2: (socket: Socket) => void) {
     this.#onHttp2 = onHttp2;
   }
 
-  /** The server gets its connections back with their first bytes, and reads all others without this class. */
+  /**
+   * Intercepts the server's new connections. HTTP/1.1 connections are handed back with their first bytes, and the server
+   * then reads them directly.
+   */
   attachTo(server: Server): void {
     const others = server.listeners("connection");
     server.removeAllListeners("connection");
@@ -41,7 +44,7 @@ export class PriorKnowledge {
     });
   }
 
-  /** Closes the connections that have been undecided for that long. */
+  /** Closes connections that have been unclassified for at least `ms`. */
   dropOlderThan(ms: number): void {
     for (const [socket, since] of this.#undecided) {
       if (performance.now() - since < ms) return;
@@ -51,10 +54,11 @@ export class PriorKnowledge {
   }
 
   #passToHttp2(socket: Socket, begun: Buffer): void {
-    socket.allowHalfOpen = false; // In HTTP/2, whoever ends its side is gone.
+    socket.allowHalfOpen = false; // HTTP/2 treats a half-closed connection as closed.
     socket.pause().unshift(begun);
     this.#onHttp2(socket);
-    // The session takes what is buffered in the next tick. After that the socket has to flow, or it would not tell its end.
+    // The session consumes the buffered data on the next tick. After that, the socket must be flowing, or it would never
+    // emit "end".
     setImmediate(() => socket.resume());
   }
 }

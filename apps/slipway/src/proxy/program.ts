@@ -1,11 +1,12 @@
-// The edge's process. It outlives Slipway, so that a Slipway that is killed costs no visitor a request.
+// The edge proxy process. It outlives Slipway, so that no request is lost when Slipway is killed.
 //
 //   node program.ts SOCKET LINGER_MS FILE VERSION
 //
-// Slipway holds it by the socket, and tells it through that where requests go. `lifeline.ts` says when it ends without.
+// Slipway stays connected to SOCKET and sends routing updates over it. See `lifeline.ts` for when the process exits without
+// Slipway.
 //
-// Another version of the program is started by this one, and gets its listening sockets. Both are open until the other one
-// listens, so no connection is refused.
+// To upgrade, this process starts the new version and passes it the listening sockets. Both processes keep the sockets open
+// until the new one is listening, so no connection is refused.
 
 import { spawn } from "node:child_process";
 import { Server, type Socket } from "node:net";
@@ -14,11 +15,11 @@ import { Lifeline } from "../processes/lifeline.ts";
 import { onMessage, sendMessage, type Order, type Report } from "./messages.ts";
 import { VisitorServer, type ListeningPort } from "./visitor-server.ts";
 
-/** How often Slipway is told what has been visited, ms. */
+/** The interval between traffic reports to Slipway, in milliseconds. */
 const REPORT_MS = 500;
 const PROBLEM_MS = 60_000;
 const PROBLEMS_MAX = 20;
-/** How long connections of visitors stay open for another request after this program has been replaced, ms. */
+/** How long client connections stay open for another request after this process is replaced, in milliseconds. */
 const LEAVE_MS = 5_000;
 
 const words = process.argv.slice(2);
@@ -28,14 +29,14 @@ const holders = new Set<Socket>();
 const tell = (report: Report): void => {
   for (const holder of holders) sendMessage(holder, report);
 };
-/** Problems of the last minute. Each is told once. */
+/** Problems seen in the last minute. Each is reported once. */
 const problems = new Set<string>();
 const complain = (message: string): void => {
   if (problems.size === 0) setTimeout(() => problems.clear(), PROBLEM_MS).unref();
   if (!problems.has(message) && problems.size < PROBLEMS_MAX) tell({ kind: "problem", message });
   problems.add(message);
 };
-// An error in one request must not end all others.
+// An error in one request must not abort all the others.
 process.on("uncaughtException", (error) =>
   complain(`The edge goes on after a defect: ${error.stack ?? error.message}`),
 );
@@ -53,15 +54,16 @@ const reporting = setInterval(() => {
 if (process.connected) await inherit();
 front.onWanted((host, deployment) => tell({ kind: "wanted", host, deployment }));
 const line = await Lifeline.open({ words, onHolder: hold, onAbandoned: end });
-// Slipway ends it through the socket. A Ctrl-C in its terminal is for Slipway, which may still have something to say.
+// Slipway stops this process through the socket. Ctrl-C in the terminal is meant for Slipway, which may still have messages
+// to send.
 for (const signal of ["SIGINT", "SIGHUP"] as const) process.on(signal, () => undefined);
 process.on("SIGTERM", end);
 
-/** Resolves when this process listens on the ports of the one that started it. */
+/** Resolves when this process is listening on the ports of its predecessor. */
 function inherit(): Promise<void> {
   return new Promise((resolve) => {
     process.on("message", (port: ListeningPort, server: unknown) => {
-      // At once: from now on, this process accepts connections as well.
+      // Adopt the server immediately, because this process is already accepting connections on it.
       if (server instanceof Server) return front.adopt(port, server);
       process.send?.("listening", () => process.disconnect());
       resolve();
@@ -76,7 +78,7 @@ function hold(holder: Socket): void {
     holders.delete(holder);
     for (const drain of drains.values()) drain.abort();
   });
-  reported = ""; // It has heard nothing yet.
+  reported = ""; // The new connection has not received a report yet.
   sendMessage(holder, { kind: "held", pid: process.pid, program });
   onMessage<Order>(holder, (order) => void obey(order, holder, drains));
 }
@@ -104,7 +106,7 @@ async function obey(order: Order, holder: Socket, drains: Map<number, AbortContr
       drains.set(id, drain);
       await front.whenDrained(deployment, drain.signal, options).then(
         () => sendMessage(holder, { kind: "drained", id }),
-        () => undefined, // Nobody waits for it any more.
+        () => undefined, // The drain was aborted.
       );
       drains.delete(id);
       return;
@@ -123,7 +125,7 @@ function replace(args: readonly string[]): void {
     stdio: ["ignore", "inherit", "inherit", "ipc"],
     detached: true,
   });
-  next.on("error", (error) => console.error(error.message)); // Slipway notices that it does not respond.
+  next.on("error", (error) => console.error(error.message)); // Slipway detects that the successor does not respond.
   for (const { port, server } of front.listening()) next.send(port, server);
   next.send("all");
   next.once("message", () => {
@@ -135,7 +137,7 @@ function replace(args: readonly string[]): void {
 }
 
 function end(): void {
-  if (isLeaving) return; // Its requests have their time.
+  if (isLeaving) return; // Let in-flight requests use their grace period.
   isLeaving = true;
   clearInterval(reporting);
   void front.close().finally(exit);

@@ -1,4 +1,4 @@
-/** Requests to instances that speak HTTP/2, from visitors with either protocol. */
+/** Proxies requests from HTTP/1.1 and HTTP/2 clients to HTTP/2 instances. */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { constants, Http2ServerResponse, type ClientHttp2Stream, type IncomingHttpHeaders } from "node:http2";
@@ -18,7 +18,10 @@ import { BYTES, relay, type CloseStream, type Units } from "./relay.ts";
 import type { Target } from "./snapshot.ts";
 
 const { NGHTTP2_FLAG_END_STREAM, NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM } = constants;
-/** A unary call ends with the message that answers it. One that goes on for so long after that is a stream, ms. */
+/**
+ * A unary call ends with its response message. A call that is still open this many milliseconds later is treated as a
+ * stream.
+ */
 const STREAM_MS = 1_000;
 const OVER: Outcome = { kind: "over" };
 const TOO_LATE = "Slipway: The deadline has passed.";
@@ -29,7 +32,7 @@ const UNSENT: Outcome = {
   isBrokenOff: true,
 };
 
-/** Like `proxyRequest`. `arrived` is when the request came, by `performance.now()`. */
+/** The HTTP/2 counterpart of `proxyRequest`. `arrived` is the request's arrival time, from `performance.now()`. */
 export async function proxyHttp2(
   exchange: Exchange,
   target: Target,
@@ -63,34 +66,34 @@ async function attempt(
     answerWithHeaders(response, grpc.statusHeaders(grpc.DEADLINE_EXCEEDED, TOO_LATE));
     return OVER;
   } catch (error) {
-    // HTTP/1.1 has requests that HTTP/2 has not, such as those with two content types.
+    // Some HTTP/1.1 requests are invalid in HTTP/2, such as those with two content types.
     return { kind: "failed", reason: String(error), isSent: true, isBrokenOff: false };
   } finally {
     place.release();
   }
 }
 
-/** An answer that is one frame of headers, as gRPC has it for a status alone. */
+/** Sends a response that consists of a single HEADERS frame, like gRPC's trailers-only response. */
 export function answerWithHeaders(response: ServerResponse, headers: Readonly<Record<string, string>>): void {
   for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
   end(response);
 }
 
-/** One request at an instance, from its headers to its trailers. */
+/** One request to an instance, from its headers to its trailers. */
 class Http2Exchange {
   readonly #result = Promise.withResolvers<Outcome>();
   readonly outcome = this.#result.promise;
   readonly #exchange: Exchange;
   readonly #outgoing: ClientHttp2Stream;
-  /** Resets the request. `close` would end its body first, and the instance would take half an upload for the whole. */
+  /** Resets the stream. `close` would end the request body first, and the instance would treat a partial upload as complete. */
   readonly #cancel = new AbortController();
-  /** By `performance.now()`. Infinity without one. */
+  /** The deadline on the `performance.now()` clock, or Infinity if there is none. */
   readonly #deadline: number;
   #state: "asking" | "answering" | "closing" | "over" = "asking";
   #isGrpcAnswer = false;
-  /** Whether the request's headers were written. Until then, the visitor's body is not read. */
+  /** Whether the request headers have been written. The client's body is not read until then. */
   #isSent = false;
-  /** Why the request was broken off. */
+  /** The reason the request was aborted. */
   #reason: string | undefined;
   #streamTimer: ReturnType<typeof setTimeout> | undefined;
 
@@ -109,7 +112,7 @@ class Http2Exchange {
     passage.cut = () => this.#breakOff("its version was stopped");
     passage.abandon = (reason) => void (this.#state === "asking" && this.#fail(reason, true));
     response.once("close", this.#onVisitorGone);
-    // A gRPC stream may be silent for days before its first message. Its client says how long it waits.
+    // A gRPC stream may be idle for days before its first message. The client sets its own deadline.
     if (!grpc.isGrpcCall(request)) outgoing.setTimeout(SILENCE_MS_MAX, () => this.#breakOff("silence"));
     outgoing.on("error", ({ message }: Error) => (this.#reason ??= message)); // "close" follows.
     outgoing.on("headers", (hints: IncomingHttpHeaders) =>
@@ -140,10 +143,10 @@ class Http2Exchange {
       try {
         outgoing.sendTrailers(fieldsOf(request.rawTrailers));
       } catch (error) {
-        this.#breakOff(String(error)); // HTTP/2 does not have these trailers.
+        this.#breakOff(String(error)); // These trailers are invalid in HTTP/2.
       }
     });
-    // Node also ends the body of a visitor with HTTP/2 who has cancelled.
+    // Node also emits "end" for the request body when an HTTP/2 client cancels.
     request.once("end", () => !response.destroyed && outgoing.end()).pipe(outgoing, { end: false });
   }
 
@@ -161,7 +164,7 @@ class Http2Exchange {
       if (isAll) end(response);
       else response.flushHeaders();
     } catch (error) {
-      // Node reads headers that it would not write.
+      // Node parses some headers that it cannot write.
       for (const name of response.getHeaderNames()) response.removeHeader(name);
       response.statusCode = 200;
       return this.#fail(String(error), false);
@@ -179,14 +182,17 @@ class Http2Exchange {
     if (units === undefined) return;
     keep();
     if (request.httpVersionMajor === 2) return;
-    // A visitor who has ended its side of the connection is gone: it would never get the end.
+    // Treat a client that half-closes its connection as disconnected, because this response would never end.
     const onGone = (): void => void response.destroy();
     if (request.socket.readableEnded) return onGone();
     request.socket.once("end", onGone);
     response.once("finish", () => request.socket.off("end", onGone));
   }
 
-  /** Passes the body on. The function that it returns declares it a stream, which a switch does not wait for. */
+  /**
+   * Forwards the response body. The returned function marks the response as a stream, which a traffic switch does not wait
+   * for.
+   */
   #relay(units: Units, hasLength: boolean): () => void {
     const { response, onStream } = this.#exchange;
     const stop = relay(this.#outgoing, response, units);
@@ -203,13 +209,13 @@ class Http2Exchange {
     return () => onStream(close);
   }
 
-  /** The instance has ended its answer, reset it, or lost the connection. */
+  /** Called when the instance ends the response, resets the stream or loses the connection. */
   #onEnd(trailers?: readonly string[]): void {
     if (this.#state === "asking") return this.#onNoAnswer();
     if (this.#state !== "answering") return;
     const { response } = this.#exchange;
     const outgoing = this.#outgoing;
-    // An instance may close the connection after its last byte, while a slow visitor has not taken it yet.
+    // An instance may close the connection after its last byte, before a slow client has read everything.
     outgoing.removeAllListeners("data");
     for (let rest: unknown; (rest = outgoing.read()) !== null;) response.write(rest);
     const isBroken = this.#reason !== undefined || (outgoing.rstCode ?? 0) !== NGHTTP2_NO_ERROR;
@@ -228,7 +234,7 @@ class Http2Exchange {
       response.addTrailers(fieldsOf(trailers));
       end(response);
     } catch (error) {
-      response.destroy(error as Error); // Node reads trailers that it would not write.
+      response.destroy(error as Error); // Node parses some trailers that it cannot write.
     }
   }
 
@@ -237,7 +243,7 @@ class Http2Exchange {
     const isRefused = this.#outgoing.rstCode === NGHTTP2_REFUSED_STREAM;
     if (this.#isLate()) answerWithHeaders(response, grpc.statusHeaders(grpc.DEADLINE_EXCEEDED, TOO_LATE));
     else if (isRefused && !this.#isSent) return this.#giveUp(UNSENT);
-    // The instance has processed nothing. The visitor still has the body, and HTTP/2 lets it send that again.
+    // The instance processed nothing. The client still has the body, and REFUSED_STREAM allows it to resend the request.
     else if (isRefused && hasBody(request) && response instanceof Http2ServerResponse)
       response.stream.close(NGHTTP2_REFUSED_STREAM);
     else return this.#fail(this.#why(), this.#reason !== "silence");
@@ -262,7 +268,7 @@ class Http2Exchange {
     this.#cancel.abort();
   }
 
-  /** The visitor has got nothing. */
+  /** Fails the attempt. Nothing has been sent to the client. */
   #fail(reason: string, isBrokenOff: boolean): void {
     this.#giveUp({ kind: "failed", reason, isSent: true, isBrokenOff });
   }
@@ -279,12 +285,13 @@ class Http2Exchange {
     this.#state = "over";
     clearTimeout(this.#streamTimer);
     if (!keepsBody) this.#exchange.request.unpipe(this.#outgoing).resume();
-    // Node learns that a request is closed just after its last frame. Servers take many needless resets for an attack.
+    // Node marks a stream closed shortly after its last frame, so wait for that. Servers treat many unnecessary resets as an
+    // attack.
     setImmediate(() => (this.#outgoing.closed ? this.#outgoing.destroy() : this.#cancel.abort()));
   }
 }
 
-/** Ends an answer. A visitor with HTTP/2 who is still sending is told to stop, after the last frame. */
+/** Ends a response. If an HTTP/2 client is still sending, closes its stream after the last frame. */
 function end(response: ServerResponse<IncomingMessage>): void {
   if (response instanceof Http2ServerResponse && response.stream.state.remoteClose === 0) {
     const { stream } = response;

@@ -15,16 +15,19 @@ import { BYTES, Events, relay, type CloseStream, type Units } from "./relay.ts";
 import type { Target } from "./snapshot.ts";
 import type { Passage } from "./under-way.ts";
 
-/** How long neither side may send anything before the answer begins, ms. After that, silence may last as long as it likes. */
+/** The idle timeout before the response starts, in milliseconds. There is no idle timeout after that. */
 export const SILENCE_MS_MAX = 60_000;
-/** Time limit for a connection to an instance, ms. */
+/** The timeout for connecting to an instance, in milliseconds. */
 export const CONNECT_MS_MAX = 1_000;
-/** How long a visitor who asked whether to send the body waits for an instance that does not say, ms. */
+/**
+ * How long a request with `Expect: 100-continue` waits for the instance's reply before the body is sent anyway, in
+ * milliseconds.
+ */
 const CONTINUE_MS_MAX = 1_000;
-/** Lower statuses are provisional. */
+/** Lower status codes are informational. */
 const FINAL_STATUS_MIN = 200;
 const EARLY_HINTS = 103;
-/** Types of answers that have no end. */
+/** Content types of responses that stream indefinitely. */
 const STREAM = /^(text\/event-stream|multipart\/x-mixed-replace)/i;
 const EVENTS = /^text\/event-stream/i;
 
@@ -32,29 +35,32 @@ export interface Exchange {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   readonly origin: Origin;
-  /** Headers that the edge adds to the answer. */
+  /** Headers that the edge proxy adds to the response. */
   readonly additions: Readonly<Record<string, string>>;
   readonly passage: Passage;
-  /** Called when the head of a stream has been passed on. */
+  /** Called after the headers of a streaming response have been forwarded. */
   readonly onStream: (close: CloseStream) => void;
-  /** Called when the answer begins. */
+  /** Called when the response starts. */
   readonly onHead: (status: number) => void;
 }
 
 export type Outcome =
-  /** The visitor has got an answer, or has gone. */
+  /** The client received a response or disconnected. */
   | { readonly kind: "over" }
-  /** The visitor has got nothing. */
+  /** Nothing has been sent to the client. */
   | {
       readonly kind: "failed";
       readonly reason: string;
-      /** The instance may have got the request. */
+      /** True if the instance may have received the request. */
       readonly isSent: boolean;
-      /** The connection has ended. Otherwise the instance was silent or its answer is of no use, and would be so again. */
+      /**
+       * True if the connection was lost. False if the instance timed out or sent an invalid response, which a retry would
+       * not fix.
+       */
       readonly isBrokenOff: boolean;
     };
 
-/** What an error of a connection to an instance means. */
+/** Classifies an error on a connection to an instance. */
 export function causeOf({
   code = "",
   message,
@@ -64,7 +70,7 @@ export function causeOf({
   return [message, !code.startsWith("HPE_")];
 }
 
-/** Sends a request to an instance, and its answer to the visitor, both as they come. */
+/** Streams a request to an instance, and the response back to the client. */
 export function proxyRequest(exchange: Exchange, { address }: Target, agent: Agent): Promise<Outcome> {
   const { request, response, origin, additions, passage, onHead } = exchange;
   const outgoing = httpRequest({
@@ -82,7 +88,7 @@ export function proxyRequest(exchange: Exchange, { address }: Target, agent: Age
     let isSent = false;
     let isAnswered = false;
     const fail = (reason: string, isBrokenOff = false): void => {
-      if (isAnswered) return; // It may close its side when it does not want the rest of a body.
+      if (isAnswered) return; // The instance may close its side to decline the rest of the body.
       outgoing.destroy();
       response.off("close", onVisitorGone);
       resolve(response.destroyed ? { kind: "over" } : { kind: "failed", reason, isSent, isBrokenOff });
@@ -93,7 +99,7 @@ export function proxyRequest(exchange: Exchange, { address }: Target, agent: Age
     };
     response.once("close", onVisitorGone);
     passage.abandon = (reason) => fail(reason, true);
-    outgoing.on("error", (error) => fail(...causeOf(error))); // For ever: a request that has failed may say so again.
+    outgoing.on("error", (error) => fail(...causeOf(error))); // Not `once`: a failed request may emit more errors.
     outgoing.once("timeout", () => fail("silence"));
     outgoing.on("information", (information) => passHints(information, exchange));
     outgoing.once("upgrade", (_, socket) => {
@@ -104,14 +110,14 @@ export function proxyRequest(exchange: Exchange, { address }: Target, agent: Age
       outgoing.setTimeout(0);
       incoming.on("error", () => undefined); // "close" follows.
       const { statusCode = 0 } = incoming;
-      // Node reads statuses that it would not write.
+      // Node parses some status codes that it cannot write.
       if (statusCode < FINAL_STATUS_MIN) return fail(`its status was ${statusCode}`);
       onHead(statusCode);
       try {
-        // Without the instance's reason phrase: it has no meaning, and Node may refuse to write it.
+        // Omit the instance's reason phrase. It carries no meaning, and Node may reject it.
         response.writeHead(statusCode, responseHeaders(incoming, additions));
       } catch (error) {
-        return fail(String(error)); // Node reads headers that it would not write.
+        return fail(String(error)); // Node parses some headers that it cannot write.
       }
       isAnswered = true;
       passBody(incoming, exchange);
@@ -127,36 +133,37 @@ function passBody(incoming: IncomingMessage, { request, response, onStream }: Ex
   const units = streamOf(incoming.headers);
   let isClosing = false;
   incoming.once("end", () => response.addTrailers(fieldsOf(incoming.rawTrailers)));
-  // If the instance's response breaks off, the visitor's must, too: its head is sent, so nothing else can show the error.
+  // If the instance's response is aborted, abort the client's too. The headers are already sent, so there is no other way to
+  // signal the error.
   incoming.once(
     "close",
     () => !incoming.complete && !isClosing && !response.writableEnded && response.destroy(),
   );
   if (units !== undefined) {
-    response.flushHeaders(); // The first event may take long.
+    response.flushHeaders(); // The first event may take a long time.
     if (request.httpVersionMajor === 1) {
       if (request.socket.readableEnded) return void response.destroy();
       const onGone = (): void => void response.destroy();
       request.socket.once("end", onGone);
-      response.once("finish", () => request.socket.off("end", onGone)); // The connection may serve the next request.
+      response.once("finish", () => request.socket.off("end", onGone)); // The connection may be reused.
     }
   }
-  // Clients ask again only for what they can ask with GET. Events that answer a POST are a long answer like any other.
-  // `pipeline` would take as much time again as the rest of this file.
+  // Clients reconnect only to GET streams, so events in response to a POST are treated as an ordinary long response.
+  // This uses `pipe` because `pipeline` would double the time spent in this file.
   if (units === undefined || request.method !== "GET") return void incoming.pipe(response);
   const stop = relay(incoming, response, units);
   incoming.once("end", () => response.end());
   onStream(async (withinMs) => {
     isClosing = true;
     await stop(withinMs);
-    // A visitor who was promised a length would wait for the rest.
+    // A client that received a Content-Length would keep waiting for the rest.
     if (incoming.complete || incoming.headers["content-length"] === undefined) response.end();
     else response.destroy();
     incoming.destroy();
   });
 }
 
-/** What an answer without an end consists of. Undefined for other answers. */
+/** Returns the framing of a response that streams indefinitely, or undefined for other responses. */
 export function streamOf(headers: IncomingHttpHeaders): Units | undefined {
   const type = headers["content-type"] ?? "";
   if (!STREAM.test(type)) return undefined;
@@ -164,7 +171,7 @@ export function streamOf(headers: IncomingHttpHeaders): Units | undefined {
   return isReadable ? new Events() : BYTES;
 }
 
-/** With early hints a browser loads what a page needs while the page is being made. */
+/** Forwards 103 Early Hints, which let a browser load a page's resources while the page is being generated. */
 export function passHints(
   { statusCode, headers }: Pick<InformationEvent, "statusCode" | "headers">,
   { request, response }: Exchange,
@@ -174,11 +181,14 @@ export function passHints(
   try {
     response.writeEarlyHints({ link: link.split(/,\s*(?=<)/) });
   } catch {
-    // Node reads links that it would not write. The answer does without the hints.
+    // Node parses some links that it cannot write. Skip the hints in that case.
   }
 }
 
-/** Nothing of a request has left before: when the connection cannot be made, it can go elsewhere. */
+/**
+ * Calls `send` once the socket is connected. Nothing is sent before then, so the request can go to another instance if
+ * connecting fails.
+ */
 export function whenConnected(outgoing: ReturnType<typeof httpRequest>, send: () => void): void {
   outgoing.once("socket", (socket) => {
     if (!socket.connecting) return send();
@@ -194,8 +204,8 @@ function sendBody(
   outgoing: ReturnType<typeof httpRequest>,
 ): void {
   if (!hasBody(request)) return void outgoing.end();
-  // An instance may answer before it has read everything, and close. Writing fails then, and Node drops what has not been read:
-  // so each write lets the answer go first.
+  // An instance may respond and close before it has read the whole body. The next write then fails, and Node discards the
+  // unread response. Each write therefore yields first, so that the response can be read.
   const body = new Transform({ transform: (chunk, _, done) => void setImmediate(done, null, chunk) });
   outgoing.once("close", () => request.unpipe(body).resume());
   const pipe = (): void => {
@@ -203,7 +213,7 @@ function sendBody(
     request.pipe(body).pipe(outgoing);
   };
   if (request.headers.expect === undefined) return pipe();
-  // The visitor asks first whether to send the body, and the instance answers. Some never do.
+  // The client sent `Expect: 100-continue` and is waiting for the instance's reply. Some instances never send one.
   const patience = setTimeout(() => outgoing.emit("continue"), CONTINUE_MS_MAX);
   outgoing.once("close", () => clearTimeout(patience));
   outgoing.once("continue", () => {

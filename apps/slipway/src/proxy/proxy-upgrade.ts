@@ -11,26 +11,26 @@ import type { Target } from "./snapshot.ts";
 import type { Passage } from "./under-way.ts";
 import { closingFrame, Frames, GOING_AWAY, RESTART } from "./websocket-frames.ts";
 
-/** How long the other end may keep a connection after the last byte for it has left, ms. */
+/** How long the peer may keep a connection open after the last byte was sent to it, in milliseconds. */
 const KEEP_MS_MAX = 1_000;
-/** How long it may take to read what was still waiting for it when the other side closed, ms. */
+/** How long a peer may take to read buffered data after the other side has closed, in milliseconds. */
 const FLUSH_MS_MAX = 10_000;
 
 export interface Upgrade {
   readonly request: IncomingMessage;
   readonly visitor: Duplex;
-  /** What the visitor has already sent in the other protocol. */
+  /** Bytes that the client has already sent in the new protocol. */
   readonly head: Uint8Array;
   readonly origin: Origin;
   readonly additions: Readonly<Record<string, string>>;
   readonly passage: Passage;
-  /** Called when both sides speak the other protocol. */
+  /** Called when both sides have switched to the new protocol. */
   readonly onStream: (close: CloseStream) => void;
 }
 
 /**
- * Passes on a request for another protocol, such as WebSocket, and then every byte in both directions. Resolves when the instance
- * has answered, or could not.
+ * Forwards an upgrade request, such as a WebSocket handshake, and then relays bytes in both directions. Resolves when the
+ * instance has responded or the attempt has failed.
  */
 export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Outcome> {
   const { request, visitor, head, origin, additions, passage, onStream } = upgrade;
@@ -65,7 +65,7 @@ export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Out
       resolve({ kind: "over" });
     });
     outgoing.once("response", (answer) => {
-      // The instance has refused the upgrade. Its response ends with the connection.
+      // The instance rejected the upgrade. Closing the connection marks the end of its response.
       outgoing.setTimeout(0);
       visitor.write(responseHead(answer, [...responseHeaders(answer, additions), "Connection", "close"]));
       answer.pipe(visitor);
@@ -85,7 +85,10 @@ export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Out
   });
 }
 
-/** Passes on both directions. When the edge closes a WebSocket, each side gets a closing frame as if the other one had sent it. */
+/**
+ * Relays data in both directions. When the edge proxy closes a WebSocket, each side receives a close frame as if from the
+ * other side.
+ */
 function join(visitor: Duplex, instance: Duplex, isWebSocket: boolean): CloseStream {
   const direction = (from: Duplex, to: Duplex, farewell: () => Uint8Array): CloseStream => {
     const frames = isWebSocket ? new Frames() : undefined;
@@ -99,7 +102,7 @@ function join(visitor: Duplex, instance: Duplex, isWebSocket: boolean): CloseStr
   const down = direction(instance, visitor, () => closingFrame(RESTART, "client"));
   const up = direction(visitor, instance, () => closingFrame(GOING_AWAY, "server"));
   return async (withinMs) => {
-    // The instance hears it last: it would drop the rest of a frame that it is sending.
+    // Notify the instance last, because it would drop the rest of a frame that it is sending.
     const begin = performance.now();
     await down(withinMs);
     await up(Math.max(0, withinMs - (performance.now() - begin)));
@@ -107,7 +110,7 @@ function join(visitor: Duplex, instance: Duplex, isWebSocket: boolean): CloseStr
   };
 }
 
-/** Closes a connection, but not before what has been written to it has left. */
+/** Closes a connection after flushing the data written to it. */
 function hangUp(side: Duplex): void {
   if (side.destroyed) return;
   const patience = setTimeout(() => side.destroy(), FLUSH_MS_MAX).unref();
@@ -115,7 +118,7 @@ function hangUp(side: Duplex): void {
   letGo(side.end());
 }
 
-/** Answers an upgrade request with a page of the edge, and closes the connection. */
+/** Responds to an upgrade request with an edge proxy page and closes the connection. */
 export function refuseUpgrade(request: IncomingMessage, visitor: Duplex, page: EdgePage): void {
   const { type, body } = renderPage(page, request);
   const length = new TextEncoder().encode(body).length;
@@ -129,10 +132,7 @@ export function refuseUpgrade(request: IncomingMessage, visitor: Duplex, page: E
   letGo(visitor);
 }
 
-/**
- * Closes a connection after its last byte. Reads on, because a socket that is not read does not report that the other end has
- * closed.
- */
+/** Closes a connection after its last byte. Keeps reading, because a paused socket does not report that the peer has closed. */
 function letGo(side: Duplex): void {
   side.resume();
   finished(side, { readable: false }, () => setTimeout(() => side.destroy(), KEEP_MS_MAX).unref());

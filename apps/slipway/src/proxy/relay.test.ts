@@ -1,4 +1,4 @@
-/** How WebSockets and event streams end when visitors are led to another version. */
+/** Tests how WebSockets and event streams are closed when traffic switches to another version. */
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -19,7 +19,7 @@ const { signal } = new AbortController();
 const { cert, key } = makeCertificate({ names: [HOST] });
 const RESTART = Buffer.from([0x88, 2, 0x03, 0xf4]);
 
-/** Its payload looks like closing frames. */
+/** Builds a frame whose payload bytes look like close frames. */
 function frame(length, { isMasked = false, first = 0x82 } = {}) {
   const long = Buffer.alloc(8);
   long.writeBigUInt64BE(BigInt(length));
@@ -29,7 +29,7 @@ function frame(length, { isMasked = false, first = 0x82 } = {}) {
   return Buffer.concat([Buffer.from(head), Buffer.alloc(length, 0x88)]);
 }
 
-/** Where `units` finds ends when it gets the data in pieces of that size. */
+/** Returns the boundaries that `units` finds when it reads `data` in chunks of `size` bytes. */
 function endsIn(units, data, size) {
   const ends = [];
   for (let offset = 0; offset < data.length; offset += size) {
@@ -47,7 +47,7 @@ function codeToServer(closing) {
   return closing.readUInt16BE(6) ^ closing.readUInt16BE(2);
 }
 
-it("finds the ends of frames of every length, however they are cut", () => {
+it("finds the boundaries of frames of every length, however the data is chunked", () => {
   const all = [0, 1, 125, 126, 65_535, 65_536, 0].flatMap((length) => [
     frame(length),
     frame(length, { isMasked: true }),
@@ -61,7 +61,7 @@ it("finds the ends of frames of every length, however they are cut", () => {
   }
 });
 
-it("finds the ends of events with every line end, and knows that a comment begins none", () => {
+it("finds event boundaries with every line ending, and does not treat a comment as the start of an event", () => {
   for (const end of ["\n", "\r\n", "\r"]) {
     const parts = [": ping\n", "id: 1\n: note\ndata: a\n\n", "data: b\n"].map((part) =>
       part.replaceAll("\n", end),
@@ -74,9 +74,9 @@ it("finds the ends of events with every line end, and knows that a comment begin
   }
 });
 
-describe("streams at a switch", () => {
+describe("streams during a traffic switch", () => {
   let harness;
-  /** The application's end of the last stream. */
+  /** The application's side of the most recent stream. */
   let application;
   const plain = () => ({ host: "127.0.0.1", port: harness.port, agent: false });
   const secure = () => ({ ...plain(), port: harness.edge.tlsPort, servername: HOST, ca: cert });
@@ -127,7 +127,7 @@ describe("streams at a switch", () => {
     ["at a switch", () => leadTo("two")],
     ["when the edge ends", () => harness.edge.close()],
   ]) {
-    it(`tells a real client and the application of the close ${when}`, async () => {
+    it(`notifies a real client and the application of the close ${when}`, async () => {
       const client = new WebSocket(`ws://127.0.0.1:${harness.port}`);
       await once(client, "open");
       const [[{ code, wasClean }], heard] = await Promise.all([
@@ -140,7 +140,7 @@ describe("streams at a switch", () => {
   }
 
   for (const way of Object.keys(ways)) {
-    it(`lets frames end that have begun in both directions, over ${way}`, async () => {
+    it(`lets partial frames finish in both directions, over ${way}`, async () => {
       const client = await webSocket(way);
       const [down, up] = [frame(300_000), frame(200, { isMasked: true })];
       application.write(down.subarray(0, 5));
@@ -161,7 +161,7 @@ describe("streams at a switch", () => {
     });
   }
 
-  it("writes nothing into a frame that never ends, nor after the application's own closing frame", async () => {
+  it("writes no close frame inside an unfinished frame or after the application's own close frame", async () => {
     const begun = [frame(100).subarray(0, 50), frame(0, { first: 0x88 })];
     const clients = [];
     for (const data of begun) {
@@ -173,7 +173,7 @@ describe("streams at a switch", () => {
     assert.deepEqual(await Promise.all(clients.map((client) => buffer(client))), begun);
   });
 
-  it("delivers all that an application sent before it closed", async () => {
+  it("delivers everything that an application sent before it closed", async () => {
     const client = await webSocket("TLS");
     const last = frame(8_000_000);
     application.resume().end(last);
@@ -181,7 +181,7 @@ describe("streams at a switch", () => {
   });
 
   for (const way of [...Object.keys(ways), "HTTP/2"]) {
-    it(`ends an event stream after the event that has begun, over ${way}`, async () => {
+    it(`ends an event stream after the current event, over ${way}`, async () => {
       const stream = await events(way);
       application.write("data: one\n\ndata: tw");
       await until(() => stream.readableLength > 0);

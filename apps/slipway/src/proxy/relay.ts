@@ -1,21 +1,21 @@
-/** Streams are passed on as they come. The edge only follows where their frames or events end, so that it can stop there. */
+/** Forwards streams as their data arrives. The edge proxy only tracks frame and event boundaries, so that it can stop at one. */
 
 import type { Readable, Writable } from "node:stream";
 
-/** Follows what a stream consists of. */
+/** Tracks the boundaries of a stream's units, such as frames or events. */
 export interface Units {
-  /** Whether what has been read ends with a whole unit. */
+  /** True if the data read so far ends at a unit boundary. */
   readonly isBetween: boolean;
-  /** Reads from `start` to the end of the next unit or of the data, and returns where that is. */
+  /** Reads from `start` to the end of the next unit or of the data, and returns that offset. */
   read(data: Uint8Array, start: number): number;
 }
 
-/** Ends a stream in order, for which it has that many ms. Resolves when it needs its instance no longer. */
+/** Closes a stream gracefully within `withinMs`. Resolves when the stream no longer needs its instance. */
 export type CloseStream = (withinMs: number) => Promise<void>;
 
 /**
- * Passes on all data, but not its end. The function that it returns makes it stop after the present unit and drop the rest; that
- * resolves when it has stopped, which is inside of a unit if the time is over or one side has closed.
+ * Forwards all data without ending `to`. The returned function stops the relay after the current unit, discards the rest,
+ * and resolves once stopped. The relay stops mid-unit if the timeout expires or either side closes.
  */
 export function relay(from: Readable, to: Writable, units: Units): CloseStream {
   const stopped = Promise.withResolvers<void>();
@@ -40,12 +40,12 @@ export function relay(from: Readable, to: Writable, units: Units): CloseStream {
   };
 }
 
-/** For what the edge cannot read. It stops anywhere. */
+/** The framing for opaque streams, which can stop at any byte. */
 export const BYTES: Units = { isBetween: true, read: (data) => data.length };
 
 const [LF, CR, COLON] = [0x0a, 0x0d, 0x3a];
 
-/** Server-sent events. An empty line ends one, and a line that begins with a colon begins none. */
+/** The framing for server-sent events. An empty line ends an event. A comment line (leading colon) does not start one. */
 export class Events implements Units {
   #last = LF;
   #hasFields = false;

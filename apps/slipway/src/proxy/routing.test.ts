@@ -10,7 +10,7 @@ import { UnderWay } from "./under-way.ts";
 const HOST = "shop.localhost";
 const REFUSED = { kind: "failed", reason: "refused", isSent: false, isBrokenOff: true };
 
-/** Routing on a clock that the test moves. `arrived` has the requests that have reached an instance. */
+/** Creates a `Routing` on a mock clock. `arrived` lists the requests that have reached an instance. */
 function harness(t) {
   let now = 0;
   t.mock.timers.enable({ apis: ["setTimeout"] });
@@ -58,7 +58,7 @@ function harness(t) {
   return { arrived, gone, lead, come, pass, end };
 }
 
-test("those who have waited reach the new version a few at a time, in order, and new visitors do not wait for them", async (t) => {
+test("held requests reach the new version in order, a few at a time, and new requests do not wait for them", async (t) => {
   const { arrived, lead, come, pass, end } = harness(t);
   await lead("shop-1", "held");
   await come(3 * PLACES);
@@ -75,7 +75,7 @@ test("those who have waited reach the new version a few at a time, in order, and
   assert.equal(arrived.at(-1).number, 3 * PLACES);
 });
 
-test("a request in line goes where the host name leads at its turn, or nowhere if its visitor has left", async (t) => {
+test("a queued request follows the route in effect when it is released, and is dropped if its client has left", async (t) => {
   const { arrived, gone, lead, come, end } = harness(t);
   await lead("shop-1", "held");
   await come(PLACES + 2);
@@ -100,7 +100,7 @@ test("a request that the only instance drops is retried after the instance has h
   assert.equal(arrived.length, 1);
 });
 
-test("an instance is left out briefly, however many connections failed at once, and however often before it last answered", async (t) => {
+test("an instance is excluded only briefly after concurrent connection failures, and a response resets its backoff", async (t) => {
   const { arrived, lead, come, pass, end } = harness(t);
   await lead("shop-1");
   for (let round = 0; round < 5; round++) {

@@ -12,35 +12,41 @@ import type { Traffic } from "./traffic.ts";
 import { Turnstile } from "./turnstile.ts";
 import type { Passage, UnderWay } from "./under-way.ts";
 
-/** How often a request may reach an instance that then does not answer. One that ends instances must not end all of them. */
+/**
+ * How many times a request may be sent without getting a response. A request that crashes instances must not crash all of
+ * them.
+ */
 const SENT_MAX = 2;
 /**
- * The delay before a request is retried at the instance that has dropped it, ms. The kernel closes the sockets of a killed process one
- * by one, so an immediate retry can reach its listener or another pooled connection, and be dropped too.
+ * The delay before a request is retried on the instance that dropped it, in milliseconds. The kernel closes the sockets of a
+ * killed process one by one, so an immediate retry can reach its listener or another pooled connection and be dropped too.
  */
 export const SAME_INSTANCE_DELAY_MS = 250;
-/** How often those who wait look again without having been told, and ask again for what does not run, ms. */
+/** How often waiting requests recheck their route and ask again for a stopped deployment to start, in milliseconds. */
 const LOOK_MS = 500;
-/** Methods that can safely be repeated. */
+/** Methods that are safe to retry. */
 const REPEATABLE = new Set(["GET", "HEAD", "OPTIONS"]);
 const PROXY_HEADERS = ["forwarded", "x-forwarded-for", "x-real-ip", "via"];
 
-/** A request on its way to an application. */
+/** A request that is being routed to an application. */
 export interface Call {
   readonly request: IncomingMessage;
   readonly origin: Origin;
   readonly host: string;
   readonly isGone: () => boolean;
-  /** From Slipway: its pass, and the deployment to ask. */
+  /** Set on Slipway's own requests: its `pass` token and the deployment to route to. */
   readonly visit: string;
 }
 
 export interface Attempt {
   readonly target: Target;
-  /** Headers for the visitor. */
+  /** Headers to add to the response. */
   readonly additions: Readonly<Record<string, string>>;
   readonly passage: Passage;
-  /** To be called when the answer begins: the instance has accepted the connection, so the next in line can go on. */
+  /**
+   * Call this when the response starts. The instance has accepted the connection by then, so the next queued request can
+   * proceed.
+   */
   readonly leave: (() => void) | undefined;
 }
 
@@ -51,11 +57,14 @@ type Place =
       readonly deployment: string;
       readonly targets: readonly Target[];
       readonly isAsleep: boolean;
-      /** For those who have waited in vain. */
+      /** The page to return if the wait times out. */
       readonly page: EdgePage;
     };
 
-/** Leads requests to instances, as the newest snapshot says, and lets them wait when that is what helps. */
+/**
+ * Routes requests to instances according to the latest snapshot. Holds requests while an instance may still become
+ * available.
+ */
 export class Routing {
   onWanted: (host: string, deployment: string) => void = () => undefined;
   heldMsMax = FRONT_DEFAULTS.heldMsMax;
@@ -65,7 +74,7 @@ export class Routing {
   readonly #choice = new TargetChoice();
   readonly #turnstile = new Turnstile();
   readonly #waiting = new Set<() => void>();
-  /** When somebody last asked for a deployment that does not run. */
+  /** The time of the last start request for each deployment that is not running. */
   readonly #asked = new Map<string, number>();
   #hosts: ReadonlyMap<string, EdgeRoute> | undefined;
   #deployments: ReadonlyMap<string, DeploymentTargets> = new Map();
@@ -99,16 +108,16 @@ export class Routing {
     for (const look of this.#waiting) look();
   }
 
-  /** Makes attempts until one has succeeded. Returns a page if none can. */
+  /** Calls `attempt` until it succeeds. Returns an error page if no attempt can succeed. */
   async send(call: Call, attempt: (attempt: Attempt) => Promise<Outcome>): Promise<EdgePage | undefined> {
     const { host, origin, request } = call;
     const visitor: Visitor = { cookie: request.headers.cookie, address: origin.address };
-    const silent = new Set<string>(); // Instances that got the request and did not answer.
+    const silent = new Set<string>(); // Instances that received the request but did not respond.
     let arrived = performance.now();
     if (this.#hosts?.has(host) === true && !this.#isOurs(call)) this.#traffic.visited(host);
     let hasWaited = false;
     let droppedBy: string | undefined = undefined;
-    let leave: (() => void) | undefined = undefined; // Gives its place at the turnstile back.
+    let leave: (() => void) | undefined = undefined; // Releases the request's turnstile slot.
     for (let sent = 0; ;) {
       const place = this.#placeOf(call);
       if (place.kind === "page" || (leave !== undefined && call.isGone())) {
@@ -137,7 +146,7 @@ export class Routing {
       if (hasWaited) {
         hasWaited = false;
         leave = await this.#turnstile.enter(deployment, arrived);
-        continue; // Its host name may lead elsewhere by now.
+        continue; // The route may have changed in the meantime.
       }
       const cookie = cookieFor(target, targets.length, visitor, origin.protocol === "https");
       const additions = {
@@ -162,14 +171,14 @@ export class Routing {
       sent += 1;
       silent.add(target.id);
       droppedBy = target.id;
-      arrived = performance.now(); // The time at an instance was no waiting.
+      arrived = performance.now(); // Time spent at an instance does not count as waiting.
       if (isRetryable && outcome.isBrokenOff) continue;
       if (outcome.reason === "silence" && !request.complete) return pages.uploadStalled();
       return pages.instanceFailed(deployment, target.region, outcome.reason);
     }
   }
 
-  /** Whether Slipway itself asks. */
+  /** Returns true if the request comes from Slipway itself. */
   #isOurs({ visit }: Call): boolean {
     return this.#pass !== undefined && visit.split(" ")[0] === this.#pass;
   }
@@ -197,18 +206,18 @@ export class Routing {
     };
   }
 
-  /** What is deployed here is nobody's business but that of the people at this machine. */
+  /** Returns the page for a host without a route. Only local clients see the list of deployed applications. */
   #nothingAt({ host, request: { headers, socket } }: Call): EdgePage {
     const isBare = /^(localhost|127\.0\.0\.1|\[::1\]|)$/.test(host);
     const isNear = isBare || host.endsWith(".localhost");
     const port = /:\d+$/.exec(headers.host ?? "")?.[0] ?? "";
-    // Without the host names that each version has for itself.
+    // Omit the per-version host names.
     const open = [...(this.#hosts ?? [])].filter(
       ([known, { deployment, state }]) =>
         deployment !== undefined && state !== "offline" && !known.startsWith(`${deployment}.`),
     );
     const links = open.map(([known]) => `http://${known}${port}/`).toSorted();
-    // A proxy on this machine passes on the requests of strangers, with any host name, whether it is trusted or not.
+    // A local proxy, trusted or not, can forward requests from remote clients with any host name.
     const isPassedOn = PROXY_HEADERS.some((name) => name in headers);
     const isFromHere = !isPassedOn && /^(::1|(::ffff:)?127\..*)$/.test(socket.remoteAddress ?? "");
     const shown = isNear && isFromHere ? links : [];
@@ -222,7 +231,7 @@ export class Routing {
     this.onWanted(host, deployment);
   }
 
-  /** Resolves with the next snapshot, and at the latest after `ms`. */
+  /** Resolves on the next snapshot or after `ms`, whichever comes first. */
   async #nextChange(ms: number): Promise<void> {
     await new Promise<void>((resolve) => {
       const look = (): void => {

@@ -2,11 +2,11 @@ import { createSecureContext, type SecureContext } from "node:tls";
 
 import { findForHost, type Certificate } from "./certificate.ts";
 
-/** The certificates by host name, as TLS needs them. */
+/** The TLS contexts for all certificates, by host name. */
 export class SecureHosts {
   readonly #contexts: ReadonlyMap<string, SecureContext>;
 
-  /** What cannot be used is left out, and `onProblem` is told. */
+  /** Skips unusable certificates and reports them to `onProblem`. */
   constructor(all: readonly Certificate[], onProblem: (message: string) => void) {
     const contexts = new Map<string, SecureContext>();
     for (const { host, certificate, key } of all) {

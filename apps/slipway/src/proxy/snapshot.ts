@@ -1,9 +1,9 @@
 import type { EdgeRoute } from "../model/interfaces/edge.ts";
 import type { Address, Region } from "../model/interfaces/region.ts";
 
-/** A healthy instance that requests can go to. */
+/** A healthy instance that can receive requests. */
 export interface Target {
-  /** Differs between the instances of a deployment. Visitors see it in their cookie. */
+  /** Unique among the instances of a deployment. Clients see it in their affinity cookie. */
   readonly id: string;
   readonly region: string;
   readonly address: Address;
@@ -11,30 +11,33 @@ export interface Target {
 
 export interface DeploymentTargets {
   readonly targets: readonly Target[];
-  /** Instances that have stopped responding. Absent in the snapshots of an older Slipway. */
+  /** Instances that have stopped responding. Absent in snapshots from older versions of Slipway. */
   readonly unresponsive?: readonly Address[];
   /** See `Instance.isStalled`. */
   readonly stalled?: readonly Address[];
-  /** The state of all its instances in words, for a page. Undefined when no region has one. */
+  /** A summary of all instance states, for error pages. Undefined if no region has an instance. */
   readonly states: string | undefined;
-  /** None of its instances becomes healthy, and waiting does not help. */
+  /** True if all instances fail to start, so waiting would not help. */
   readonly isBroken?: boolean;
 }
 
-/** Where every host name leads, and the instances there. The edge replaces it as a whole. */
+/** The route of every host name and the instances of every deployment. The edge proxy replaces the snapshot as a whole. */
 export interface Snapshot {
   readonly hosts: readonly (readonly [host: string, route: EdgeRoute])[];
   readonly deployments: readonly (readonly [deployment: string, DeploymentTargets])[];
-  /** Proves that a request for a given deployment comes from Slipway. Visitors cannot choose a deployment. */
+  /** A token proving that a request for a specific deployment comes from Slipway. Other clients cannot choose a deployment. */
   readonly pass: string;
-  /** Answers to an authority for certificates, by the token in its request. */
+  /** Responses to the certificate authority's challenges, by token. */
   readonly challenges: readonly (readonly [token: string, answer: string])[];
 }
 
-/** What the edge needs of a region. Without `onChange`, its instances are looked at when a route changes. */
+/**
+ * The part of a region that the edge proxy uses. Without `onChange`, the region's instances are read only when a route
+ * changes.
+ */
 export type RegionView = Pick<Region, "name" | "list"> & Partial<Pick<Region, "onChange">>;
 
-/** The instances of all deployments. */
+/** Returns the instances of all deployments. */
 export function targetsOf(regions: readonly RegionView[]): ReadonlyMap<string, DeploymentTargets> {
   const found = new Map<
     string,

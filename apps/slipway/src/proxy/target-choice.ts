@@ -2,11 +2,14 @@ import { hash } from "node:crypto";
 
 import type { Target } from "./snapshot.ts";
 
-/** How long an instance is left out after the first connection that failed, ms. Each further failure doubles it. */
+/**
+ * How long an instance is excluded after its first connection failure, in milliseconds. Each further failure doubles the
+ * time.
+ */
 const LEFT_OUT_MS = 250;
 const LEFT_OUT_MS_MAX = 8_000;
 
-/** The cookie that keeps a visitor at one of several instances. */
+/** The affinity cookie, which keeps a client on the same instance. */
 const COOKIE = /(?:^|;\s*)slipway=([^;]*)/;
 
 export interface Visitor {
@@ -14,13 +17,14 @@ export interface Visitor {
   readonly address: string;
 }
 
-/** Chooses instances for visitors, and leaves out for a while those that accept no connections. */
+/** Chooses an instance for each client. Temporarily excludes instances that do not accept connections. */
 export class TargetChoice {
   readonly #failed = new Map<string, { readonly count: number; readonly until: number }>();
 
   /**
-   * One visitor stays with one instance: that of the cookie, else one that follows from the address. When an instance comes or
-   * goes, only its own visitors change. One of `silent` is chosen only if there is no other. Undefined when there is none at all.
+   * Keeps each client on one instance: the one in its cookie, or else one derived from its address. Adding or removing an
+   * instance moves only that instance's clients. An instance in `silent` is a last resort. Returns undefined if no instance
+   * is usable.
    */
   choose(targets: readonly Target[], visitor: Visitor, silent: ReadonlySet<string>): Target | undefined {
     const now = performance.now();
@@ -35,7 +39,7 @@ export class TargetChoice {
     return usable.reduce((best, target) => (rank(target) > rank(best) ? target : best));
   }
 
-  /** No connection to the instance could be made. Those that fail while it is left out were begun before, and do not count again. */
+  /** Records a connection failure. Failures while the instance is excluded come from earlier attempts and are not counted. */
   failed(target: Target): void {
     const before = this.#failed.get(keyOf(target));
     if (before !== undefined && performance.now() < before.until) return;
@@ -44,19 +48,22 @@ export class TargetChoice {
     this.#failed.set(keyOf(target), { count, until: performance.now() + pause });
   }
 
-  /** Its next failure is a first one again. */
+  /** Resets the instance's failure count. */
   answered(target: Target): void {
     if (this.#failed.size > 0) this.#failed.delete(keyOf(target));
   }
 
-  /** Forgets instances that are gone: another one may get their port. */
+  /** Forgets instances that no longer exist, because a new instance may reuse their port. */
   keep(targets: readonly Target[]): void {
     const keys = new Set(targets.map(keyOf));
     for (const key of this.#failed.keys()) if (!keys.has(key)) this.#failed.delete(key);
   }
 }
 
-/** The header that keeps a visitor at the instance. Undefined if there is no choice, or the visitor has it. */
+/**
+ * Returns the Set-Cookie value that pins a client to the instance. Returns undefined if there is only one instance or the
+ * client already has the cookie.
+ */
 export function cookieFor(
   target: Target,
   count: number,

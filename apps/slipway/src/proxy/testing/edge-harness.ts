@@ -1,4 +1,4 @@
-/** An edge with two regions whose instances are servers of the test. */
+/** A test harness: an edge proxy with two regions whose instances are servers in the test process. */
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { connect, type AddressInfo } from "node:net";
@@ -12,10 +12,10 @@ import type { RegionView } from "../snapshot.ts";
 import { VisitorServer } from "../visitor-server.ts";
 
 export const HOST = "shop.localhost";
-/** How long visitors wait here for what never comes. */
+/** How long the edge proxy holds a request before it gives up. */
 const HELD_MS = 500;
 
-/** A region whose instances are servers of the test. */
+/** A region whose instances are servers in the test process. */
 export class ServedRegion implements RegionView {
   readonly name: string;
   readonly #listeners = new Set<() => void>();
@@ -77,7 +77,7 @@ export class EdgeHarness implements AsyncDisposable {
     return harness;
   }
 
-  /** An application. Returns its port. */
+  /** Starts an application server and returns its port. */
   async serve(handle: (request: IncomingMessage, response: ServerResponse) => void): Promise<number> {
     return (await this.server(handle)).port;
   }
@@ -91,7 +91,7 @@ export class EdgeHarness implements AsyncDisposable {
     return { server, port: (server.address() as AddressInfo).port };
   }
 
-  /** Returns a port without a listener. The system does not assign it to another server. */
+  /** Returns a port with no listener. The operating system will not assign it to another server. */
   deadPort(): Promise<number> {
     return freePort();
   }
@@ -100,12 +100,12 @@ export class EdgeHarness implements AsyncDisposable {
     this.edge.route(HOST, { deployment, version });
   }
 
-  /** Sends bytes, ends this side of the connection, and returns all that came back. */
+  /** Sends `request`, half-closes the connection, and returns everything received. */
   async talk(request: string): Promise<string> {
     const socket = connect({ port: this.port, host: "127.0.0.1", allowHalfOpen: true });
     let answer = "";
     socket.setEncoding("utf8").on("data", (data: string) => (answer += data));
-    socket.on("error", () => undefined); // The other end may close before it has read everything.
+    socket.on("error", () => undefined); // The peer may close before it has read everything.
     socket.end(request);
     await new Promise((resolve) => socket.once("close", resolve));
     return answer;
