@@ -1,4 +1,7 @@
-/** The whole benchmark at its smallest: one scenario, Holdfast alone. That it runs and counts right, not how fast it is. */
+/**
+ * A smoke test of the whole benchmark, with one scenario and Holdfast only. It checks that the benchmark runs and counts
+ * correctly, not its speed.
+ */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -11,7 +14,7 @@ import { readResults } from "./report/write-report.ts";
 
 const PROGRAM = fileURLToPath(new URL("main.ts", import.meta.url));
 
-test("a run has figures; one that is interrupted keeps them, and says what is missing", async (t) => {
+test("a run produces results, and an interrupted run keeps them and lists the missing scenarios", async (t) => {
   const json = join(temporaryDirectory(t), "results.json");
   const words = ["--contenders", "holdfast", "--only", "steps-10,stored", "--quick", "--rounds", "1"];
   const args = [PROGRAM, ...words, "--duration", "100", "--json", json];

@@ -1,4 +1,4 @@
-/** `npm run bench`. */
+/** The entry point of `npm run bench`. */
 import { execFileSync } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -29,7 +29,8 @@ async function main(): Promise<number> {
 }
 
 async function measure(options: Options): Promise<number> {
-  // Users run the compiled program. A checkout whose sources have changed runs those, which takes more time and memory.
+  // Build first, because users run the compiled program. A checkout with modified sources would run those sources instead,
+  // which takes more time and memory.
   execFileSync(process.execPath, [BUILD], { stdio: ["ignore", "ignore", "inherit"] });
   let missing = scenariosOf(options);
   let file = options.json;

@@ -1,15 +1,15 @@
-/** The command line of the benchmark. */
+/** Parses the benchmark's command-line options. */
 import { parseOptions, readNames, readWhole } from "@holdfast/testkit";
 
 import { CONTENDER_NAMES, type ContenderName } from "./contenders/contender.ts";
 
-/** A tuned peer makes the quick run a third longer and says nothing about defaults. */
+/** Contenders excluded from a quick run. A tuned peer makes the run a third longer and does not reflect default settings. */
 const NOT_QUICK: readonly ContenderName[] = ["holdfast-restate-sdk", "restate-tuned"];
 const ROUNDS = 3;
 const DURATION_MS = 2_000;
 const QUICK_DURATION_MS = 500;
 const ROUNDS_MAX = 100;
-/** Fewer do not fill a page of each list. */
+/** The minimum needed to fill one page of each list. */
 const STORED_MIN = 10_000;
 
 export interface Options {
@@ -17,17 +17,17 @@ export interface Options {
   readonly quick: boolean;
   readonly rounds: number;
   readonly contenders: readonly ContenderName[];
-  /** Scenario names; empty: all. */
+  /** The names of the scenarios to run. Empty means all. */
   readonly only: readonly string[];
   readonly json: string | undefined;
   readonly out: string | undefined;
   readonly report: string | undefined;
   readonly postgres: string | undefined;
-  /** Number of invocations that sleep at a time, for all contenders. Default: that of the scenario. */
+  /** The number of concurrently sleeping invocations, for all contenders. Defaults to the scenario's own value. */
   readonly sleepers: number | undefined;
-  /** Number of completed invocations in the store of the scenario of that name. */
+  /** The number of completed invocations in the store in the `stored` scenario. */
   readonly stored: number | undefined;
-  /** Instead of the usual durations of one measurement, for smoke tests. */
+  /** The duration of one measurement. Smoke tests override the default. */
   readonly durationMs: number;
 }
 

@@ -1,4 +1,4 @@
-/** Measures cell by cell; within a cell the rounds, and within a round the contenders, in turns. */
+/** Runs the measurements. Each cell is measured in several rounds, and each round measures the contenders one after another. */
 import { performance } from "node:perf_hooks";
 import { setTimeout as wait } from "node:timers/promises";
 
@@ -15,7 +15,7 @@ import { warmUp } from "./scenarios/warm-up.ts";
 
 export interface RunOptions {
   readonly contenders: readonly Contender[];
-  /** Why a contender cannot be measured, by name. */
+  /** The reason why a contender cannot be measured, keyed by contender name. */
   readonly absent: ReadonlyMap<ContenderName, string>;
   readonly stable: Stable;
   readonly load: LoadGenerator;
@@ -30,14 +30,17 @@ export interface RunOptions {
   readonly onProgress: (text: string) => void;
 }
 
-/** After a contender's turn, for what it does in the background. */
+/** The pause after each contender's measurement, which lets its background work finish. */
 const SETTLE_MS = 50;
 const WARM_UP_MS = 5_000;
 const QUICK_WARM_UP_MS = 1_500;
-/** A contender is not measured again in a cell when it has taken so long, in all or in measurements of the usual length. */
+/**
+ * The time budget of a contender in one cell, after which it gets no more rounds. It is in milliseconds for a quick run, and
+ * otherwise a multiple of the measurement duration.
+ */
 const QUICK_SPENT_MS_MAX = 4_000;
 const SPENT_MEASUREMENTS_MAX = 12;
-/** On a busy machine a quick run has fewer rounds; it does not take longer. */
+/** On a busy machine, a quick run performs fewer rounds instead of taking longer. */
 const QUICK_CELL_MS_MAX = 6_000;
 
 export class CellRunner {
@@ -89,7 +92,7 @@ export class CellRunner {
     return record;
   }
 
-  /** True if a contender has used up the time for measurements of one cell. */
+  /** Returns true if a contender has used up its time budget for one cell. */
   #hasSpentItsTime(spentMs = 0): boolean {
     const { quick, durationMs } = this.#options;
     return spentMs > (quick ? QUICK_SPENT_MS_MAX : SPENT_MEASUREMENTS_MAX * durationMs);
@@ -118,7 +121,7 @@ export class CellRunner {
     });
   }
 
-  /** Warm before it is measured for the first time: code that Node has not compiled yet is not what is compared. */
+  /** Returns the running contender, warmed up before its first measurement so that the comparison uses JIT-compiled code. */
   async #running(contender: Contender): Promise<RunningContender> {
     const { stable, load, quick } = this.#options;
     const startedAt = performance.now();
@@ -131,7 +134,7 @@ export class CellRunner {
     return running;
   }
 
-  /** A clock that stands still while contenders are started. */
+  /** Returns the current time, excluding the time spent starting contenders. */
   #now(): number {
     return performance.now() - this.#preparingMs;
   }
@@ -142,7 +145,7 @@ export class CellRunner {
   }
 }
 
-/** Each round begins with another contender. */
+/** Rotates the list so that each round starts with a different contender. */
 function inTurn<Item>(items: readonly Item[], round: number): readonly Item[] {
   const first = items.length === 0 ? 0 : round % items.length;
   return [...items.slice(first), ...items.slice(0, first)];

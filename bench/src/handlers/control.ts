@@ -1,15 +1,15 @@
 /**
- * A small HTTP port beside the handlers, the same for all contenders, over which the benchmark learns what handlers did:
- * answers alone would not show whether a one-way send was executed, nor how long a replay took.
+ * A small HTTP server that runs alongside the handlers of every contender and reports what the handlers did. Responses alone
+ * do not show whether a one-way send was executed or how long a replay took.
  */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 
 export interface Control {
   readonly port: number;
-  /** Counts an execution under a name, and with a key also how many different keys were counted under that name. */
+  /** Increments the counter `name`. If `key` is given, also counts the distinct keys seen for that name. */
   count(name: string, key?: string): void;
-  /** Notes a number under a name; the newest counts. */
+  /** Records a value under `name`, replacing any previous value. */
   note(name: string, value: number | string): void;
 }
 

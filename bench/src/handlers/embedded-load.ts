@@ -1,4 +1,4 @@
-/** Keeps workflows going in the process of the engine, and says how many steps that were. The same for all contenders. */
+/** Runs workflows continuously in the engine's process and reports the number of steps executed. Shared by all contenders. */
 
 const POLL_MS = 5;
 
@@ -9,7 +9,7 @@ export interface EmbeddedLoad {
   readonly durationMs: number;
 }
 
-/** `run` runs one workflow with this key and returns the sum of what its steps returned. */
+/** `run` must execute one workflow with the given key and return the sum of its step results. */
 export async function keepGoing(
   load: EmbeddedLoad,
   run: (key: string, steps: number) => Promise<number>,
@@ -35,7 +35,7 @@ export async function keepGoing(
   const startedAt = performance.now();
   const cpu = process.cpuUsage();
   await sleep(durationMs);
-  // Slow ones begin all at once and end all at once: without a whole wave there is nothing to count.
+  // Slow workflows start and complete in waves. Wait for a full wave so that there is something to count.
   while (completed - before < concurrency) await sleep(POLL_MS);
   const { user, system } = process.cpuUsage(cpu);
   const report = {
@@ -48,7 +48,7 @@ export async function keepGoing(
   process.send?.(report);
 }
 
-/** The load of the benchmark, whose duration is in the last two arguments of the program. */
+/** Returns the benchmark load. The warm-up and measurement durations come from the last two command-line arguments. */
 export function loadOfArguments(): EmbeddedLoad {
   const [warmupMs, durationMs] = process.argv.slice(-2).map(Number);
   return { concurrency: 200, stepsPerWorkflow: 10, warmupMs: warmupMs ?? 0, durationMs: durationMs ?? 0 };

@@ -1,4 +1,4 @@
-/** Holdfast inside a program, on disk. Arguments: data directory, milliseconds of warm-up and of measuring. */
+/** Runs embedded Holdfast with on-disk storage. Arguments: data directory, warm-up time and measurement time in milliseconds. */
 import { workflow } from "@holdfast/sdk";
 import { Holdfast } from "@holdfast/server";
 

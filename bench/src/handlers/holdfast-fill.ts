@@ -1,15 +1,15 @@
 /**
- * Fills a data directory with invocations that have ended: calls through the engine in this process, so every row is one that
- * the engine wrote. Arguments: data directory, number of invocations.
+ * Fills a data directory with completed invocations. The calls go through an embedded engine, so the engine itself writes
+ * every row. Arguments: data directory, number of invocations.
  */
 import { handler, service, TerminalError } from "@holdfast/sdk";
 import { Holdfast } from "@holdfast/server";
 
 const CONCURRENCY = 500;
-/** One of so many fails, and so many go to the smaller service. */
+/** One in `FAILING_SHARE` invocations fails, and one in `MAILS_SHARE` goes to the smaller service. */
 const FAILING_SHARE = 100;
 const MAILS_SHARE = 10;
-/** Orders of one customer. They lie far apart, so a search for them reads all. */
+/** The number of orders per customer. They are spread far apart, so a search for them scans all rows. */
 const ORDERS_EACH = 100;
 
 const [dir = "", invocations = ""] = process.argv.slice(2);

@@ -1,4 +1,4 @@
-/** The handlers of the benchmark, served to Holdfast. Arguments: host and port of the ingress. */
+/** Serves the benchmark handlers to Holdfast. Arguments: host and port of the ingress. */
 import { handler, object, serve, service, workflow } from "@holdfast/sdk";
 
 import { startControl } from "./control.ts";
@@ -35,7 +35,7 @@ const bench = service("bench", {
     await ctx.run("publish", () => resolver.resolve(id));
     return promise;
   },
-  /** For `cluster-join`, which measures only Holdfast: sends that wait for a day. */
+  /** Issues sends that are delayed by a day. Used by `cluster-join`, which measures only Holdfast. */
   park: async (ctx, count: number) => {
     const send = (): Promise<unknown> => ctx.send(target.answer, undefined, { delay: "1d" });
     await Promise.all(Array.from({ length: count }, send));
@@ -61,7 +61,7 @@ const counter = object("counter", {
   },
 });
 
-/** For `pages`: the first call of a key fails and waits for a day, and the others queue behind it. */
+/** Used by `pages`. The first call for a key fails and backs off for a day, which blocks the later calls for that key. */
 const troubled = object(
   "troubled",
   { retry: { initial: "1d", max: "1d" } },
@@ -72,7 +72,7 @@ const troubled = object(
   },
 );
 
-/** It is suspended, and so replayed when it is woken, after a short silence. */
+/** Suspends after a short period of inactivity, so it is replayed when it resumes. */
 const long = workflow("long", { inactivityTimeout: "1s" }, async (ctx, steps: number) => {
   const run = longRun(control, ctx.key, steps, ctx.attempt > 1);
   for (let step = 1; step <= steps; step++) {

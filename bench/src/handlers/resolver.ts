@@ -1,19 +1,19 @@
-/** Settles awakeables over the ingress, from the process of the handlers, with the HTTP client of the load generator. */
+/** Resolves awakeables through the ingress from the handler process, using the load generator's HTTP client. */
 import { HttpConnection, type Address } from "../http/connection.ts";
 import { requestTemplate } from "../http/request-template.ts";
 
-/** A connection may be closed at the other end while a request is on its way. Settling twice changes nothing. */
+/** The server may close a connection while a request is in flight. Retrying is safe because resolving is idempotent. */
 const TRIES = 3;
 
 export interface Resolver {
-  /** Sends the value for this awakeable. Does not wait for the answer; one that is no success ends the process. */
+  /** Resolves the awakeable without waiting for the response. An error response terminates the process. */
   resolve(id: string): void;
 }
 
 export function createResolver(ingress: Address): Resolver {
   const free: HttpConnection[] = [];
 
-  /** One that was free for long may have been closed at the other end. */
+  /** Returns an idle connection that is still open. The server may have closed connections that were idle for a long time. */
   function freeConnection(): HttpConnection | undefined {
     for (let connection = free.pop(); connection !== undefined; connection = free.pop())
       if (connection.isOpen) return connection;
@@ -31,7 +31,7 @@ export function createResolver(ingress: Address): Resolver {
       },
       onError: (error) => {
         if (tries === 1) throw error;
-        void settle(id, tries - 1); // What it throws ends the process, as it should.
+        void settle(id, tries - 1); // A rejection terminates the process, which is intended.
       },
     });
   }

@@ -1,17 +1,20 @@
-/** What a handler of very many steps writes down about itself. The same for all contenders. */
+/** Records the timings of a handler with a large number of steps. Shared by all contenders. */
 import type { Control } from "./control.ts";
 
-/** The first steps pay for what is not warm yet. */
+/** The first steps are skipped because they include warm-up costs. */
 const EARLY_FROM = 5;
 const EARLY_TO = 105;
 const LATE_STEPS = 500;
 
 export interface LongRun {
-  /** Called when a step is done, counted from one. */
+  /** Called after each step completes. Steps are numbered from 1. */
   passed(step: number): void;
 }
 
-/** Made at the entry of the handler: the first attempt gives the cost of steps, a later one the time of the replay. */
+/**
+ * Call this at the start of the handler. The first attempt measures the cost per step, and a later attempt measures the
+ * replay time.
+ */
 export function longRun(control: Control, token: string, steps: number, isReplay: boolean): LongRun {
   const enteredAt = performance.now();
   let earlyFrom = 0;

@@ -13,8 +13,8 @@ function exchange(connection: HttpConnection): Promise<Response> {
   return new Promise((onResponse, onError) => connection.send(REQUEST, { onResponse, onError }));
 }
 
-describe("a connection of the load generator", () => {
-  it("tells of a server that closed it while it was idle, and fails what is sent on it", async () => {
+describe("a load generator connection", () => {
+  it("detects that the server closed it while idle, and fails later requests", async () => {
     const server = createServer((socket) => socket.once("data", () => socket.end(ANSWER)));
     server.listen(0, "127.0.0.1");
     await once(server, "listening");

@@ -1,4 +1,4 @@
-/** One kept-alive HTTP/1.1 connection with one request under way at a time. */
+/** A keep-alive HTTP/1.1 connection with at most one request in flight. */
 import { connect, type Socket } from "node:net";
 
 import { parseResponse, type Response } from "./response-parser.ts";
@@ -8,7 +8,7 @@ export interface Address {
   readonly port: number;
 }
 
-/** Callbacks and not promises: a promise per request would be a good part of what the load generator does. */
+/** Uses callbacks because a promise per request would be a significant part of the load generator's cost. */
 export interface Exchange {
   onResponse(response: Response): void;
   onError(error: Error): void;
@@ -39,12 +39,12 @@ export class HttpConnection {
     });
   }
 
-  /** False when the server has closed it, as servers do with connections that were idle for long. */
+  /** False once the server has closed the connection, for example after a long idle period. */
   get isOpen(): boolean {
     return !this.#isClosed;
   }
 
-  /** Sends `request`, which is ASCII, and calls `exchange` once with the result. */
+  /** Sends `request`, which must be ASCII, and calls `exchange` once with the result. */
   send(request: string, exchange: Exchange): void {
     if (this.#isClosed) {
       queueMicrotask(() => exchange.onError(new Error("the server closed the connection before")));

@@ -6,7 +6,7 @@ import { requestTemplate } from "./request-template.ts";
 const ADDRESS = { host: "127.0.0.1", port: 8080 };
 
 describe("a request template", () => {
-  it("puts the key into path and body and states the length that results", () => {
+  it("inserts the key into the path and body and sets the resulting content length", () => {
     const render = requestTemplate({ method: "POST", path: "/flow/{key}/run", body: '"{key}"' }, ADDRESS, 3);
     assert.equal(
       render("abc"),
@@ -19,7 +19,7 @@ describe("a request template", () => {
     assert.equal(text, "POST /bench/empty HTTP/1.1\r\nhost: 127.0.0.1:8080\r\ncontent-length: 0\r\n\r\n");
   });
 
-  it("takes one key in the path alone", () => {
+  it("supports a key that appears only in the path", () => {
     const text = requestTemplate({ method: "GET", path: "/a/{key}" }, ADDRESS, 1)("k");
     assert.match(text, /^GET \/a\/k HTTP\/1\.1\r\n/);
   });

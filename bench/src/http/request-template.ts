@@ -1,17 +1,20 @@
-/** Requests made once as text, into which only a key is put for each sending. */
+/** Precomputes request strings so that only the key has to be inserted for each request. */
 import type { Address } from "./connection.ts";
 
 export interface RequestShape {
   readonly method: "GET" | "POST";
-  /** `{key}` stands for a key. */
+  /** `{key}` is a placeholder for the key. */
   readonly path: string;
-  /** JSON in ASCII, in which `{key}` stands for a key as well; none: no body. */
+  /** ASCII-only JSON, which may also contain `{key}`. Omit it to send no body. */
   readonly body?: string;
 }
 
 const PLACE = "{key}";
 
-/** A function from a key to the bytes of a request. All keys are equally long, so that the content length is known. */
+/**
+ * Returns a function that renders the request for a key. All keys must have the same length, so that the content length is
+ * constant.
+ */
 export function requestTemplate(
   shape: RequestShape,
   { host, port }: Address,

@@ -16,13 +16,13 @@ function parse(
 }
 
 describe("the response parser", () => {
-  it("reads bodies by length, in chunks, and none", () => {
+  it("parses fixed-length, chunked and empty bodies", () => {
     assert.deepEqual(parse(COUNTED), { status: 200, body: '"ok"', length: COUNTED.length });
     assert.deepEqual(parse(CHUNKED), { status: 202, body: '"ab0123456789"', length: CHUNKED.length });
     assert.deepEqual(parse(EMPTY), { status: 204, body: "", length: EMPTY.length });
   });
 
-  it("waits for more at whatever byte a response is cut", () => {
+  it("waits for more data when a response is truncated at any byte", () => {
     for (const whole of [COUNTED, CHUNKED, EMPTY]) {
       for (let length = 0; length < whole.length; length++) {
         assert.equal(parse(whole.slice(0, length)), undefined, `${length} bytes of ${JSON.stringify(whole)}`);
@@ -30,12 +30,12 @@ describe("the response parser", () => {
     }
   });
 
-  it("says where the next response begins", () => {
+  it("reports where the next response starts", () => {
     assert.equal(parse(COUNTED + COUNTED)?.length, COUNTED.length);
     assert.equal(parse(CHUNKED + COUNTED)?.length, CHUNKED.length);
   });
 
-  it("refuses what it cannot read", () => {
+  it("rejects malformed responses", () => {
     assert.throws(() => parse("SSH-2.0-x\r\n\r\n"), /no HTTP\/1\.1 response/);
     assert.throws(() => parse("HTTP/1.1 200 OK\r\nserver: x\r\n\r\n"), /neither how long/);
     assert.throws(

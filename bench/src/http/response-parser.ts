@@ -1,24 +1,24 @@
-/** The part of HTTP/1.1 that servers of JSON use, read with as little work as possible. */
+/** A minimal, fast parser for the subset of HTTP/1.1 responses that JSON servers send. */
 
 export interface Response {
   readonly status: number;
   readonly body: Buffer;
-  /** Bytes it took, head included: what follows belongs to the next response. */
+  /** The number of bytes consumed, including the headers. Any remaining bytes belong to the next response. */
   readonly length: number;
 }
 
 const END_OF_HEAD = Buffer.from("\r\n\r\n");
 const END_OF_LINE = Buffer.from("\r\n");
-/** "HTTP/1.1 200" */
+/** The offset of the status code in "HTTP/1.1 200". */
 const STATUS_AT = 9;
 const STATUS_DIGITS = 3;
 const HEAD_BYTES_MAX = 64 * 1024;
 const HEXADECIMAL = 16;
 
 /**
- * The response at the beginning of `bytes`, or undefined while it is not complete.
+ * Parses the response at the start of `bytes`. Returns undefined if the response is incomplete.
  *
- * @throws Error for what is no HTTP/1.1 response, and for one that ends with its connection.
+ * @throws Error if the input is not an HTTP/1.1 response, or if the body is delimited by closing the connection.
  */
 export function parseResponse(bytes: Buffer): Response | undefined {
   const headEnd = bytes.indexOf(END_OF_HEAD);
@@ -62,7 +62,7 @@ function parseChunks(bytes: Buffer, bodyStart: number, status: number): Response
   }
 }
 
-/** Trailers are lines up to an empty one; usually there is only the empty one. */
+/** Returns the offset after the trailers, which end with an empty line. Usually there are no trailers. */
 function endOfTrailers(bytes: Buffer, start: number): number | undefined {
   let at = start;
   for (;;) {

@@ -1,4 +1,4 @@
-/** Shows that the load generator is not what is measured: what it does against a server that does nothing. */
+/** Measures the load generator against a no-op server, to show that the generator is not the bottleneck. */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 

@@ -1,4 +1,4 @@
-/** N connections, each of which sends its next request when the answer to the last one is there. */
+/** Closed-loop load: each of N connections sends its next request as soon as it receives the previous response. */
 import type { Exchange, HttpConnection } from "../http/connection.ts";
 import type { Response } from "../http/response-parser.ts";
 import type { ClosedLoop } from "./plan.ts";
@@ -6,7 +6,7 @@ import type { Recorder } from "./recorder.ts";
 
 export interface PlannedRequest {
   readonly text: string;
-  /** The body that the answer must have; undefined: any. */
+  /** The expected response body. If undefined, any body is accepted. */
   readonly expected: Buffer | undefined;
 }
 
@@ -52,7 +52,7 @@ class ClosedRun {
     for (const connection of this.#loop.connections) new Sender(this, connection).next();
   }
 
-  /** The request that a connection sends next, unless it is time to stop. */
+  /** Returns the next request to send, or undefined if the run should stop. */
   take(): PlannedRequest | undefined {
     const exactly = this.#pace.operationsExactly;
     if (this.#isOver || (exactly !== undefined && this.#sent >= exactly)) return undefined;

@@ -1,4 +1,4 @@
-/** Answers every request at once with the same bytes, without looking at it. */
+/** Responds to every request immediately with the same bytes, without parsing the request. */
 import { createServer, type AddressInfo } from "node:net";
 
 const ANSWER = 'HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: 4\r\n\r\n"ok"';

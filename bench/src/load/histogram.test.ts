@@ -5,7 +5,7 @@ import fc from "fast-check";
 
 import { Histogram } from "./histogram.ts";
 
-/** Buckets are a 64th of a power of two wide, and a percentile is the middle of one. */
+/** A bucket spans 1/64 of a power of two, and a percentile is reported as the midpoint of its bucket. */
 const ERROR_MAX = 1 / 64;
 
 function histogramOf(values: readonly number[]): Histogram {
@@ -15,7 +15,7 @@ function histogramOf(values: readonly number[]): Histogram {
 }
 
 describe("a histogram", () => {
-  it("gives percentiles close to those of the sorted values", () => {
+  it("returns percentiles close to the exact ones", () => {
     const durations = fc.array(fc.integer({ min: 0, max: 2 ** 41 }), { minLength: 1, maxLength: 300 });
     const shares = fc.constantFrom(0, 0.25, 0.5, 0.9, 0.99, 0.999, 1);
     fc.assert(
@@ -28,25 +28,25 @@ describe("a histogram", () => {
     );
   });
 
-  it("is exact for the largest value and the number of values", () => {
+  it("reports the exact maximum and count", () => {
     const histogram = histogramOf([5, 123_456_789, 7]);
     assert.equal(histogram.max, 123_456_789);
     assert.equal(histogram.percentile(1), 123_456_789);
     assert.equal(histogram.total, 3);
   });
 
-  it("says zero when nothing was recorded", () => {
+  it("returns 0 when it is empty", () => {
     assert.equal(new Histogram().percentile(0.5), 0);
   });
 
-  it("takes what is out of its range into its last bucket", () => {
+  it("clamps out-of-range values", () => {
     const histogram = histogramOf([-1, 2 ** 50]);
     assert.equal(histogram.total, 2);
     assert.equal(histogram.percentile(0), 0);
     assert.equal(histogram.max, 2 ** 50);
   });
 
-  it("is the same after being sent as counts", () => {
+  it("survives a round trip through its counts", () => {
     const first = histogramOf([10, 1_000, 1_000_000]);
     const copy = Histogram.of(first.counts(), first.max);
     assert.deepEqual(copy.counts(), first.counts());

@@ -1,7 +1,7 @@
 /**
- * Counts of durations in buckets whose width grows with the duration: each power of two is cut into 64 equal parts, so that
- * a percentile is at most 1.6 % off, whatever its size. Node's own histogram cannot be sent to another process, and the
- * generator is one.
+ * A histogram of durations with logarithmic buckets. Each power of two is divided into 64 equal parts, so a percentile has a
+ * relative error of at most 1.6%. Node's built-in histogram is not used because it cannot be sent between processes, and the
+ * load generator runs in a separate process.
  */
 
 const PARTS = 64;
@@ -9,7 +9,7 @@ const PART_BITS = 6;
 /** Up to 2^42 ns, more than an hour. */
 const POWERS = 42;
 
-/** Pairs of bucket and count: what is sent between processes. */
+/** Pairs of bucket and count. This is the format sent between processes. */
 export type HistogramCounts = ReadonlyArray<readonly [bucket: number, count: number]>;
 
 export class Histogram {
@@ -28,7 +28,7 @@ export class Histogram {
     return this.#total;
   }
 
-  /** The largest duration, exactly. */
+  /** The exact maximum duration. */
   get max(): number {
     return this.#max;
   }
@@ -38,7 +38,7 @@ export class Histogram {
     this.#add(bucketOf(nanoseconds), 1);
   }
 
-  /** The duration that a share of all durations does not exceed, e.g. 0.99. Zero when nothing was recorded. */
+  /** Returns the duration at the quantile `share`, such as 0.99. Returns 0 if the histogram is empty. */
   percentile(share: number): number {
     const rank = Math.max(1, Math.ceil(share * this.#total));
     if (rank >= this.#total) return this.#max;
@@ -62,7 +62,7 @@ export class Histogram {
   }
 }
 
-/** The first buckets are one nanosecond wide; from 64 ns on, each power of two has 64 buckets. */
+/** Buckets below 64 ns are one nanosecond wide. Above that, each power of two has 64 buckets. */
 function bucketOf(nanoseconds: number): number {
   const value = Math.min(Math.max(0, Math.floor(nanoseconds)), 2 ** POWERS - 1);
   if (value < PARTS) return value;

@@ -1,4 +1,4 @@
-/** The benchmark's end of the load generator. */
+/** Starts and controls the load generator process from the benchmark. */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -9,9 +9,9 @@ import type { LoadCommand, LoadEvent, LoadPlan, LoadResult } from "./plan.ts";
 const PROGRAM = fileURLToPath(new URL("main.ts", import.meta.url));
 
 export interface LoadListener {
-  /** The warm-up is over. */
+  /** Called when the warm-up ends. */
   readonly onMeasuring?: () => void;
-  /** The measured part is over; requests may still be under way. */
+  /** Called when the measurement phase ends. Requests may still be in flight. */
   readonly onMeasured?: () => void;
 }
 

@@ -1,4 +1,4 @@
-/** The load generator, a process of its own that is the same for all contenders. It runs one plan at a time. */
+/** The entry point of the load generator, a separate process shared by all contenders. It runs one plan at a time. */
 import type { LoadCommand, LoadEvent } from "./plan.ts";
 import { runPlan } from "./run-plan.ts";
 

@@ -1,7 +1,7 @@
 /**
- * Sends requests at fixed times, however fast the server is. A request that finds no free connection waits for one. Latency
- * counts from the time at which the request was due, so it includes that wait: a server that stalls pays for all requests that
- * were due meanwhile.
+ * Open-loop load: sends requests at fixed times, regardless of the server's speed. If no connection is free, the request
+ * waits for one. Latency is measured from the time the request was due and includes that wait, so a server stall affects
+ * every request that was due during the stall.
  */
 import type { HttpConnection } from "../http/connection.ts";
 import type { Loop } from "./closed-loop.ts";
@@ -26,7 +26,10 @@ export function runOpenLoop(loop: Loop, pace: OpenLoop): Promise<void> {
   pump();
   return promise;
 
-  /** Sends what is due. Called by the clock, and by every answer because the clock ticks only each millisecond. */
+  /**
+   * Sends the requests that are due. Called by the timer, and after every response because the timer fires only once per
+   * millisecond.
+   */
   function pump(): void {
     if (isOver) return;
     const now = performance.now();

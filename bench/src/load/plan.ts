@@ -1,4 +1,4 @@
-/** The messages between the benchmark and its load generator: the plan, and the results. */
+/** The messages exchanged between the benchmark and the load generator: plans and results. */
 import type { Address } from "../http/connection.ts";
 import type { RequestShape } from "../http/request-template.ts";
 import type { HistogramCounts } from "./histogram.ts";
@@ -6,30 +6,30 @@ import type { HistogramCounts } from "./histogram.ts";
 export interface LoadPlan {
   readonly target: Address;
   readonly request: RequestShape;
-  /** The body that every answer must have. Without it only the status is looked at. */
+  /** The expected body of every response. If omitted, only the status is checked. */
   readonly expect?: string;
-  /** Bodies that are sent in turns instead of that of the request. The answer must be the body that was sent. */
+  /** Bodies to send in rotation instead of the body in `request`. Each response must echo the body that was sent. */
   readonly echoed?: readonly string[];
   readonly connections: number;
-  /** Keys are this text and a counter; two plans against the same server need different ones. */
+  /** Each key is this prefix followed by a counter. Plans that run against the same server need different prefixes. */
   readonly keyPrefix: string;
-  /** The counter begins again after so many keys. Without it every key is used once. */
+  /** The counter wraps around after this many keys. If omitted, each key is used once. */
   readonly keysMax?: number;
   readonly pace: ClosedLoop | OpenLoop;
 }
 
-/** Every connection sends its next request when the answer to the last one is there. */
+/** Each connection sends its next request as soon as it receives the previous response. */
 export interface ClosedLoop {
   readonly kind: "closed";
   readonly warmupMs: number;
   readonly durationMs: number;
-  /** The measured part goes on until so many have been answered, however long that takes. */
+  /** The measurement phase continues until at least this many requests have completed, however long that takes. */
   readonly operationsMin: number;
-  /** Exactly so many requests in all, without warm-up or end; the durations do not count then. */
+  /** Sends exactly this many requests, with no warm-up. The durations are ignored if this is set. */
   readonly operationsExactly?: number;
 }
 
-/** Requests are due at fixed times, whatever the server does; latency counts from when a request was due. */
+/** Requests are due at fixed times, regardless of the server's speed. Latency is measured from the time a request was due. */
 export interface OpenLoop {
   readonly kind: "open";
   readonly perSecond: number;
@@ -38,13 +38,13 @@ export interface OpenLoop {
 }
 
 export interface LoadResult {
-  /** Answered in the measured part. */
+  /** The number of responses received during the measurement phase. */
   readonly operations: number;
-  /** Answered in all, warm-up and leftovers included. */
+  /** The total number of responses, including those before and after the measurement phase. */
   readonly operationsInAll: number;
   readonly elapsedMs: number;
   readonly latency: { readonly counts: HistogramCounts; readonly max: number };
-  /** Processor time of the generator in the measured part. */
+  /** The generator's CPU time during the measurement phase. */
   readonly generatorCpuMicros: number;
 }
 

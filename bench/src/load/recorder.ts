@@ -1,4 +1,4 @@
-/** Counts what is answered in the measured part of a plan. */
+/** Counts the responses received during the measurement phase of a plan. */
 import type { Response } from "../http/response-parser.ts";
 import { Histogram } from "./histogram.ts";
 import type { LoadResult } from "./plan.ts";
@@ -34,7 +34,10 @@ export class Recorder {
     this.#cpu = process.cpuUsage(this.#cpu);
   }
 
-  /** Returns what is wrong with the answer, if something is. With `expected`, its body must be that. */
+  /**
+   * Records a response, or returns a description of the problem if it is invalid. If `expected` is given, the body must
+   * match it.
+   */
   take(response: Response, dueMs: number, expected: Buffer | undefined): string | undefined {
     const problem = problemOf(response, expected);
     if (problem !== undefined) return problem;

@@ -35,7 +35,7 @@ function exactly(target: Address, operationsExactly: number): LoadPlan {
 }
 
 describe("the load generator", () => {
-  it("sends exactly as many requests as planned, each with a key of its own", async () => {
+  it("sends exactly the planned number of requests, each with a unique key", async () => {
     const paths: Array<string | undefined> = [];
     const result = await withServer(
       (request, response) => {
@@ -50,7 +50,7 @@ describe("the load generator", () => {
     assert.equal(new Set(paths).size, 20);
   });
 
-  it("sends bodies in turns, and wants each back as it was", async () => {
+  it("sends bodies in rotation and expects each to be echoed", async () => {
     const echo: RequestListener = (request, response) => request.pipe(response);
     const echoed = ['"one"', '"two"', '"three"'];
     const plan = (target: Address): LoadPlan => ({ ...exactly(target, 7), echoed });
@@ -62,7 +62,7 @@ describe("the load generator", () => {
     );
   });
 
-  it("fails at the first answer that is no success or not the expected one", async () => {
+  it("fails on the first error response or unexpected body", async () => {
     const run = (answer: RequestListener) =>
       withServer(answer, (target) => runPlan(exactly(target, 5), SILENT));
     await assert.rejects(
@@ -79,7 +79,7 @@ describe("the load generator", () => {
     );
   });
 
-  it("goes on measuring until enough was answered, and says when it began and ended", async () => {
+  it("measures until the minimum number of responses is reached, and reports the start and end", async () => {
     const events: string[] = [];
     const plan = (target: Address): LoadPlan => ({
       ...exactly(target, 0),
@@ -94,7 +94,7 @@ describe("the load generator", () => {
     assert.deepEqual(events, ["begin", "end"]);
   });
 
-  it("counts latency from when a request was due, when they come at fixed times", async () => {
+  it("measures open-loop latency from the time a request was due", async () => {
     let isFirst = true;
     const stall: RequestListener = (_request, response) => {
       const pause = isFirst ? 60 : 0;
@@ -111,7 +111,7 @@ describe("the load generator", () => {
         SILENT,
       ),
     );
-    // Ten or eleven were due while the first one was stuck; the one connection could send none of them.
+    // Ten or eleven requests became due while the first one blocked the only connection.
     assert.ok(result.operations >= 10);
     const waited = result.latency.counts.reduce((sum, [, count]) => sum + count, 0);
     assert.equal(waited, result.operations);

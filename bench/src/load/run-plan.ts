@@ -1,4 +1,4 @@
-/** Opens the connections of a plan, runs it, and says what was measured. */
+/** Opens the connections for a plan, runs the plan and returns the measurements. */
 import { HttpConnection } from "../http/connection.ts";
 import { requestTemplate } from "../http/request-template.ts";
 import { runClosedLoop, type Loop, type PlannedRequest } from "./closed-loop.ts";

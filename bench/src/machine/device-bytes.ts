@@ -1,21 +1,20 @@
 /**
- * What a disk has been given to write, by whomever. The count that the system keeps for a process will not do: a few bytes
- * written into a file whose pages the kernel keeps in large blocks count there as a whole block, sixty times what reaches
- * the disk.
+ * Measures the bytes written to a disk by all processes. The kernel's per-process counter is unsuitable: if the page cache
+ * holds a file in large blocks, a write of a few bytes counts as a whole block, about 60 times what reaches the disk.
  */
 import { execFileSync } from "node:child_process";
 import { readFileSync, statSync } from "node:fs";
 
 const BYTES_PER_SECTOR = 512;
-/** In /sys/dev/block/MAJOR:MINOR/stat. */
+/** The field index in /sys/dev/block/MAJOR:MINOR/stat. */
 const FIELD_WRITTEN_SECTORS = 6;
-/** As Linux packs a device's two numbers. */
+/** The layout that Linux uses to encode a device's major and minor numbers. */
 const MINOR_LOW_BITS = 8;
 const MAJOR_BITS = 12;
 
 /**
- * Bytes written so far to the disk that holds `directory`, everything that waits in the kernel's cache included: it is
- * flushed first. Undefined where the system does not tell.
+ * Flushes the kernel's cache, then returns the total bytes written to the disk that holds `directory`. Returns undefined if
+ * the system does not report this.
  */
 export function deviceBytes(directory: string): number | undefined {
   try {
@@ -26,6 +25,6 @@ export function deviceBytes(directory: string): number | undefined {
     const fields = readFileSync(`/sys/dev/block/${major}:${minor}/stat`, "utf8").trim().split(/\s+/);
     return Number(fields[FIELD_WRITTEN_SECTORS]) * BYTES_PER_SECTOR;
   } catch {
-    return undefined; // No Linux, or a file system without a disk of its own.
+    return undefined; // Not Linux, or the file system has no block device.
   }
 }

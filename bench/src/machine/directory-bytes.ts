@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 const BYTES_PER_BLOCK = 512;
 
-/** What all files below a directory take on disk. */
+/** Returns the disk space used by all files under a directory. */
 export function directoryBytes(directory: string): number {
   let bytes = 0;
   for (const entry of entriesOf(directory)) {
@@ -19,6 +19,6 @@ function entriesOf(directory: string): readonly string[] {
       .filter((entry) => entry.isFile())
       .map((entry) => join(entry.parentPath, entry.name));
   } catch {
-    return []; // A folder that was deleted while it was read.
+    return []; // A directory was deleted during the scan.
   }
 }

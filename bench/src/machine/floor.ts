@@ -1,4 +1,4 @@
-/** What the disk takes for a sync and nothing else: 4 KiB written into a file that is there already, and fdatasync. */
+/** Measures the baseline cost of a disk sync: a 4 KiB write to a preallocated file, followed by fdatasync. */
 import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 
@@ -10,7 +10,7 @@ const SYNCS_PER_ROUND = 40;
 const NS_PER_MS = 1e6;
 
 export interface Floor {
-  /** Milliseconds of one write with its sync. */
+  /** The duration of one write and sync, in milliseconds. */
   readonly p50: number;
   readonly p99: number;
   readonly samples: number;
@@ -30,7 +30,7 @@ export class FloorMeter {
     fdatasyncSync(this.#file);
   }
 
-  /** Synchronous on purpose: nothing else of this process comes in between. */
+  /** Deliberately synchronous, so that no other work in this process affects the timing. */
   sample(): void {
     for (let i = 0; i < SYNCS_PER_ROUND; i++) {
       const startedAt = performance.now();

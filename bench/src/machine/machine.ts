@@ -8,11 +8,11 @@ export interface Machine {
   readonly kernel: string;
   readonly fileSystem: string;
   readonly node: string;
-  /** One-minute load when the run began: more than a little means that others were at work. */
+  /** The one-minute load average at the start of the run. A high value means that other processes were busy. */
   readonly loadBefore: number;
 }
 
-/** The machine, with the file system on which `directory` lies. */
+/** Describes the machine, including the file system that holds `directory`. */
 export function describeMachine(directory: string): Machine {
   const processors = cpus();
   return {

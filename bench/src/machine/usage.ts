@@ -1,4 +1,4 @@
-/** What processes used so far, read from /proc. Elsewhere than on Linux all of it is zero or unknown. */
+/** Reads the resource usage of processes from /proc. On systems other than Linux, all values are zero or unknown. */
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 
@@ -9,7 +9,7 @@ export interface Usage {
 
 const MICROS_PER_SECOND = 1e6;
 const BYTES_PER_KIB = 1_024;
-/** In /proc/PID/stat, counted from the field behind the program's name, which may hold spaces. */
+/** Field indexes in /proc/PID/stat, counted from the field after the program name, which may contain spaces. */
 const FIELD_PARENT = 1;
 const FIELD_USER_TIME = 11;
 const FIELD_SYSTEM_TIME = 12;
@@ -18,7 +18,7 @@ const FIELD_CHILDREN_SYSTEM_TIME = 14;
 
 const ticksPerSecond = process.platform === "linux" ? Number(execFileSync("getconf", ["CLK_TCK"])) : 100;
 
-/** The sum over these processes and all their descendants, those that have ended included. */
+/** Returns the total usage of these processes and all their descendants, including descendants that have exited. */
 export function usageOf(pids: readonly number[]): Usage {
   let cpuMicros = 0;
   let residentBytes = 0;
@@ -67,6 +67,6 @@ function read(path: string): string {
   try {
     return readFileSync(path, "utf8");
   } catch {
-    return ""; // The process has ended, or is not ours to look at.
+    return ""; // The process has exited, or we lack permission to inspect it.
   }
 }

@@ -1,4 +1,4 @@
-/** From the measurements of single rounds to one set of figures. */
+/** Combines the measurements of individual rounds into one set of figures. */
 import type { Latency, Measurement } from "../scenarios/measurement.ts";
 import { median, spreadOf } from "./ratio.ts";
 import type { Figures } from "./results.ts";
@@ -37,7 +37,7 @@ function bothRoles(
   return server === undefined || handlers === undefined ? undefined : { server, handlers };
 }
 
-/** Percentiles are medians over the rounds, and the maximum is the largest of all. */
+/** Takes the median of each percentile across the rounds, and the overall maximum. */
 function combineLatency(measurements: readonly Measurement[]): Latency | undefined {
   const latencies = measurements.map(({ latency }) => latency).filter((latency) => latency !== undefined);
   if (latencies.length === 0) return undefined;

@@ -1,4 +1,4 @@
-/** The tables of docs/performance.md, made from the results of one or more runs. */
+/** Generates the tables in docs/performance.md from the results of one or more runs. */
 import { CONTENDER_NAMES, type ContenderName } from "../contenders/contender.ts";
 import { megabytes, ratioText, shortNumber } from "./number-text.ts";
 import { figuresOf, scenarioLabel, type Figures, type Results, type ScenarioRecord } from "./results.ts";

@@ -1,4 +1,4 @@
-/** Numbers as people read them in a table. */
+/** Formats numbers for display in tables. */
 
 const MIB = 1024 * 1024;
 

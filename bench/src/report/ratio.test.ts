@@ -4,14 +4,14 @@ import { describe, it } from "node:test";
 import { median, pairedRatio, spreadOf } from "./ratio.ts";
 
 describe("statistics", () => {
-  it("take the middle value, or the mean of the two in the middle", () => {
+  it("take the middle value as the median, or the mean of the two middle values", () => {
     assert.equal(median([3, 1, 2]), 2);
     assert.equal(median([4, 1, 2, 3]), 2.5);
     assert.equal(spreadOf([]), undefined);
     assert.deepEqual(spreadOf([5, 1, 3]), { min: 1, median: 3, max: 5 });
   });
 
-  it("take ratios within a round and leave out rounds that lack one side", () => {
+  it("compute ratios within a round and skip rounds that lack one side", () => {
     const ours = new Map([
       [0, 100],
       [1, 10],
@@ -25,7 +25,7 @@ describe("statistics", () => {
     assert.equal(pairedRatio(ours, new Map(), "higher"), undefined);
   });
 
-  it("are above one for the better, also where less is better", () => {
+  it("report a ratio above 1 for the better side, even if lower is better", () => {
     const ratio = pairedRatio(new Map([[0, 2]]), new Map([[0, 8]]), "lower");
     assert.deepEqual(ratio, { min: 4, median: 4, max: 4 });
   });

@@ -1,4 +1,7 @@
-/** Medians, and ratios of what was measured in the same round: a machine that is slow for a minute is slow for both. */
+/**
+ * Computes medians and ratios. A ratio compares measurements from the same round, so a temporary slowdown of the machine
+ * affects both sides.
+ */
 
 export interface Spread {
   readonly min: number;
@@ -19,8 +22,8 @@ export function spreadOf(values: readonly number[]): Spread | undefined {
 }
 
 /**
- * How many times better ours is, by rounds; rounds that lack one of the two do not count. Above one is better, also where
- * less is better.
+ * Returns the factor by which `ours` is better than `theirs`, computed per round. Rounds that lack either value are ignored.
+ * A ratio above 1 always means better, even for metrics where lower is better.
  */
 export function pairedRatio(
   ours: ReadonlyMap<number, number>,

@@ -14,7 +14,7 @@ import { DOCUMENT, readResults } from "./write-report.ts";
 const RESULTS = fileURLToPath(new URL("../../results/", import.meta.url));
 
 describe("the report", () => {
-  it("stands in docs/performance.md as the results in bench/results have it", () => {
+  it("in docs/performance.md matches the results in bench/results", () => {
     const runs = readdirSync(RESULTS)
       .toSorted()
       .map((name) => readResults(join(RESULTS, name)));
@@ -22,7 +22,7 @@ describe("the report", () => {
     assert.equal(readSection("figures", DOCUMENT), figuresMarkdown(runs), hint);
   });
 
-  it("prints who is absent, and what failed", () => {
+  it("prints absent contenders and failures", () => {
     const text = scenarioText({
       name: "empty",
       title: "empty handler",

@@ -1,4 +1,4 @@
-/** The form of the results, as they are written to a file and read again. */
+/** The format of the results file. */
 import type { ContenderName } from "../contenders/contender.ts";
 import type { Floor } from "../machine/floor.ts";
 import type { Machine } from "../machine/machine.ts";
@@ -15,15 +15,15 @@ export interface Results {
   readonly generator: GeneratorCeiling;
   readonly contenders: Readonly<Record<string, ContenderRecord>>;
   readonly scenarios: readonly ScenarioRecord[];
-  /** Scenarios that the run ended before. */
+  /** The scenarios that were not measured because the run ended early. */
   readonly missing?: readonly string[];
 }
 
-/** What the load generator can do when the server costs nothing. */
+/** The load generator's maximum throughput, measured against a no-op server. */
 export interface GeneratorCeiling {
   readonly connections: number;
   readonly perSecond: number;
-  /** Share of one processor. */
+  /** CPU usage as a fraction of one core. */
   readonly cpuShare: number;
   readonly cpuMicrosPerOp: number;
 }
@@ -46,10 +46,10 @@ export interface ScenarioRecord {
   readonly ratio: Readonly<Partial<Record<ContenderName, Spread>>>;
 }
 
-/** Figures, or why there are none. */
+/** The figures, or the reason why there are none. */
 export type Outcome = Figures | { readonly absent: string } | { readonly failed: string };
 
-/** Beside the value everything is the median over the rounds. */
+/** The value has a minimum, median and maximum. All other fields are medians across the rounds. */
 export interface Figures extends Spread, Omit<Measurement, "value" | "operations"> {
   readonly rounds: number;
 }

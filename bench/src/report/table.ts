@@ -1,4 +1,4 @@
-/** The results as text for a terminal. */
+/** Formats the results for a terminal. */
 import type { ContenderName } from "../contenders/contender.ts";
 import { megabytes, ratioText, shortNumber } from "./number-text.ts";
 import { figuresOf, type Figures, type Outcome, type Results, type ScenarioRecord } from "./results.ts";
@@ -79,7 +79,7 @@ export function extraText({ extra = {} }: Figures): string {
     .join(", ");
 }
 
-/** Cells of a row that holds only a remark are not aligned. */
+/** Pads the cells into columns. Rows that contain only a remark do not affect the column widths. */
 function align(rows: ReadonlyArray<readonly string[]>): string[] {
   const whole = rows.filter((row) => row.length === COLUMNS.length);
   const widths = COLUMNS.map((_, column) => Math.max(...whole.map((row) => (row[column] ?? "").length)));

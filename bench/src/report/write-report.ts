@@ -1,4 +1,4 @@
-/** Files: results as JSON, and the tables of docs/performance.md. */
+/** Reads and writes the JSON results, and writes the tables in docs/performance.md. */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -19,7 +19,7 @@ export function readResults(path: string): Results {
   return JSON.parse(readFileSync(path, "utf8")) as Results;
 }
 
-/** "2026-03-01-amd-epyc-2-cores" */
+/** Returns a name such as "2026-03-01-amd-epyc-2-cores". */
 export function resultsName({ date, machine, quick }: Results): string {
   const processor = machine.cpu.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
   return `${date.slice(0, 10)}-${processor}-${machine.cores}-cores${quick ? "-quick" : ""}`;

@@ -4,13 +4,13 @@ import { describe, it } from "node:test";
 import { contendersNamed } from "../contenders/all-contenders.ts";
 import { allCells, takesPart } from "./all-cells.ts";
 
-describe("the table of scenarios", () => {
-  it("has every scenario once at each number of connections", () => {
+describe("the scenario table", () => {
+  it("lists each combination of scenario and connection count once", () => {
     const names = allCells.map(({ scenario, connections }) => `${scenario} ${connections}`);
     assert.equal(new Set(names).size, names.length);
   });
 
-  it("measures servers that share a log beside one, and nowhere else", () => {
+  it("includes shared-log servers only in the cluster scenarios, alongside a single server", () => {
     const all = contendersNamed(["holdfast", "dbos", "openworkflow", "holdfast-nats"], undefined);
     const namesIn = (wanted: string): string[] => {
       const cell = allCells.find(({ scenario }) => scenario === wanted);

@@ -1,4 +1,4 @@
-/** Every line of the table, in the order in which it is measured. */
+/** Lists every row of the results table, in measurement order. */
 import type { Contender } from "../contenders/contender.ts";
 import type { Cell } from "./cell.ts";
 import { clusterCells } from "./cluster.ts";
@@ -12,7 +12,7 @@ import { sendCells } from "./sends.ts";
 import { sleeperCells } from "./sleepers.ts";
 import { storedCells } from "./stored.ts";
 
-/** Whether a contender is measured in a cell, or said to be unable to. */
+/** Returns true if a contender appears in a cell, either with a measurement or with a reason why it cannot be measured. */
 export function takesPart({ name, scenarios }: Contender, cell: Cell): boolean {
   return cell.contenders?.includes(name) ?? scenarios?.includes(cell.scenario) ?? true;
 }

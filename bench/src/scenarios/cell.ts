@@ -1,4 +1,7 @@
-/** One line of the table: a scenario at a number of connections, and how it is measured for one contender. */
+/**
+ * Defines a cell, which is one row of the results table: a scenario, a connection count, and a function that measures one
+ * contender.
+ */
 import type { Contender, ContenderName, RunningContender } from "../contenders/contender.ts";
 import type { LoadGenerator } from "../load/load-generator.ts";
 import type { Figures } from "../report/results.ts";
@@ -8,42 +11,42 @@ export interface Cell {
   readonly scenario: string;
   readonly title: string;
   readonly connections: number;
-  /** Of a measurement's value, e.g. "calls/s". */
+  /** The unit of the measured value, such as "calls/s". */
   readonly unit: string;
   readonly better: "higher" | "lower";
-  /** Heavy ones are not repeated in every round. */
+  /** Limits the number of rounds for expensive scenarios. */
   readonly roundsMax?: number;
-  /** Fewer still in a quick run. */
+  /** A lower limit on the number of rounds, for quick runs. */
   readonly quickRoundsMax?: number;
-  /** Measured only when it is named, because it takes long. */
+  /** True for a slow scenario that runs only when it is selected by name. */
   readonly isApart?: boolean;
-  /** Another name with which it can be chosen, together with others. */
+  /** A group name that selects this scenario together with others. */
   readonly group?: string;
-  /** The only ones that take part. */
+  /** If set, only these contenders take part. */
   readonly contenders?: readonly ContenderName[];
-  /** A contender that takes no part, with the reason. */
+  /** Returns the reason why a contender cannot take part, or undefined if it can. */
   readonly lacks?: (name: ContenderName, quick: boolean) => string | undefined;
   measure(stage: Stage): Promise<Measurement>;
 }
 
-/** What a measurement may use. */
+/** The resources available to a measurement. */
 export interface Stage {
   readonly contender: Contender;
-  /** The contender as it has been running since the beginning of the benchmark. */
+  /** Returns the contender's long-lived instance, which has been running since the start of the benchmark. */
   running(): Promise<RunningContender>;
-  /** One more, with an empty data directory, which is stopped and deleted after this measurement. */
+  /** Starts an additional instance with an empty data directory. It is stopped and deleted after this measurement. */
   fresh(): Promise<RunningContender>;
   readonly directory: string;
   readonly load: LoadGenerator;
   readonly quick: boolean;
-  /** Number of sleeping invocations, if it was set on the command line. */
+  /** The number of sleeping invocations, if set on the command line. */
   readonly sleepers: number | undefined;
-  /** Number of completed invocations in the store, likewise. */
+  /** The number of completed invocations in the store, if set on the command line. */
   readonly stored: number | undefined;
   readonly warmupMs: number;
   readonly durationMs: number;
-  /** Unique to this measurement: keys begin with it. */
+  /** A key prefix that is unique to this measurement. */
   readonly tag: string;
-  /** What this contender was measured with in another cell, if it was. */
+  /** Returns this contender's figures from another cell, if that cell has been measured. */
   figuresOf(scenario: string, connections: number): Figures | undefined;
 }

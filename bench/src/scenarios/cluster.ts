@@ -1,4 +1,4 @@
-/** Servers that share a log: what that costs beside a server with its own, and how soon another one goes on. */
+/** Scenarios for servers that share a log. They measure the overhead compared with a single server, and the failover time. */
 import { setTimeout as wait } from "node:timers/promises";
 
 import { until } from "@holdfast/testkit";
@@ -30,23 +30,23 @@ const EMPTY: Omit<LoadOptions, "connections"> = {
   expect: '"ok"',
 };
 
-/** How often a leader is killed. */
+/** The number of times the leader is killed. */
 const KILLS = 5;
 const QUICK_KILLS = 2;
-/** Calls that wait for another server to go on. Restate spreads them over its partitions, which several servers lead. */
+/** The number of calls that wait for the failover. Restate spreads them across its partitions, which have different leaders. */
 const CALLS = 30;
 const CALL_MS_MAX = 5_000;
 const RETRY_MS = 5;
-/** For a server that has come back, until the others rely on it. */
+/** The time allowed for a restarted server to rejoin, so that the others can rely on it again. */
 const SETTLE_MS = 2_000;
 
-/** Calls that wait for their results during a take-over, and for how long their handlers sleep, ms. */
+/** The number of callers that wait for a result during a failover, and how long their handlers sleep. */
 const WAITING = { callers: 2_000, sleepMs: 20_000 };
 const QUICK_WAITING = { callers: 50, sleepMs: 4_000 };
 
 const SLEEPERS = 1_000_000;
 const QUICK_SLEEPERS = 5_000;
-/** Delayed sends of one call, and calls at a time. */
+/** The number of delayed sends per call, and the number of concurrent calls. */
 const SENDS = 1_000;
 const PARKING_CONNECTIONS = 4;
 
@@ -116,7 +116,7 @@ const cells: readonly Cell[] = [
 
 export const clusterCells: readonly Cell[] = cells.map((cell) => ({ ...cell, group: GROUP, isApart: true }));
 
-/** A server that passes requests on takes longer. */
+/** Sends the load directly to the leader, because forwarding through another server adds latency. */
 async function measureAtLeader(stage: Stage, options: LoadOptions): Promise<Measurement> {
   const running = await stage.running();
   await running.members?.findLeader();
@@ -152,7 +152,10 @@ async function measureJoin(stage: Stage): Promise<Measurement> {
   };
 }
 
-/** Kills the leader. Resolves with the time until the calls that another server has got at that moment were answered, ms. */
+/**
+ * Kills the leader and immediately sends calls to another server. Resolves with the milliseconds until all of them have
+ * succeeded.
+ */
 async function takeOverMs(running: RunningContender): Promise<number> {
   const members = membersOf(running);
   await members.findLeader();
@@ -163,7 +166,7 @@ async function takeOverMs(running: RunningContender): Promise<number> {
   return performance.now() - killedAt;
 }
 
-/** Fails unless each of the waiting callers gets its result, with its one request. */
+/** Measures a failover while callers are waiting. Fails unless every caller receives its result without retrying. */
 async function takeOverBeside(
   running: RunningContender,
   { callers, sleepMs }: typeof WAITING,
@@ -186,7 +189,7 @@ async function untilAnswered({ host, port }: Address): Promise<void> {
   for (;;) {
     const signal = AbortSignal.timeout(CALL_MS_MAX);
     const answer = await fetch(`http://${host}:${port}/bench/empty`, { method: "POST", signal }).catch(() => {
-      // It was cut off, or waits for a server that is gone: it is made again.
+      // The request was interrupted or is waiting for a dead server. Retry it.
     });
     await answer?.arrayBuffer();
     if (answer?.ok === true) return;

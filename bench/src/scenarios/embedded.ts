@@ -1,4 +1,4 @@
-/** The engine inside a program, 200 workflows of 10 steps at a time, on disk. */
+/** Measures the embedded engine with on-disk storage, running 200 concurrent workflows of 10 steps each. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 

@@ -1,4 +1,4 @@
-/** What a server costs that does nothing, before and after all work, and how soon it is there. */
+/** Measures a server's startup time, and its idle memory before and after the other scenarios. */
 import { setTimeout as wait } from "node:timers/promises";
 
 import type { RunningContender } from "../contenders/contender.ts";
@@ -31,7 +31,7 @@ export const idleCells: readonly Cell[] = [
   },
 ];
 
-/** The last of all: the server that has been through every measurement. */
+/** Runs last, on the server that has handled all the other measurements. */
 export const memoryAfterCells: readonly Cell[] = [
   {
     scenario: "memory-after",

@@ -1,4 +1,4 @@
-/** The scenarios that are nothing but requests. */
+/** The scenarios that consist only of HTTP requests. */
 import type { Cell } from "./cell.ts";
 import { measureLoad, type LoadOptions } from "./measure-load.ts";
 import { ordersJson } from "./orders.ts";
@@ -11,7 +11,7 @@ interface LoadScenario extends Omit<LoadOptions, "connections"> {
 }
 
 const PAYLOAD_BYTES = 64 * 1024;
-/** 4 MiB together: a compressor that sees several calls at once does not find one payload in another. */
+/** The payloads total 4 MiB and are all different, so compression across several calls cannot deduplicate them. */
 const PAYLOADS = 64;
 
 const SCENARIOS: readonly LoadScenario[] = [
