@@ -18,7 +18,7 @@ export const productionFirst: Demo = {
     const production = await stage.begin("shop", { version: "production" });
     const { queuePlace = 1 } = await stage.awaitThat("A production comes last.", async () => {
       const view = await stage.client.deployment(production);
-      // It begins beside the previews when those have had their turn.
+      // The production build starts alongside the previews once their time slice has expired.
       return view.queuePlace !== undefined || view.isLive ? view : undefined;
     });
     stage.see("Nothing that waits comes before it.", queuePlace, 1);

@@ -20,7 +20,7 @@ const ALL = "all";
 const SOAK_MINUTES = 10;
 
 export const runDemos: RunDemos = async (context, name, seed) => {
-  // "all" omits these four: they take long, and the last two need other programs.
+  // "all" omits these four because they are slow, and the last two need other programs.
   const demos = [...DEMOS, soak(SOAK_MINUTES), month({ seed, judgesWaits: true }), connectors, kubernetes];
   const print = (line: string): void => context.print(line);
   if (name === undefined) {
@@ -36,7 +36,7 @@ export const runDemos: RunDemos = async (context, name, seed) => {
   return playAll(chosen, print);
 };
 
-/** A demo stops its applications and deletes its folder even after Ctrl-C. */
+/** Runs the demos in order. Each demo stops its applications and deletes its directory even after Ctrl-C. */
 async function playAll(demos: readonly Demo[], print: (line: string) => void): Promise<ExitCode> {
   const { promise: interrupted, resolve } = Promise.withResolvers<void>();
   let isInterrupted = false;

@@ -6,7 +6,7 @@ const DEPLOYMENTS = 10;
 const VISITS_PER_SECOND = 500;
 const MINUTE_MS = 60_000;
 
-/** Ten deployments under load, of which every second one is interrupted by a crash of Slipway. It takes at least `minutes`. */
+/** Runs ten deployments under load and kills Slipway during every second one. Takes at least `minutes`. */
 export function soak(minutes: number): Demo {
   const pauseMs = (minutes * MINUTE_MS) / DEPLOYMENTS;
   return {
@@ -20,7 +20,7 @@ export function soak(minutes: number): Demo {
         const next = sleep(pauseMs);
         const id = await stage.begin("shop", { version: String(number) });
         if (number % 2 === 0) {
-          // At another moment of the deployment each time.
+          // Crash at a different point in each deployment.
           await sleep(number * 100);
           await stage.kill();
           await stage.start();

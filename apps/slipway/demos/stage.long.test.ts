@@ -4,9 +4,9 @@ import { test } from "node:test";
 
 import { Stage } from "./stage.ts";
 
-test("a demonstration's Slipway has none of the user's settings", async () => {
+test("a demo's Slipway does not inherit the user's settings", async () => {
   await using stage = new Stage(() => undefined);
-  // With any of these, it would refuse to start.
+  // Any of these would prevent Slipway from starting.
   process.env.SLIPWAY_CONFIG = join(stage.folder, "missing.json");
   process.env.SLIPWAY_DATABASE = "no address";
   process.env.SLIPWAY_STORE = "no bucket";

@@ -16,29 +16,29 @@ import { type DemoApp, writeApp } from "./demo-app.ts";
 import { ask, type Visit, Visitors } from "./visitors.ts";
 
 const MAIN = fileURLToPath(new URL("../src/main.ts", import.meta.url));
-/** Whatever has not happened by then never will, also on a slow machine. */
+/** The timeout for every wait. It is long enough for a slow machine. */
 const PATIENCE_MS = 300_000;
 const LOOK_MS = 50;
-/** These lead to the user's own database, bucket, registries and containers. */
+/** The environment variables that point to the user's own database, bucket, registries and containers. */
 const USERS_OWN = /^(?:SLIPWAY_|AWS_|DOCKER_|CONTAINERS?_|REGISTRY_AUTH_FILE$)/;
 
 type Look<Value> = () => Promise<Value | false | undefined> | Value | false | undefined;
 
-/** How a command has ended, and all that it has printed. */
+/** A command's exit code and combined output. */
 export interface Said {
   readonly code: number | null;
   readonly text: string;
 }
 
 /**
- * A Slipway for one demonstration: a process of its own, on a data directory and ports of its own. What the demonstration does and sees
- * is told in sentences. The first thing that is not as it should be ends it.
+ * Runs Slipway for one demo, as a separate process with its own data directory and ports. Narrates the demo's actions and
+ * checks. The first failed check ends the demo.
  */
 export class Stage implements AsyncDisposable {
   readonly folder = mkdtempSync(join(tmpdir(), "slipway-demo-"));
   readonly data = join(this.folder, "data");
   readonly #tell: (line: string) => void;
-  /** Ends the commands that still run, and a demonstration that goes on after an interrupt. */
+  /** Aborts running commands, and stops a demo that is still running after an interrupt. */
   readonly #over = new AbortController();
   readonly #others: Stage[] = [];
   readonly #owned: Promise<AsyncDisposable | undefined>[] = [];
@@ -50,7 +50,7 @@ export class Stage implements AsyncDisposable {
     this.#tell = tell;
   }
 
-  /** A second Slipway. It is gone with this one at the latest. */
+  /** Creates a second stage. It is disposed with this one at the latest. */
   beside(): Stage {
     this.#over.signal.throwIfAborted();
     const stage = new Stage(this.#tell);
@@ -58,7 +58,7 @@ export class Stage implements AsyncDisposable {
     return stage;
   }
 
-  /** Starts a server. It is ended after Slipway and the applications, also if the demonstration is interrupted while it starts. */
+  /** Starts a server and stops it after Slipway and the applications, even if the demo is interrupted during its startup. */
   own<Server extends AsyncDisposable>(start: () => Promise<Server>): Promise<Server> {
     this.#over.signal.throwIfAborted();
     const started = start();
@@ -66,33 +66,37 @@ export class Stage implements AsyncDisposable {
     return started;
   }
 
-  /** Says what is done next. */
+  /** Announces the next action. */
   tell(sentence: string): void {
     this.#tell(`  ${sentence}`);
   }
 
-  /** Says what is seen. Fails, with what was there instead and what Slipway has said, if it is not so. */
+  /**
+   * Asserts that `actual` equals `expected` and prints the sentence. A failure includes the actual value and Slipway's
+   * output.
+   */
   see(sentence: string, actual: unknown, expected: unknown = true): void {
     assert.deepEqual(actual, expected, `It is not so: ${sentence}\n${this.#output}`);
     this.#tell(`  ✓ ${sentence}`);
   }
 
-  /** Waits until it is so, and says it. */
+  /** Waits until `look` returns a result, then prints the sentence. */
   async awaitThat<Value>(sentence: string, look: Look<Value>): Promise<Value> {
     const found = await this.until(sentence, look);
     this.#tell(`  ✓ ${sentence}`);
     return found;
   }
 
-  /** Starts Slipway, or starts it again. Returns when it takes commands. */
+  /** Starts or restarts Slipway. Returns when it accepts commands. */
   async start(...settings: readonly string[]): Promise<void> {
     this.#over.signal.throwIfAborted();
     const words = ["serve", "--data", this.data, "--edge-port", "0", "--control-port", "0", ...settings];
     this.#output = "";
-    // A demonstration that is interrupted while its Slipway is down can end nothing.
+    // Set `--linger`, because a demo that is interrupted while Slipway is down cannot stop the remaining processes.
     const slipway = spawn(process.execPath, [MAIN, ...words, "--linger", "60"], {
       stdio: ["ignore", "pipe", "pipe"],
-      // Killed processes leave their sockets behind. Compiled code stays where Node keeps it by itself, for the next start.
+      // Use a private TMPDIR, because killed processes leave their sockets behind. Keep the compile cache in Node's default
+      // location for the next start.
       env: { NODE_COMPILE_CACHE: join(tmpdir(), "node-compile-cache"), ...inherited(), TMPDIR: this.folder },
     });
     this.#slipway = slipway;
@@ -104,12 +108,12 @@ export class Stage implements AsyncDisposable {
     });
   }
 
-  /** `kill -9`, as a crash. What it started goes on. */
+  /** Simulates a crash with `kill -9`. The processes that Slipway started keep running. */
   async kill(): Promise<void> {
     await this.#end("SIGKILL");
   }
 
-  /** Ctrl-C. */
+  /** Stops Slipway gracefully, as Ctrl-C does. */
   async stop(): Promise<void> {
     await this.#end("SIGTERM");
   }
@@ -127,19 +131,19 @@ export class Stage implements AsyncDisposable {
     return new SlipwayClient({ url: this.control, ...(pid === undefined ? {} : { pid }) });
   }
 
-  /** The address of its API. It is another one after each start. */
+  /** The URL of the control API. It changes on every start. */
   get control(): string {
     const { control } = readRunFacts(this.data) ?? {};
     if (control === undefined) throw new Error("Slipway does not run.");
     return control;
   }
 
-  /** Runs a command line for this Slipway. */
+  /** Runs a CLI command against this Slipway. */
   slipway(...words: readonly string[]): Promise<Said> {
     return this.#run(process.execPath, [MAIN, "--data", this.data, ...words], this.folder);
   }
 
-  /** Shows a command line, and runs it as a user would. Fails if that does. */
+  /** Prints a command line and runs it as a user would. Throws if the command fails. */
   async command(...words: readonly string[]): Promise<void> {
     const line = `slipway ${words.join(" ")}`;
     this.tell(`$ ${line}`);
@@ -151,7 +155,7 @@ export class Stage implements AsyncDisposable {
     return this.#run("git", ["-c", "user.name=demo", "-c", "user.email=demo@localhost", ...words], folder);
   }
 
-  /** The user's own settings, such as tokens, proxies and Git's hooks, stay outside. */
+  /** Runs a program without the user's own settings, such as tokens, proxies and Git hooks. */
   #run(program: string, words: readonly string[], cwd: string): Promise<Said> {
     const env = { PATH: process.env["PATH"], HOME: this.folder, GIT_CONFIG_NOSYSTEM: "1", LC_ALL: "C" };
     const child = spawn(program, words, {
@@ -174,19 +178,19 @@ export class Stage implements AsyncDisposable {
     return Number(/visitors on port (\d+)/.exec(this.#output)?.[1]);
   }
 
-  /** Writes an application's folder, or changes what is in it. */
+  /** Creates or updates an application's directory. */
   app(name: string, app: DemoApp): string {
     return writeApp(join(this.folder, name), name, app);
   }
 
-  /** Begins a deployment. Returns its id. */
+  /** Starts a deployment and returns its ID. */
   async begin(name: string, app: DemoApp, environment?: string): Promise<string> {
     const directory = this.app(name, app);
     const { id } = await this.client.deploy({
       directory,
       ...(environment === undefined ? {} : { environment }),
     });
-    // The source is packed before the folder may change again.
+    // Wait until the source is packed, so that the caller can change the directory again.
     await this.until(
       `The source of ${id} has arrived.`,
       async () => (await this.client.deployment(id)).status !== "awaiting_upload",
@@ -194,7 +198,7 @@ export class Stage implements AsyncDisposable {
     return id;
   }
 
-  /** Deploys, and waits for the end, good or bad. */
+  /** Deploys an application and waits for the deployment to succeed or fail. */
   async deploy(name: string, app: DemoApp, environment?: string): Promise<DeploymentDetail> {
     return this.ended(await this.begin(name, app, environment));
   }
@@ -206,7 +210,7 @@ export class Stage implements AsyncDisposable {
     });
   }
 
-  /** Waits until it is so, without a word. */
+  /** Waits until `look` returns a result. Prints nothing. */
   async until<Value>(sentence: string, look: Look<Value>): Promise<Value> {
     const deadline = Date.now() + PATIENCE_MS;
     for (;;) {
@@ -225,23 +229,23 @@ export class Stage implements AsyncDisposable {
     return environment;
   }
 
-  /** One visit of an application's front page. */
+  /** Requests an application's front page once. */
   ask(host: string): Promise<Visit> {
     return ask({ port: this.edgePort, host: `${host}.localhost` });
   }
 
-  /** Visitors who ask for an application's front page, many times a second, until `leave`. */
+  /** Requests an application's front page `perSecond` times a second until `leave` is called. */
   visit(host: string, perSecond: number): Visitors {
     this.#visitors = new Visitors({ port: this.edgePort, host: `${host}.localhost`, perSecond });
     return this.#visitors;
   }
 
-  /** Lets whatever waits for this file go on: builds of `heldBuild`. */
+  /** Creates the file, which unblocks the `heldBuild` builds that wait for it. */
   release(file: string): void {
     writeFileSync(join(this.folder, file), "");
   }
 
-  /** A build command that notes its process id in the file, and does not end before `release(file)`. */
+  /** Returns a build command that records its PID and blocks until `release(file)` is called. */
   heldBuild(file: string): string {
     const path = join(this.folder, file);
     const script =
@@ -251,7 +255,7 @@ export class Stage implements AsyncDisposable {
     return `node ${path}.js`;
   }
 
-  /** Process ids of the builds that began with `heldBuild(file)`. */
+  /** Returns the PIDs of the builds that ran `heldBuild(file)`. */
   buildsOf(file: string): readonly number[] {
     const path = join(this.folder, `${file}.pids`);
     return existsSync(path) ? readFileSync(path, "utf8").trim().split("\n").map(Number) : [];
@@ -275,7 +279,7 @@ function inherited(): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !USERS_OWN.test(name)));
 }
 
-/** Does nothing if the process has ended. */
+/** Sends a signal. Returns false if the process has exited. */
 export function signal(pid: number, name: NodeJS.Signals | 0): boolean {
   try {
     return process.kill(pid, name);

@@ -2,7 +2,7 @@ import type { Demo } from "./demo.ts";
 
 const VERSIONS = ["one", "two", "three", "four"];
 const SWITCHES = 100;
-/** A prime, so that every version follows on every other one. */
+/** A prime, so that the sequence cycles through all versions. */
 const STRIDE = 7;
 
 export const tugOfWar: Demo = {
@@ -21,7 +21,7 @@ export const tugOfWar: Demo = {
       index % 5 === 0
         ? client.rollBack({ project: "shop" }).then(
             () => undefined,
-            () => undefined, // There may be nothing before what is live at that moment.
+            () => undefined, // The live version may have no predecessor at that moment.
           )
         : client.promote(ids[(index * STRIDE) % ids.length] ?? ""),
     );

@@ -42,7 +42,7 @@ export const uploads: Demo = {
   },
 };
 
-/** Packs an application as the command for another machine does. */
+/** Packs an application as the CLI does when it deploys to another machine. */
 async function pack(stage: Stage, version: string) {
   const file = join(stage.folder, `${version}.packed`);
   await packInto(file, stage.app("shop", { version }), { leaveOut: () => false });

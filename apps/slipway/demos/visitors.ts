@@ -6,10 +6,10 @@ const TIMEOUT_MS = 60_000;
 const SECOND_MS = 1_000;
 
 export interface Visit {
-  /** When it began, ms since the epoch. */
+  /** The start time, in epoch milliseconds. */
   readonly at: number;
   readonly ms: number;
-  /** 0: no response at all. */
+  /** The HTTP status, or 0 if there was no response. */
   readonly status: number;
   readonly answer: Answer | undefined;
 }
@@ -20,7 +20,7 @@ export interface VisitorsOptions {
   readonly perSecond: number;
 }
 
-/** Requests through the edge at a fixed rate, however slow the responses are. Every response is recorded. */
+/** Sends requests through the edge proxy at a fixed rate, regardless of response times. Records every response. */
 export class Visitors {
   readonly visits: Visit[] = [];
   readonly #options: VisitorsOptions;
@@ -32,14 +32,14 @@ export class Visitors {
     this.#options = options;
     const from = performance.now();
     let come = 0;
-    // A busy machine has fewer ticks than there are visitors. Those who are late come together.
+    // On a busy machine the timer fires less often than requests are due. Send the overdue requests together.
     this.#timer = setInterval(() => {
       const due = ((performance.now() - from) / SECOND_MS) * options.perSecond;
       for (; come < due; come++) this.#come();
     }, SECOND_MS / options.perSecond);
   }
 
-  /** Visits that did not get the application's page. */
+  /** The requests that did not return the application's page. */
   get failures(): readonly Visit[] {
     return this.visits.filter(({ status }) => status !== 200);
   }
@@ -49,7 +49,7 @@ export class Visitors {
     return this.visits.findLast(({ answer }) => answer !== undefined)?.answer;
   }
 
-  /** Resolves when the last response has come. */
+  /** Stops the traffic. Resolves when the last response has arrived. */
   async leave(): Promise<void> {
     clearInterval(this.#timer);
     await Promise.all(this.#open);
@@ -65,7 +65,7 @@ export class Visitors {
   }
 }
 
-/** One visit of a front page. Never fails. */
+/** Requests a front page once. Never rejects. */
 export function ask({
   port,
   host,

@@ -9,20 +9,20 @@ import type { Said, Stage } from "../stage.ts";
 import { type Flaw, writeVersion } from "./applications.ts";
 import type { Release, Site } from "./site.ts";
 
-/** "shallow push": from a clone without history, as a build server makes it. */
+/** How a version is deployed. "shallow push" pushes from a clone without history, as a CI server would. */
 export type Way = "push" | "shallow push" | "deploy";
 
-/** A version on its way. */
+/** A version whose deployment is in flight. */
 export interface Shipment {
   readonly site: Site;
   readonly version: number;
   readonly flaw: Flaw | undefined;
   readonly from: number;
-  /** Resolves when the command has ended. */
+  /** Resolves when the command exits. */
   readonly said: Promise<Said>;
 }
 
-/** What a message has to name as the cause. */
+/** The cause that the failure message must mention for each flaw. */
 const CAUSES: Partial<Record<Flaw, string>> = {
   build: "This build fails.",
   migration: "This migration fails.",
@@ -31,8 +31,8 @@ const CAUSES: Partial<Record<Flaw, string>> = {
 };
 
 /**
- * The people who deploy. They use Git and the command line, and read what these print. What is said to be live they note at the site,
- * where it is compared with what visitors get.
+ * The simulated developers. They deploy with Git and the CLI and parse the output. They record each release reported as live
+ * in its `Site`, where it is compared with the responses that clients receive.
  */
 export class Team {
   readonly diary: string;
@@ -44,7 +44,7 @@ export class Team {
     this.diary = join(stage.folder, "diary");
   }
 
-  /** Makes a new version, and waits for its end, good or bad. */
+  /** Deploys a new version and waits for it to succeed or fail. */
   async ship(site: Site, way: Way, flaw?: Flaw): Promise<void> {
     await this.hear(await this.begin(site, way, flaw));
   }
@@ -68,7 +68,7 @@ export class Team {
     return { ...shipment, said: this.#push(site, clone, "--force", ref) };
   }
 
-  /** Reads what the command has said about the end. */
+  /** Waits for the command and checks the outcome that it reports. */
   async hear({ site, version, flaw, from, said }: Shipment): Promise<void> {
     const { code, text } = await said;
     const deployment = /deploying (\S+) \(#/.exec(text)?.[1] ?? "";
@@ -85,7 +85,7 @@ export class Team {
     site.saidLive({ version, deployment }, from);
   }
 
-  /** For a push that a crash of Slipway has cut off: `status` has to say that its deployment went on. */
+  /** Checks a push that was interrupted by a Slipway crash. `status` must report that its deployment went live anyway. */
   async askAfter({ site, version, from, said }: Shipment, deployment: string): Promise<void> {
     await Promise.all([said, this.#stage.ended(deployment)]);
     const { text } = await this.command("status", deployment, "--json");
@@ -108,7 +108,7 @@ export class Team {
     await this.hear({ ...shipment, said: this.#stage.slipway("redeploy", site.name) });
   }
 
-  /** Returns the release that is left. */
+  /** Rolls back and returns the release that was replaced. */
   async rollBack(site: Site): Promise<Release> {
     const [before, left] = site.way.slice(-2);
     assert(before !== undefined && left !== undefined);
@@ -129,7 +129,7 @@ export class Team {
     );
   }
 
-  /** What `status` says is live, by address. */
+  /** Returns the live deployments that `status` reports, keyed by URL. */
   async status(): Promise<Readonly<Record<string, string>>> {
     const { apps } = JSON.parse((await this.command("status")).text) as {
       readonly apps: readonly { readonly url: string; readonly live: string | null }[];
@@ -137,7 +137,7 @@ export class Team {
     return Object.fromEntries(apps.flatMap(({ url, live }) => (live === null ? [] : [[url, live]])));
   }
 
-  /** A command that has to succeed. */
+  /** Runs a command and asserts that it succeeds. */
   async command(...words: readonly string[]): Promise<Said> {
     const said = await this.#stage.slipway(...words);
     assert.equal(said.code, ExitCode.ok, `slipway ${words.join(" ")} has failed:\n${said.text}`);

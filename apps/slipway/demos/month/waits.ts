@@ -1,4 +1,4 @@
-/** How long the month's visitors have waited, and for whom. */
+/** Measures how long the month demo's requests waited, and attributes the time to its causes. */
 
 import { availableParallelism, loadavg } from "node:os";
 
@@ -6,17 +6,17 @@ import { refuse } from "./company.ts";
 import { covered, type Span } from "./diary.ts";
 import type { Site } from "./site.ts";
 
-/** How long a visitor may wait, apart from what is excused. */
+/** The maximum wait per request, excluding excused time. */
 const REST_MS_MAX = 2_000;
 
-/** Times are ms. Only where files are kept is a part of a wait excused. */
+/** The wait of one request, in milliseconds. Part of it is excused only if the application keeps files. */
 export interface Wait {
   readonly where: string;
   readonly keepsFiles: boolean;
   readonly all: number;
-  /** The application's own stop, release command and start. */
+  /** The time spent in the application's own shutdown, release command and startup. */
   readonly own: number;
-  /** Slipway was killed in the middle of a switch, and only the next one can finish that. */
+  /** The time during which Slipway was down. A switch interrupted by a kill can finish only after the restart. */
   readonly absent: number;
   readonly rest: number;
 }
@@ -32,7 +32,7 @@ export function waitsOf(
   { diary, absences, dayOf }: Excuses,
 ): readonly Wait[] {
   return calls.map((call) => {
-    // The time that the visitor has asked for comes last.
+    // The delay that the client requested is at the end of the call.
     const wait = { from: call.from, to: call.to - call.askedMs };
     const excused = (spans: readonly Span[]): number => (keepsFiles ? Math.round(covered(spans, wait)) : 0);
     const [all, own] = [wait.to - wait.from, excused(diary)];
@@ -58,7 +58,10 @@ export function tellWaits(waits: readonly Wait[]): readonly string[] {
   ];
 }
 
-/** Returns what holds, or fails with the longest wait of each site and day that is too long. */
+/**
+ * Returns a summary if all waits are within the limit. Otherwise throws, listing the longest excessive wait per site and
+ * day.
+ */
 export function judgeWaits(waits: readonly Wait[]): string {
   const long = Map.groupBy(
     waits.filter(({ rest }) => rest > REST_MS_MAX),

@@ -6,16 +6,16 @@ import { jsonFault } from "../model/json-fault.ts";
 import { properties } from "../model/properties.ts";
 import { readText } from "./text-files.ts";
 
-/** A folder's package.json. What it does not have, or has with another type, is empty. */
+/** A parsed package.json. Fields that are missing or have the wrong type are empty. */
 export interface Manifest {
   readonly name: string | undefined;
   readonly version: string | undefined;
   readonly main: string | undefined;
   readonly scripts: Readonly<Record<string, string>>;
-  /** Names of all packages that it depends on, also to develop. */
+  /** The names of all dependencies, including development dependencies. */
   readonly dependencies: readonly string[];
   readonly packageManager: string | undefined;
-  /** Patterns of the folders with the packages of a workspace. */
+  /** Glob patterns for the directories of the workspace's packages. */
   readonly workspaces: readonly string[];
   readonly engines: Readonly<Record<string, string>>;
   readonly config: Readonly<Record<string, string>>;
@@ -23,7 +23,10 @@ export interface Manifest {
 
 const DEPENDENCIES = ["dependencies", "devDependencies", "optionalDependencies"];
 
-/** Undefined if the folder has none. Throws TerminalError "build_detect_failed" if it cannot be read. */
+/**
+ * Reads a directory's package.json, or returns undefined if there is none. Throws TerminalError "build_detect_failed" if it
+ * cannot be read.
+ */
 export function readManifest(folder: string): Manifest | undefined {
   const content = readText(join(folder, "package.json"));
   if (content === undefined) return undefined;
@@ -53,7 +56,7 @@ function parseManifest(content: string): unknown {
   }
 }
 
-/** For an application that nothing can be done with as it is. */
+/** Creates the error for an application that cannot be built or started without changes. */
 export function detectFailed(message: string): TerminalError {
   return new TerminalError(message, { code: "build_detect_failed", status: 422 });
 }

@@ -3,17 +3,21 @@ import { join } from "node:path";
 import { detectFailed } from "./manifest.ts";
 import { readLines } from "./text-files.ts";
 
-/** Command lines by the kind of process, in lower case: "web", "release". */
+/** Command lines keyed by lowercase process type, such as "web" or "release". */
 export type Procfile = ReadonlyMap<string, string>;
 
 const PROCESS = /^([\w-]+)\s*:\s*(\S.*)$/s;
-/** Other lines that are not understood are passed over with a warning. Without one of these, something else would run than the file means. */
+/**
+ * Malformed lines that match are errors, because skipping them would change what runs. Other malformed lines are skipped
+ * with a warning.
+ */
 const MEANT_TO_RUN = /^["']?((web|release|clock|scheduler)(?![\w-])|[\w-]*worker|--?\w)/i;
 
 /**
- * Empty if the folder has none. Of two lines for a process the first counts, and a backslash continues a line.
+ * Reads a directory's Procfile. Returns an empty map if there is none. The first line for a process wins, and a backslash
+ * continues a line.
  *
- * @throws TerminalError "build_detect_failed" with the line, which it does not quote.
+ * @throws TerminalError "build_detect_failed" with the line number. The message does not quote the line.
  */
 export function readProcfile(directory: string, warn: (warning: string) => void): Procfile {
   const lines = readLines(join(directory, "Procfile"), warn).map((line) => line.trim());

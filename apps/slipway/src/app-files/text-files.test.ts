@@ -20,7 +20,7 @@ function folder(t: TestContext, files: Readonly<Record<string, string | Buffer>>
 const wide = (text: string) => Buffer.from(`\uFEFF${text}`, "utf16le");
 
 describe("the text files of an application", () => {
-  it("say what runs, however the Procfile is saved and typed", (t) => {
+  it("yield the Procfile's processes regardless of encoding, case and spacing", (t) => {
     const text = "# Café \\\n  Web : serve \\\n  --name é\nrelease:migrate\nweb: other\n";
     for (const Procfile of [wide(text).swap16(), Buffer.from(text, "latin1"), text.replaceAll("\n", "\r")]) {
       const processes = Object.fromEntries(readProcfile(folder(t, { Procfile }), () => {}));
@@ -28,7 +28,7 @@ describe("the text files of an application", () => {
     }
   });
 
-  it("say what is left out, also with the line ends of old Macs and the name of their icons", (t) => {
+  it("yield the ignore rules, including with classic Mac line endings and the Mac icon file name", (t) => {
     for (const content of [
       wide("*.log\r\n.env\r\n").swap16(),
       "*.log\r.env\r",
@@ -45,7 +45,7 @@ describe("the text files of an application", () => {
     }
   });
 
-  it("deploy with a warning where a line is passed over", (t) => {
+  it("deploy with a warning if a line is skipped", (t) => {
     const Procfile = "web: serve\n\nsay hush\nweb: hush\nhu\0sh: a\n";
     const root = folder(t, { Procfile, ".gitignore": "a\0b\n*.log\n", ".npmrc": "a\0b" });
     const { warnings, findStart } = planBuild({ root, folder: "", settings: {} });
@@ -61,7 +61,7 @@ describe("the text files of an application", () => {
     assert.deepEqual(recodeForTools(root), []);
   });
 
-  it("include the example of variables, unless .slipwayignore lists it", (t) => {
+  it("include the example environment file, unless .slipwayignore lists it", (t) => {
     const files = { "server.js": "", ".gitignore": ".env*", ".slipwayignore": ".env.dist" };
     const { leaveOut } = findSource(folder(t, files), "/data");
     const names = [".env", ".env.local", ".env.dist", ".env.example"];
@@ -71,7 +71,7 @@ describe("the text files of an application", () => {
     );
   });
 
-  it("are refused with the line and the cause, and without a secret", (t) => {
+  it("are rejected with the line number and cause, without revealing secrets", (t) => {
     for (const [name, content, cause] of [
       ["Procfile", "\nweb serve --key hush", /line 2 .* a colon/],
       ["Procfile", "web: serve\nmail-worker send hush", /line 2 .* a colon/],
@@ -93,7 +93,7 @@ describe("the text files of an application", () => {
     }
   });
 
-  it("reach the tools of a build as plain UTF-8", (t) => {
+  it("reach build tools as plain UTF-8", (t) => {
     const root = folder(t, {
       "package.json": wide("{}"),
       "requirements.txt": Buffer.from("# für\r\nflask", "latin1"),
@@ -116,7 +116,7 @@ it("rejects an oversized settings file before parsing it", (t) => {
   assert.throws(() => findSource(root, ""), { message: "slipway.json is larger than the limit of 8 MB." });
 });
 
-it("rejects an ignore pattern that backtracks without end", (t) => {
+it("rejects an ignore pattern with catastrophic backtracking", (t) => {
   const rules = new IgnoreRules(folder(t, { ".slipwayignore": `${"**/a/".repeat(12)}b` }), []);
   assert.equal(rules.ignores(`${"a/".repeat(12)}b`, false), true);
   assert.throws(() => rules.ignores(`${"a/".repeat(60)}c`, false), { code: "source_invalid" });

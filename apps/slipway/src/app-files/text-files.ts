@@ -1,4 +1,4 @@
-/** Text files of an application, as Slipway reads them and as the tools of a build get them. */
+/** Decodes an application's text files for Slipway, and re-encodes them for build tools. */
 
 import { globSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -7,7 +7,7 @@ import { TerminalError } from "@holdfast/sdk";
 
 import { decodeText, plainLines, zeroBytesFault } from "../model/user-text.ts";
 
-/** Package managers, compilers and Node read these themselves, and most of them know nothing but plain UTF-8. */
+/** Files that package managers, compilers and Node read directly. Most of these tools support only plain UTF-8. */
 const READ_BY_TOOLS = [
   "{package.json,package-lock.json,pnpm-workspace.yaml,.npmrc,.env}",
   "{requirements*.txt,requirements/*.txt,constraints.txt,pyproject.toml,.python-version}",
@@ -20,9 +20,9 @@ const LOCK_FILE_MB_MAX = 64;
 const LOCK_FILE = /(^|[/\\])(package-lock\.json|pnpm-lock\.yaml|yarn\.lock)$/;
 
 /**
- * Undefined if there is no such file.
+ * Reads a text file. Returns undefined if it does not exist.
  *
- * @throws TerminalError "build_detect_failed" if it is too large, or if lines of it would be misread.
+ * @throws TerminalError "build_detect_failed" if the file is too large or has lines that cannot be decoded reliably.
  */
 export function readText(path: string): string | undefined {
   const text = decodeFile(path);
@@ -31,7 +31,10 @@ export function readText(path: string): string | undefined {
   throw new TerminalError(`${basename(path)}: line ${fault}`, { code: "build_detect_failed", status: 422 });
 }
 
-/** For a file whose lines count one by one. Those that would be misread are made empty, and `onPassedOver` gets a sentence about the first. */
+/**
+ * Reads a file whose lines are independent. Blanks the lines that cannot be decoded reliably, and reports the first one to
+ * `onPassedOver`.
+ */
 export function readLines(path: string, onPassedOver: (warning: string) => void): readonly string[] {
   const text = decodeFile(path);
   const fault = zeroBytesFault(text ?? "");
@@ -39,7 +42,10 @@ export function readLines(path: string, onPassedOver: (warning: string) => void)
   return text?.split("\n").map((line) => (line.includes("\0") ? "" : line)) ?? [];
 }
 
-/** For a file in which only some words of ASCII are looked for, and which is never refused. Empty if it is missing or too large. */
+/**
+ * Reads a file that is only searched for ASCII keywords, and never rejects it. Returns "" if the file is missing or too
+ * large.
+ */
 export function skimText(path: string): string {
   return isTooLarge(path) ? "" : (decodeFile(path)?.replaceAll("\0", "") ?? "");
 }
@@ -60,25 +66,25 @@ function megabytesMaxOf(path: string): number {
   return LOCK_FILE.test(path) ? LOCK_FILE_MB_MAX : TEXT_MB_MAX;
 }
 
-/** Writes the files that tools would misread again as plain UTF-8, in a build's own copy of the source. Returns their names. */
+/** Rewrites the files that tools would misread as plain UTF-8, in the build's own copy of the source. Returns their names. */
 export function recodeForTools(directory: string): readonly string[] {
   const recoded: string[] = [];
   for (const name of globSync(READ_BY_TOOLS, { cwd: directory })) {
     const path = join(directory, name);
     const text = isTooLarge(path) ? undefined : decodeFile(path);
-    // Its tool may get along with what cannot be read here.
+    // The file's own tool may be able to read what Slipway cannot.
     if (text === undefined || text.includes("\0")) continue;
-    // Every tool takes the line ends of Windows.
+    // All tools accept Windows line endings.
     if (text === readFileSync(path, "utf8").replaceAll(/(?<!\r)\r\n/g, "\n")) continue;
     const { mode } = statSync(path);
-    rmSync(path); // It may be read-only.
+    rmSync(path); // The file may be read-only.
     writeFileSync(path, text, { mode });
     recoded.push(name);
   }
   return recoded;
 }
 
-/** A `.env` may be Python's virtual environment, and a path may lead through a file. */
+/** Returns whether the path is a file. `.env` may be a Python virtual environment, and a parent in the path may be a file. */
 function isFile(path: string): boolean {
   try {
     return statSync(path).isFile();

@@ -20,7 +20,7 @@ function workersOf(t, files, settings = {}) {
 describe("the workers of an application", () => {
   const Procfile = "web: ./serve\nrelease: ./migrate\nQueue: ./queue\nclock: ./clock\nconsole: ./repl\n";
 
-  it("are the other lines of its Procfile, of which those for people are off", (t) => {
+  it("are the remaining Procfile entries, with manual commands disabled", (t) => {
     assert.deepEqual(workersOf(t, { Procfile }), [
       "1 queue: ./queue",
       "1 clock: ./clock",
@@ -28,7 +28,7 @@ describe("the workers of an application", () => {
     ]);
   });
 
-  it("are counted, replaced and added by slipway.json", (t) => {
+  it("can be scaled, replaced and added in slipway.json", (t) => {
     const processes = { queue: 3, clock: 0, console: "./tick", mail: { start: "./mail", instances: 2 } };
     assert.deepEqual(workersOf(t, { Procfile }, { processes }), [
       "3 queue: ./queue",
@@ -38,7 +38,7 @@ describe("the workers of an application", () => {
     ]);
   });
 
-  it("are refused with the cause, which quotes no command", (t) => {
+  it("are rejected with a cause that does not quote the command", (t) => {
     for (const [processes, cause] of [
       [["./mail hunter2"], /has to be an object/],
       [{ mail: 2 }, /"mail" in slipway.json has no command/],
@@ -57,7 +57,7 @@ describe("the workers of an application", () => {
     }
   });
 
-  it("need a web process, which is never one of them", (t) => {
+  it("require a web process that is not one of the workers", (t) => {
     const alone = /the worker "bot", and no web process/;
     assert.throws(() => workersOf(t, { Procfile: "bot: ./bot" }), alone);
     assert.throws(() => workersOf(t, { Procfile: "bot: node ./index.js", "index.js": "" }), alone);

@@ -4,7 +4,10 @@ import { detectFailed } from "./manifest.ts";
 import type { Procfile } from "./procfile.ts";
 
 const NO_WORKERS = new Set(["web", "release"]);
-/** Procfiles have such lines for people to run by hand. Kept running, they would seed a database every ten seconds. */
+/**
+ * Procfile entries that are meant to be run manually. As workers they would, for example, seed the database every ten
+ * seconds.
+ */
 const BY_HAND = new Set([
   "console",
   "shell",
@@ -18,9 +21,9 @@ const BY_HAND = new Set([
 ]);
 
 /**
- * The workers of an application. Its slipway.json decides first, then its Procfile.
+ * Returns an application's workers. slipway.json takes precedence over the Procfile.
  *
- * @throws TerminalError "build_detect_failed" for one without a command, or with a name that cannot be used.
+ * @throws TerminalError "build_detect_failed" if a worker has no command or an invalid name.
  */
 export function findWorkers(
   procfile: Procfile,
@@ -43,8 +46,8 @@ export function findWorkers(
 }
 
 /**
- * `web` is what was found to start, without anybody having said so. If that is a worker's program, it would do the worker's work until
- * its deployment fails for want of an answer.
+ * Rejects an application that has only workers. `web` is the auto-detected start command. If it is really a worker's
+ * program, it would do the worker's job until the deployment failed its health check.
  *
  * @throws TerminalError "build_detect_failed" if there are workers and no web process.
  */

@@ -1,4 +1,7 @@
-/** Small applications as their frameworks' guides begin them. Their packages come from npm, PyPI and Go's proxy. */
+/**
+ * Minimal applications, as in each framework's getting-started guide. Their packages come from npm, PyPI and the Go module
+ * proxy.
+ */
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -19,7 +22,7 @@ type Files = Readonly<Record<string, string | object>>;
 
 const REACT = { react: "^19", "react-dom": "^19" };
 
-describe("applications of many kinds are built and answer", () => {
+describe("applications of many kinds build and serve requests", () => {
   const data = new TemporaryDirectory();
   let store: DirectoryStore;
   let builder: LocalBuilder;
@@ -39,7 +42,7 @@ describe("applications of many kinds are built and answer", () => {
   });
   after(() => data[Symbol.dispose]());
 
-  /** Builds and starts an application, and returns what it answers. */
+  /** Builds and starts an application, and returns its response. */
   async function answerOf(t: TestContext, files: Files, { folder = "", path = "/" } = {}): Promise<string> {
     const name = t.name.replaceAll(/\W+/g, "-").toLowerCase();
     const root = data.file(`source-${name}`);
@@ -106,7 +109,7 @@ describe("applications of many kinds are built and answer", () => {
     assert.match(page, /src="\/assets\/index-/);
   });
 
-  it("an application in a workspace of pnpm", async (t) => {
+  it("an application in a pnpm workspace", async (t) => {
     const files = {
       "package.json": { private: true, packageManager: "pnpm@10.0.0" },
       "pnpm-workspace.yaml": "packages: [apps/*, packages/*]\n",

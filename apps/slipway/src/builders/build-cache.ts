@@ -6,12 +6,12 @@ import type { BuildRequest, Built } from "../model/interfaces/builder.ts";
 import type { TreeStore } from "../model/interfaces/tree-store.ts";
 import { cacheScope } from "./build-environment.ts";
 
-/** Grows when the same source is built to something else than before. */
+/** The cache version. Increment it when the same source would produce a different build. */
 const EDITION = 3;
 
 export interface EarlierBuild {
   readonly built: Built;
-  /** Names of the links to other projects that have come, gone or changed since. */
+  /** The names of the links to other projects that were added, removed or changed since the build. */
   readonly changedLinks: readonly string[];
 }
 
@@ -21,22 +21,22 @@ interface Entry {
 }
 
 /**
- * Remembers what was built from what. The artifacts themselves are in the store as long as a deployment holds them, so a remembered
- * build is only used while its artifact is there.
+ * Maps build inputs to build results. An artifact stays in the store only while a deployment holds it, so an entry is used
+ * only if its artifact still exists.
  */
 export class BuildCache {
   readonly #directory: string;
   readonly #store: TreeStore;
   readonly #edition: number | string;
 
-  /** `usesDockerfiles`: then the same source may be built to something else. */
+  /** `usesDockerfiles` is part of the cache key, because it can change what the same source builds to. */
   constructor(directory: string, store: TreeStore, usesDockerfiles = false) {
     this.#edition = usesDockerfiles ? `${EDITION} with images` : EDITION;
     this.#directory = directory;
     this.#store = store;
   }
 
-  /** An earlier build from the same input apart from its links, whose artifact is then held for the request's deployment. */
+  /** Finds an earlier build with the same input, ignoring links. Holds its artifact for the request's deployment. */
   async find(request: BuildRequest): Promise<EarlierBuild | undefined> {
     const path = this.#pathOf(request);
     const entry = await readEntry(path);
@@ -79,7 +79,7 @@ function linksOf({ variables = {}, links = [] }: BuildRequest): Entry["links"] {
   return Object.fromEntries(links.map((name) => [name, variables[name]]));
 }
 
-/** Undefined if there is none, or if a power failure has left only its name. */
+/** Returns undefined if the entry is missing, or if a power failure left the file without its contents. */
 async function readEntry(path: string): Promise<Entry | undefined> {
   try {
     return JSON.parse(await readFile(path, "utf8")) as Entry;

@@ -5,10 +5,13 @@ import type { CacheOwner } from "../model/interfaces/caches.ts";
 import { childEnvironment } from "../processes/child-environment.ts";
 import { OWNER_VARIABLE } from "../processes/leftovers.ts";
 
-/** In the environment of everything that a build starts: its folder, by which processes are found that it leaves behind. */
+/** Set to the build's directory in every process that the build starts. Used to find leftover processes. */
 export const BUILD_VARIABLE = "SLIPWAY_BUILD";
 
-/** Variables of Slipway's own environment that only builds get: how package managers and compilers reach their registries. */
+/**
+ * The variables of Slipway's environment that only builds inherit. They configure registry access for package managers and
+ * compilers.
+ */
 const TOOL_SETTINGS = new RegExp(
   `^(${[
     "npm_config_(registry|userconfig|proxy|https_proxy|noproxy|cafile|strict_ssl|offline)",
@@ -25,20 +28,20 @@ export interface BuildPlace {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** The data directory. */
   readonly owner: string;
-  /** Folder that package managers keep between builds. */
+  /** The directory that package managers reuse between builds. */
   readonly cacheDirectory: string;
   readonly cacheOwner: CacheOwner;
-  /** The build's own folder. */
+  /** The build's root directory. */
   readonly root: string;
-  /** Where the command runs: the root, or a folder in it. */
+  /** The command's working directory: `root` or a subdirectory. */
   readonly directory: string;
-  /** Folders for the search path, before those of the machine. */
+  /** Directories to prepend to `PATH`. */
   readonly path: readonly string[];
   /** The application's variables. */
   readonly variables: Readonly<Record<string, string>>;
 }
 
-/** The environment of a build: what programs of this machine need, the settings of its tools, and the application's variables. */
+/** Returns a build's environment: the basic system variables, the tool settings and the application's variables. */
 export function buildEnvironment(place: BuildPlace): Readonly<Record<string, string>> {
   const { environment, owner, cacheDirectory, root, directory, variables } = place;
   const settings = Object.entries(environment).flatMap(([name, value]) =>
@@ -56,12 +59,15 @@ export function buildEnvironment(place: BuildPlace): Readonly<Record<string, str
   return { ...child, PATH: path, [BUILD_VARIABLE]: root };
 }
 
-/** A directory name that identifies the owner of a cache. */
+/** Returns a directory name that identifies the owner of a cache. */
 export function cacheScope({ project = "", priority = "production" }: CacheOwner): string {
   return `${createHash("sha256").update(project).digest("hex").slice(0, 16)}-${priority}`;
 }
 
-/** Where package managers and compilers keep what they need again: for builds, and for release commands that build something. */
+/**
+ * Returns the variables that set the cache directories of package managers and compilers. Used for builds and for release
+ * commands that build something.
+ */
 export function cacheVariables(cacheDirectory: string, owner: CacheOwner): Readonly<Record<string, string>> {
   const cache = (name: string): string => join(cacheDirectory, cacheScope(owner), name);
   return {
@@ -76,6 +82,6 @@ export function cacheVariables(cacheDirectory: string, owner: CacheOwner): Reado
     UV_PYTHON_INSTALL_DIR: join(cacheDirectory, "python", cacheScope(owner)),
     GOCACHE: cache("go-build"),
     GOMODCACHE: cache("go-modules"),
-    GOFLAGS: "-modcacherw", // Otherwise nobody can delete it.
+    GOFLAGS: "-modcacherw", // Otherwise the module cache is read-only and cannot be deleted.
   };
 }

@@ -9,9 +9,9 @@ import { requireFreeSpace } from "../storage/free-space.ts";
 
 const MB = 1024 * 1024;
 const MINUTE_MS = 60_000;
-/** A build can fill a disk within seconds. */
+/** The interval between free-space checks. It is short because a build can fill a disk within seconds. */
 const FREE_SPACE_INTERVAL_MS = 200;
-/** What takes longer to find out is measured less often: at most a tenth of the time. */
+/** Expensive measurements run less often, so that they take at most a tenth of the time. */
 const MEASURE_INTERVAL_MS = 1_000;
 const MEASURE_PAUSE = 10;
 const BYTES_PER_BLOCK = 512;
@@ -20,17 +20,17 @@ const BYTES_PER_KB = 1024;
 export interface BuildLimits {
   readonly timeMs: number;
   readonly logBytes: number;
-  /** What a build's folder may take on the disk. */
+  /** The maximum disk usage of a build's directory. */
   readonly diskBytes: number;
-  /** What all of a build's processes may take together. Linux only. */
+  /** The maximum combined memory of a build's processes. Linux only. */
   readonly memoryBytes: number;
-  /** Number of builds that run at the same time, without those of other projects that have had their turn. */
+  /** The maximum number of concurrent builds, not counting other projects' builds that have run longer than `turnMs`. */
   readonly atOnce: number;
-  /** Number of builds with those. */
+  /** The maximum total number of concurrent builds. */
   readonly atMost: number;
-  /** How long a build may hold up those of other projects. */
+  /** How long a build may block the builds of other projects. */
   readonly turnMs: number;
-  /** How long a registry is tried that does not take the built image. */
+  /** How long to retry a registry that does not accept the built image. */
   readonly registryMs: number;
 }
 
@@ -40,15 +40,15 @@ export const BUILD_LIMITS: BuildLimits = {
   diskBytes: 6 * 1024 * MB,
   memoryBytes: Math.min(totalmem(), process.constrainedMemory() || totalmem()) * 0.75,
   atOnce: 2,
-  // Two projects whose builds all hang, in production and in previews, leave two places.
+  // Leaves two free slots even if all production and preview builds of two projects hang.
   atMost: 10,
   turnMs: 15_000,
   registryMs: 12 * MINUTE_MS,
 };
 
-/** Aborts its signal, with the reason, when a build exceeds a limit. Disposed of when the build has ended. */
+/** Aborts `signal` with an error when a build exceeds a limit. Dispose of it when the build finishes. */
 export class LimitWatch implements Disposable {
-  /** Process groups of the build. */
+  /** The build's process groups. */
   readonly groups = new Set<number>();
   readonly #directory: string;
   readonly #limits: BuildLimits;
@@ -80,7 +80,7 @@ export class LimitWatch implements Disposable {
     return this.#exceeded.signal;
   }
 
-  /** What its processes took when they were last measured. */
+  /** The memory usage of the build's processes at the last measurement. */
   get memoryBytes(): number {
     return this.#memoryBytes;
   }
@@ -123,7 +123,7 @@ function inMegabytes(bytes: number): string {
   return `${Math.round(bytes / MB).toLocaleString("en-US")} MB`;
 }
 
-/** What a folder takes on the disk. What vanishes meanwhile takes nothing. */
+/** Returns a directory's disk usage. Files deleted during the scan count as zero. */
 export async function sizeOnDisk(folder: string): Promise<number> {
   let bytes = 0;
   for (const entry of await readdir(folder, { withFileTypes: true }).catch(() => [])) {
@@ -135,7 +135,7 @@ export async function sizeOnDisk(folder: string): Promise<number> {
   return bytes;
 }
 
-/** The memory that the groups' processes do not share with files. */
+/** Returns the anonymous (not file-backed) resident memory of the processes in these groups. */
 function memoryOf(groups: ReadonlySet<number>): number {
   if (process.platform !== "linux") return 0;
   return readdirSync("/proc")
@@ -144,7 +144,7 @@ function memoryOf(groups: ReadonlySet<number>): number {
     .reduce((sum, bytes) => sum + bytes, 0);
 }
 
-/** The third field behind the program's name, which may itself have spaces and brackets. */
+/** Returns the process group: the third field after the program name, which may itself contain spaces and parentheses. */
 function groupOf(pid: string): number {
   const stat = readProc(pid, "stat");
   return Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[2]);
@@ -154,6 +154,6 @@ function readProc(pid: string, file: string): string {
   try {
     return readFileSync(`/proc/${pid}/${file}`, "utf8");
   } catch {
-    return ""; // The process has ended.
+    return ""; // The process has exited.
   }
 }

@@ -12,16 +12,16 @@ describe("lines of a build's output", () => {
     return [...chunks.flatMap((chunk) => lines.push(chunk)), ...lines.end()];
   };
 
-  it("are put together from pieces, whatever ends them", () => {
+  it("are assembled from chunks, with any line ending", () => {
     assert.deepEqual(linesOf("on", "e\r\ntwo\n\nth", "ree").map(shownLine), ["one", "two", "", "three"]);
   });
 
-  it("show what a terminal would, and cannot change how it shows the rest", () => {
+  it("appear as in a terminal, without control sequences", () => {
     assert.deepEqual(linesOf("10 %\r50 %\r100 %\r\n").map(shownLine), ["100 %"]);
     assert.equal(shownLine("\u001B[31mred\u001B[0m\u0007\tend"), "red\tend");
   });
 
-  it("are cut when they are too long, without keeping the rest", () => {
+  it("are truncated when too long, without buffering the rest", () => {
     const lines = new LineSplitter();
     for (let count = 0; count < 1_000; count++) assert.deepEqual(lines.push("x".repeat(1_000)), []);
     const [line = ""] = lines.push("\nnext");
@@ -34,7 +34,7 @@ describe("the log of a build", () => {
   const open = (path: string, bytesMax = 1_000_000, onLine = (_line: string): void => undefined): BuildLog =>
     new BuildLog({ path, bytesMax, onLine });
 
-  it("is cut at its limit, says so, and has the end nevertheless", (t) => {
+  it("is truncated at its limit with a notice, and still includes the final lines", (t) => {
     const path = `${temporaryDirectory(t)}/logs/build.log`;
     let shown = 0;
     const log = open(path, 10_000, () => (shown += 1));
@@ -57,7 +57,7 @@ describe("the log of a build", () => {
     assert.ok(excerpt.length < 30);
   });
 
-  it("shows a short failure as it is", (t) => {
+  it("shows a short failure in full", (t) => {
     const log = open(`${temporaryDirectory(t)}/build.log`);
     log.write(["$ npm run build", "Error: no colour"]);
     assert.deepEqual(log.excerpt(), ["$ npm run build", "Error: no colour"]);

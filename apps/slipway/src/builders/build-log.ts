@@ -3,21 +3,19 @@ import { dirname } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 
 const LINE_CHARACTERS_MAX = 4_000;
-/** Lines that are kept for the end of a log that was cut, and of those the last for the failure's message. */
+/** The number of final lines kept for a truncated log, and how many of them the failure message shows. */
 const LAST_LINES = 200;
 const SHOWN_LAST_LINES = 20;
-/** Lines that are shown from the first error on. */
+/** The number of lines shown starting at the first error. */
 const SHOWN_FIRST_LINES = 5;
 const LOOKS_LIKE_AN_ERROR = /\b(error|fatal|failed|failure|exception|panic|cannot|not found|no such|ERR!)\b/i;
 const LOOKS_HARMLESS = /\b(0|no) (errors?|failures?|failed)\b|\bwarn(ing)?\b/i;
 const BYTES_PER_MB = 1024 * 1024;
 
-/**
- * Makes lines of a program's output. A line that is too long is cut: so even one without an end takes a bounded amount of memory.
- */
+/** Splits a program's output into lines. Truncates long lines, so that memory stays bounded even if a line never ends. */
 export class LineSplitter {
   #line = "";
-  /** Of the whole line, of which only the beginning is kept. */
+  /** The full length of the current line. `#line` holds only its beginning. */
   #length = 0;
 
   push(chunk: string): readonly string[] {
@@ -30,7 +28,7 @@ export class LineSplitter {
     return lines;
   }
 
-  /** What came after the last line's end. */
+  /** Returns the text after the last newline, if any. */
   end(): readonly string[] {
     return this.#length === 0 ? [] : [this.#take()];
   }
@@ -54,7 +52,7 @@ function shortened(line: string, length: number): string {
   return `${line.slice(0, LINE_CHARACTERS_MAX)} … (${more} more characters)`;
 }
 
-/** A line as a terminal would show it: without what a progress bar overwrites, and without what could change how the rest is shown. */
+/** Returns a line as a terminal would show it, without text overwritten by a progress bar and without control sequences. */
 export function shownLine(line: string): string {
   const written = line.replace(/\r+$/, "");
   return stripVTControlCharacters(written.slice(written.lastIndexOf("\r") + 1)).replaceAll(
@@ -66,11 +64,11 @@ export function shownLine(line: string): string {
 export interface BuildLogOptions {
   readonly path: string;
   readonly bytesMax: number;
-  /** Called with every line that the log gets. */
+  /** Called for every line written to the log. */
   readonly onLine: (line: string) => void;
 }
 
-/** The log of a build, for people: a file with a limit, and the lines of it that say why the build has failed. */
+/** A build's human-readable log. Writes a size-limited file and keeps the lines that explain a failure. */
 export class BuildLog {
   readonly #options: BuildLogOptions;
   #bytes: number;
@@ -81,7 +79,7 @@ export class BuildLog {
   constructor(options: BuildLogOptions) {
     this.#options = options;
     mkdirSync(dirname(options.path), { recursive: true });
-    // A build that is repeated after a crash goes on in the same log, unless it is full.
+    // A build that is retried after a crash appends to the same log, unless the log is full.
     this.#bytes = statSync(options.path, { throwIfNoEntry: false })?.size ?? 0;
     if (this.#bytes < options.bytesMax) return;
     rmSync(options.path);
@@ -95,7 +93,7 @@ export class BuildLog {
       return;
     }
     let bytes = 0;
-    // Lines that are written are counted before they are cleaned, which only makes them shorter.
+    // Measure the lines before sanitizing them, which can only shorten them.
     const fitting = lines.findIndex((line) => (bytes += Buffer.byteLength(line) + 1) > room);
     const written = (fitting === -1 ? lines : lines.slice(0, fitting)).map(shownLine);
     this.#remember(written);
@@ -106,13 +104,13 @@ export class BuildLog {
     this.#leaveOut(lines.slice(fitting));
   }
 
-  /** A build can print faster than lines can be looked at. So only those are that may turn out to be the last ones. */
+  /** Drops lines from a full log. A build can print faster than lines can be processed, so only the last ones are processed. */
   #leaveOut(lines: readonly string[]): void {
     this.#leftOut += lines.length;
     this.#remember(lines.slice(-LAST_LINES).map(shownLine));
   }
 
-  /** Writes the last lines of a log that was cut. */
+  /** Appends the final lines to a truncated log. */
   end(): void {
     if (this.#leftOut === 0) return;
     const last = this.#last.slice(-Math.min(this.#leftOut, LAST_LINES));
@@ -120,7 +118,7 @@ export class BuildLog {
     this.#append([`… ${between.toLocaleString("en-US")} lines are left out. The last ones:`, ...last]);
   }
 
-  /** The lines that say most about a failure: the first that looks like an error, and the last ones. */
+  /** Returns the lines that best explain a failure: the first apparent error and the final lines. */
   excerpt(): readonly string[] {
     const last = this.#last.slice(-SHOWN_LAST_LINES);
     const isShown = this.#firstError.every((line) => last.includes(line));
@@ -137,7 +135,7 @@ export class BuildLog {
     }
   }
 
-  /** A full disk ends the build elsewhere, with a better message than this one's. */
+  /** Appends lines to the file. Ignores a full disk, because another check fails the build with a better message. */
   #append(lines: readonly string[]): void {
     if (lines.length === 0) return;
     const text = `${lines.join("\n")}\n`;

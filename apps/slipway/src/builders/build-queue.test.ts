@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 
 import { BuildQueue } from "./build-queue.ts";
 
-describe("the queue of builds", () => {
+describe("the build queue", () => {
   const never = new AbortController().signal;
 
   function harness(atOnce: number) {
@@ -30,7 +30,7 @@ describe("the queue of builds", () => {
     return { queue, machine, begun, add, finish };
   }
 
-  it("lets so many run at a time, production first, then in the order of arrival", async () => {
+  it("limits concurrency, and starts production builds first and the rest in arrival order", async () => {
     const { queue, begun, add, finish } = harness(2);
     const all = [add("a"), add("b", "preview"), add("c", "preview"), add("d"), add("e", "preview"), add("f")];
     await new Promise(setImmediate);
@@ -44,7 +44,7 @@ describe("the queue of builds", () => {
     assert.deepEqual(begun, ["a", "b", "d", "f", "c", "e"]);
   });
 
-  it("lets a long build hold up only its own project, and says behind what the others wait", async (t) => {
+  it("lets a long build block only its own project, and reports which builds block the others", async (t) => {
     t.mock.timers.enable({ apis: ["setTimeout"] });
     const { queue, machine, begun, add } = harness(2);
     const later = async () => {
@@ -72,7 +72,7 @@ describe("the queue of builds", () => {
     assert.deepEqual(queue.placeOf("docs-1")?.behind, begun);
   });
 
-  it("forgets at once who does not wait any more", async () => {
+  it("immediately removes a build that is aborted while waiting", async () => {
     const { queue, begun, add, finish } = harness(1);
     const abort = new AbortController();
     const first = add("a");
@@ -123,7 +123,7 @@ describe("the queue of builds", () => {
     assert.deepEqual(await eventsAfter(1), ["a5 superseded_by_newer", "a6 begins"]);
   });
 
-  it("gives the turn to the next one when a build fails", async () => {
+  it("starts the next build when a build fails", async () => {
     const queue = harness(1).queue;
     const failed = queue.run({ deployment: "a" }, never, () => Promise.reject(new Error("broken")));
     const next = queue.run({ deployment: "b" }, never, () => Promise.resolve("built"));

@@ -3,13 +3,16 @@ import { TerminalError } from "@holdfast/sdk";
 import type { BuildRequest, QueuePlace } from "../model/interfaces/builder.ts";
 import type { BuildLimits } from "./build-limits.ts";
 
-/** How often the queue looks again while builds wait, ms: those that run grow older, and may free memory. */
+/**
+ * The interval between queue checks while builds wait. Running builds may have exceeded `turnMs` or freed memory in the
+ * meantime.
+ */
 const LOOK_MS = 1_000;
 
 type Wanted = Pick<BuildRequest, "deployment" | "project" | "priority" | "succession">;
 
 export interface BuildQueueOptions extends Pick<BuildLimits, "atOnce" | "atMost" | "turnMs"> {
-  /** Whether the machine has room for more builds than `atOnce`. */
+  /** Returns whether the machine has capacity for more than `atOnce` builds. */
   readonly hasRoom: () => boolean;
   readonly now?: () => number;
 }
@@ -19,17 +22,18 @@ interface Waiting extends Wanted {
   readonly superseded: AbortController;
   /** The build that gets this build's slot. */
   successor?: Waiting | undefined;
-  /** Its `supersede` has returned false, so it waits for a free slot. */
+  /** True if this build's `supersede` returned false, so the build waits for a free slot. */
   hasDeclined?: boolean;
 }
 
 /**
- * Limits the number of concurrent builds. After its turn, a build no longer counts against other projects, and a preview's build no longer
- * counts against production. A slow build looks like one that hangs, so a build is stopped only for a later one of the same environment.
+ * Limits the number of concurrent builds. After `turnMs`, a build no longer counts against other projects, and a preview
+ * build no longer counts against production. A slow build is indistinguishable from a hung one, so a build is stopped only
+ * in favor of a later build of the same environment.
  */
 export class BuildQueue {
   readonly #options: Required<BuildQueueOptions>;
-  /** With the time at which each has begun. */
+  /** The running builds and their start times. */
   readonly #running = new Map<Waiting, number>();
   readonly #waiting = new Set<Waiting>();
   #timer: NodeJS.Timeout | undefined = undefined;
@@ -38,7 +42,7 @@ export class BuildQueue {
     this.#options = { now: () => performance.now(), ...options };
   }
 
-  /** Undefined if the deployment does not wait. */
+  /** Returns the deployment's position in the queue, or undefined if it is not waiting. */
   placeOf(deployment: string): QueuePlace | undefined {
     const waiting = this.#inOrder();
     const own = waiting.find((one) => one.deployment === deployment);
@@ -46,7 +50,7 @@ export class BuildQueue {
     return { place: waiting.indexOf(own) + 1, behind: this.#inTheWayOf(own).map((one) => one.deployment) };
   }
 
-  /** Does the work when its turn has come. Rejects with the signal's reason if it aborts before. */
+  /** Runs `work` once a slot is available. Rejects with the signal's reason if the signal aborts first. */
   async run<Result>(
     wanted: Wanted,
     signal: AbortSignal,
@@ -101,8 +105,8 @@ export class BuildQueue {
   }
 
   /**
-   * Stops the newest running build of the entry's environment if only builds past their turn block the entry. Any older build continues,
-   * so that frequent deployments do not keep every build from finishing.
+   * Stops the newest running build of the entry's environment if every build that blocks the entry has exceeded `turnMs`.
+   * Older builds continue, so that frequent deployments do not prevent every build from finishing.
    */
   async #takeOver(entry: Waiting): Promise<void> {
     const { succession } = entry;
@@ -127,7 +131,7 @@ export class BuildQueue {
     }
   }
 
-  /** Production goes before previews, then projects of which less is being built, then in the order of arrival. */
+  /** Sorts the waiting builds: production before previews, then projects with fewer running builds, then by arrival. */
   #inOrder(): readonly Waiting[] {
     const running = [...this.#running.keys()];
     const share = ({ project }: Wanted): number => running.filter((one) => one.project === project).length;
@@ -136,7 +140,7 @@ export class BuildQueue {
     );
   }
 
-  /** The running builds that keep one from beginning. */
+  /** Returns the running builds that prevent `wanted` from starting. */
   #inTheWayOf(wanted: Wanted): readonly Waiting[] {
     const { atOnce, atMost, turnMs, hasRoom, now } = this.#options;
     if (this.#running.size < atOnce) return [];

@@ -2,7 +2,7 @@ import type { BuildRequest } from "../model/interfaces/builder.ts";
 import type { LimitWatch } from "./build-limits.ts";
 import type { BuildLog } from "./build-log.ts";
 
-/** What the steps of one build share. */
+/** The state shared by the steps of one build. */
 export interface Build {
   readonly request: BuildRequest;
   readonly root: string;

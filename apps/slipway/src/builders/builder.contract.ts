@@ -1,4 +1,4 @@
-/** What every `Builder` promises, for each kind of application that it builds. */
+/** The fixture for the contract tests that every `Builder` must pass for each kind of application. */
 
 import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
@@ -12,13 +12,16 @@ import type { BuildLimits } from "./build-limits.ts";
 
 export interface BuilderUnderTest {
   readonly builder: Builder;
-  /** Lines of all logs. */
+  /** The lines of all build logs. */
   readonly output: readonly string[];
-  /** Stores a source with this slipway.json, whose build runs the script in a shell that has the variable WORD. Returns its digest. */
+  /**
+   * Stores a source whose build runs `script` in a shell with the variable WORD. `settings` is its slipway.json. Returns the
+   * source's digest.
+   */
   sourceOf(script: string, settings?: object): Promise<string>;
-  /** The file "made" that the script has written. */
+  /** Returns the contents of the file "made" that the script wrote. */
   madeBy(built: Built): Promise<string>;
-  /** Files of builds that are still there. */
+  /** Returns the build files that have not been cleaned up. */
   leftovers(): readonly string[];
 }
 
@@ -32,7 +35,7 @@ export function builderContract(open: Open): void {
 }
 
 function resultsOf(open: Open): void {
-  it("builds with the variables, and passes the settings on", async () => {
+  it("builds with the variables and passes the settings through", async () => {
     const own = await open();
     const settings = { start: "serve", release: "migrate", processes: { mail: "send" }, instances: 2 };
     const source = await own.sourceOf('echo "said $WORD"; echo "$WORD" > made', settings);
@@ -47,7 +50,7 @@ function resultsOf(open: Open): void {
     assert.deepEqual(own.leftovers(), []);
   });
 
-  it("does the same work once, unless a variable has changed or it is to be fresh", async () => {
+  it("reuses a build unless a variable has changed or a fresh build is requested", async () => {
     const own = await open();
     const source = await own.sourceOf('echo working; echo "$WORD" > made');
     const runs = async (more: Partial<BuildRequest>): Promise<number> => {
@@ -60,7 +63,7 @@ function resultsOf(open: Open): void {
     assert.deepEqual(counts, [1, 1, 2, 3]);
   });
 
-  it("shares no build between projects, or between previews and production", async () => {
+  it("does not share builds between projects, or between previews and production", async () => {
     const own = await open();
     const source = await own.sourceOf("echo working; echo > made");
     const owners: Partial<BuildRequest>[] = [
@@ -72,7 +75,7 @@ function resultsOf(open: Open): void {
     assert.equal(own.output.filter((line) => line === "working").length, owners.length);
   });
 
-  it("fails for good when the application's build fails, with the lines that say why", async () => {
+  it("fails permanently with the relevant log lines when the application's build fails", async () => {
     const own = await open();
     const failed = own.builder.build(wanted(await own.sourceOf("echo it is broken; exit 3")), signal);
     await assert.rejects(failed, (error: { code: string; data: { lastLines: string[] } }) => {
@@ -83,7 +86,7 @@ function resultsOf(open: Open): void {
 }
 
 function endsOf(open: Open): void {
-  it("lets a build wait for its turn, and leaves nothing of one that is ended", async () => {
+  it("queues a build until a slot is free, and cleans up after a cancelled build", async () => {
     const own = await open({ atOnce: 1, atMost: 1 });
     const seconds = String(randomInt(1e8, 1e9));
     const [endless, quick] = [
@@ -103,7 +106,7 @@ function endsOf(open: Open): void {
     assert.deepEqual(own.leftovers(), []);
   });
 
-  it("ends a build that takes too long", async () => {
+  it("stops a build that times out", async () => {
     const own = await open({ timeMs: 500 });
     await assert.rejects(own.builder.build(wanted(await own.sourceOf("sleep 600")), signal), {
       code: "build_timeout",

@@ -27,7 +27,7 @@ describe("the builder, for processes", { skip: notLinux }, () => {
     };
   });
 
-  it("leaves a Dockerfile alone without containers, and when slipway.json says no", async () => {
+  it("ignores a Dockerfile if containers are unavailable or slipway.json disables it", async () => {
     for (const [hasContainers, settings] of [
       [false, {}],
       [true, { dockerfile: false }],
@@ -56,7 +56,7 @@ describe("the builder, for images", { skip: notLinux ?? noBuildah }, () => {
     }
   });
 
-  it("keeps secrets and ignored files out of the image, and what was made with a secret from those with another", async () => {
+  it("keeps secrets and ignored files out of the image, and does not reuse layers after a secret changes", async () => {
     const own = await open();
     const source = await own.put({
       "slipway.json": { dockerfile: "deploy/it's.Dockerfile" },
@@ -100,7 +100,7 @@ RUN --mount=type=secret,id=TOKEN t=$(cat /run/secrets/TOKEN); echo "\${#t} [$TOK
 
   for (const auth of ["basic", "bearer"]) {
     it(
-      `uses a company's registry with ${auth} authentication, also one that was full`,
+      `uses a private registry with ${auth} authentication, even after the registry was full`,
       { skip: registryMissing() },
       async () => {
         await using registry = await startRegistry(auth);
@@ -163,7 +163,7 @@ RUN --mount=type=secret,id=TOKEN t=$(cat /run/secrets/TOKEN); echo "\${#t} [$TOK
     assert.equal(requests, 0);
   });
 
-  it("waits for the registry of a base image, but not for an image that it lacks", async () => {
+  it("retries an unavailable base image registry, but not a missing image", async () => {
     let status = 503;
     await using registry = createServer((request, response) =>
       response.writeHead(request.url === "/v2/" && status === 404 ? 200 : status).end(),
@@ -183,11 +183,18 @@ RUN --mount=type=secret,id=TOKEN t=$(cat /run/secrets/TOKEN); echo "\${#t} [$TOK
     await failed;
   });
 
-  it("fails with a code when the registry stays away", { skip: registryMissing() }, async () => {
-    await using registry = await startRegistry();
-    await registry.kill();
-    const own = await open({ registryMs: 0 }, { registry: registry.host });
-    const building = own.builder.build(wanted(await own.put({ Dockerfile: `${BASE}CMD ["/app"]` })), signal);
-    await assert.rejects(building, { code: "registry_unavailable", message: /ECONNREFUSED/ });
-  });
+  it(
+    "fails with an error code when the registry stays unavailable",
+    { skip: registryMissing() },
+    async () => {
+      await using registry = await startRegistry();
+      await registry.kill();
+      const own = await open({ registryMs: 0 }, { registry: registry.host });
+      const building = own.builder.build(
+        wanted(await own.put({ Dockerfile: `${BASE}CMD ["/app"]` })),
+        signal,
+      );
+      await assert.rejects(building, { code: "registry_unavailable", message: /ECONNREFUSED/ });
+    },
+  );
 });

@@ -16,7 +16,7 @@ interface Stored {
   };
 }
 
-/** Undefined if `text` is not the JSON configuration of an image. */
+/** Parses an image's JSON configuration. Returns undefined if `text` is not one. */
 export function parseBaseConfig(text = ""): BaseConfig | undefined {
   try {
     const { config } = JSON.parse(text) as Stored;
