@@ -1,4 +1,4 @@
-/** A server with little memory has more megabytes of failures, results and state than fit into it, and operators look at them. */
+/** Tests operator queries on a server whose failures, results and state are larger than its memory. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -7,7 +7,7 @@ import { object, service, TerminalError } from "@holdfast/sdk";
 import { CommandHarness } from "./testing/command-harness.ts";
 
 const FAILURES = 16;
-/** Two bytes for each character in memory, and twice in the row of a failed invocation. */
+/** Takes two bytes per character in memory, and is stored twice in the row of a failed invocation. */
 const TEXT = "ffmpeg → frame dropped; ".repeat(80_000);
 const SHORTENED = new RegExp(`^(\\[500\\] )?ffmpeg → .*… \\(\\d{7} characters\\)$`);
 
@@ -27,7 +27,7 @@ const videos = service("videos", {
 });
 const index = object("index", {
   note: async (ctx) => ctx.state.set(TEXT, 1),
-  // Parsed, these five megabytes are more than the server has.
+  // These five megabytes would exceed the server's memory if they were parsed.
   fill: async (ctx) =>
     ctx.state.set(
       "words",
@@ -38,11 +38,11 @@ const index = object("index", {
 const environment = { NODE_OPTIONS: "--max-old-space-size=96" };
 const { client, server } = await CommandHarness.open([videos, index], { environment });
 
-test("callers get long failures whole, and lists, groups and queries their beginning", async () => {
+test("callers get long failures in full, while lists, groups and queries truncate them", async () => {
   const { invocations } = client.admin;
   for (let count = 0; count < FAILURES; count++)
     await assert.rejects(client.call(videos.cut), ({ message }: Error) => message === TEXT);
-  // First from memory; the groups bring them into the store.
+  // The first pass reads from memory. Listing the failure groups then moves the invocations to the store.
   for (const _place of ["memory", "store"]) {
     const { items } = await invocations.list({ failureContains: "dropped" });
     assert.equal(items.length, FAILURES);
@@ -54,7 +54,7 @@ test("callers get long failures whole, and lists, groups and queries their begin
   assert.equal(rows.filter(([failure]) => SHORTENED.test(String(failure))).length, FAILURES);
 });
 
-test("names and data are shortened, and one entry can be had whole", async () => {
+test("names and data are truncated, and a single entry can be fetched in full", async () => {
   const { invocations } = client.admin;
   await assert.rejects(client.call(videos.probe));
   const id = (await invocations.list({ handler: "probe" })).items[0]?.id ?? "";
@@ -69,7 +69,7 @@ test("names and data are shortened, and one entry can be had whole", async () =>
   assert.ok((await whole.text()).includes(TEXT));
 });
 
-test("keys and names of state that a handler makes are shortened", async () => {
+test("long keys and state names that a handler creates are truncated", async () => {
   await client.call(videos.file);
   const answers = await Promise.all([
     client.admin.invocations.list({ service: "index" }),
@@ -82,7 +82,7 @@ test("keys and names of state that a handler makes are shortened", async () => {
   }
 });
 
-test("a page of a journal ends when it is large, and the next one goes on there", async () => {
+test("a journal page is limited by size, and the next page continues from there", async () => {
   const { invocations } = client.admin;
   await client.call(videos.frames);
   const id = (await invocations.list({ handler: "frames" })).items[0]?.id ?? "";
@@ -94,7 +94,7 @@ test("a page of a journal ends when it is large, and the next one goes on there"
   assert.ok((await result.json()) === TEXT);
 });
 
-test("state is sent whole without being parsed", async () => {
+test("state is sent in full without being parsed", async () => {
   await client.call(index.fill, "en");
   const { entries } = await client.admin.state.get("index", "en");
   assert.equal((entries["words"] as unknown[]).length, 1_700_000);

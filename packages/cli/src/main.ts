@@ -1,4 +1,4 @@
-/** Runs the command line of this process. */
+/** The CLI entry point. Runs the command given in the arguments of this process. */
 import module from "node:module";
 
 // Node caches the compiled form of each source file, so that the next start is several times faster. bin/holdfast.mjs has already
@@ -7,8 +7,8 @@ module.enableCompileCache?.();
 const { processEnvironment } = await import("./environment.ts");
 const { runCommandLine } = await import("./run.ts");
 
-// The reader may close the pipe, as in `holdfast invocations list | head`, or the disk with the output may be full. A server, which
-// listens for signals, keeps running.
+// The reader may close the pipe, as in `holdfast invocations list | head`, or the output disk may be full. A server keeps
+// running in both cases. It is recognized by its SIGTERM listener.
 for (const stream of [process.stdout, process.stderr]) {
   stream.on("error", (error: NodeJS.ErrnoException) => {
     if (process.listenerCount("SIGTERM") > 0) return;

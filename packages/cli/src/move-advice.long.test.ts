@@ -1,4 +1,7 @@
-/** A move is suggested and counted only where it changes the deployment. Calls of a removed handler continue when the handler returns. */
+/**
+ * Tests that a move is suggested and counted only if it changes the deployment, and that calls to a removed handler resume
+ * when the handler is restored.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 

@@ -1,4 +1,4 @@
-/** Invocations move to new code while they go on, and while the server crashes. */
+/** Tests moving invocations to new code while they make progress and while the server crashes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -14,7 +14,7 @@ const admin = () => harness.client.admin;
 const signal = (id, name) => harness.client.call(post.signal, [id, name]);
 const sleeps = (id) => until(async () => (await admin().invocations.get(id)).status === "suspended");
 
-/** The new code fits a run only until it has done its third step on the old code. */
+/** The new code is compatible with a run only until the run has executed its third step on the old code. */
 const looping = (version) =>
   service(
     "loop",
@@ -30,7 +30,7 @@ const looping = (version) =>
     },
   );
 
-test("runs that go on while they are judged, and a crash in between, end on one code or the other", async () => {
+test("runs that progress during their replay check, with a crash in between, complete on one version or the other", async () => {
   await using older = await served([looping("old")]);
   await using newer = await served([looping("new")]);
   await text("deployments", "register", older.url);
@@ -40,7 +40,7 @@ test("runs that go on while they are judged, and a crash in between, end on one 
   await next([...ids, ...ids]);
   await Promise.all(ids.map(sleeps));
   const { deployment } = await json("deployments", "register", newer.url, "--no-check");
-  // A request for the list starts the moves at once. Half of the runs take their third step meanwhile.
+  // Requesting the list starts the moves immediately. Meanwhile, half of the runs execute their third step.
   void admin()
     .deployments.unserved()
     .catch(() => {});

@@ -1,4 +1,4 @@
-/** What the command line tells somebody who looks into a problem, by a real server. */
+/** Tests what the CLI shows an operator who is investigating a problem, against a real server. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 
@@ -37,7 +37,7 @@ const harness = await CommandHarness.open([clock, sheets]);
 const { client, variables } = harness;
 const { run, text, json } = harness.commands;
 const [{ id: first }] = await json("deployments", "list");
-/** Registered later. */
+/** A second deployment, which a test registers later. */
 const newer = await served([clock, sheets]);
 after(() => newer.close());
 
@@ -48,10 +48,10 @@ async function newest(filter: Parameters<Client["admin"]["invocations"]["list"]>
   );
 }
 
-test("a long journal is shown to its end, and each page knows the results on the others", async () => {
+test("a long journal is shown to its end, and each page includes results that are on other pages", async () => {
   const { invocations } = client.admin;
   await client.call(sheets.sum, "may", 7);
-  // Counting brings the journal into the store. The second one stays in memory.
+  // Counting moves the first journal to the store. The second journal stays in memory.
   await invocations.count();
   await client.call(sheets.sum, "june", 8);
   for (const key of ["may", "june"]) {
@@ -87,7 +87,7 @@ test("a long journal is shown to its end, and each page knows the results on the
   assert.match(await text("invocations", "list", "--sort", "duration"), /TOOK.*\n.* ago +[\d.]+m?s/);
 });
 
-test("a failure names its entry, and shortened ids do wherever whole ones do", async () => {
+test("a failure names its entry, and id prefixes work wherever full ids do", async () => {
   await client.send(sheets.print, "a4");
   const id = await newest({ handler: "print", failureContains: "no paper" });
   await client.admin.invocations.pause(id);
@@ -109,7 +109,7 @@ test("a failure names its entry, and shortened ids do wherever whole ones do", a
   await client.admin.invocations.kill(id);
 });
 
-test("what was killed with many, or with its caller, says why, and no deployment is blamed", async () => {
+test("an invocation killed in bulk or with its caller shows the reason, and no deployment is blamed", async () => {
   await client.send(sheets.lock, "shared");
   const caller = await newest({ handler: "lock" });
   const callee = await newest({ caller: caller.slice(0, -3), reason: ["timer"] });
@@ -128,7 +128,7 @@ test("what was killed with many, or with its caller, says why, and no deployment
   assert.match(await text("jobs", "describe", job?.id.slice(0, -3) ?? ""), /nobody edits it/);
 });
 
-test("the record says what was set, and why calls were led back", async () => {
+test("the audit log records what was set and why calls were routed back", async () => {
   await text("rules", "set", "north", "--concurrency", "4");
   await text("rules", "set", "north", "--concurrency", "9");
   await text("state", "set", "sheets/may", "rows=12", "owner=3");
@@ -141,19 +141,19 @@ test("the record says what was set, and why calls were led back", async () => {
   assert.match(back.detail ?? "", new RegExp(`^${first} again; serves clock \\(was on dp_1`));
 });
 
-test("the failure of a run that has ended names the entry that it came from", async () => {
+test("the failure of a completed run names the entry that caused it", async () => {
   await assert.rejects(client.call(sheets.share, "may"));
   assert.match(await text("invocations", "describe", "sheets/share"), /in entry 3: command 2 upload/);
 });
 
-test("sql prints a table, with how many rows there are beside it", async () => {
+test("sql prints a table, and the row count on stderr", async () => {
   const { code, stdout, stderr } = await run("sql", "SELECT 7 AS n, 'a' AS name UNION ALL SELECT 12, 'b'");
   assert.equal(code, 0, stderr);
   assert.equal(stdout, " n  name\n 7  a\n12  b\n");
   assert.equal(stderr, "2 rows\n");
 });
 
-test("sql prints an object a line for programs, and comma-separated values", async () => {
+test("sql prints JSON lines and CSV", async () => {
   const query = "SELECT 1 AS n, 'say \"hi\", you' AS text, NULL AS missing, ? AS given";
   const asJson = await run("sql", query, "-p", "it's", "--json");
   assert.deepEqual(JSON.parse(asJson.stdout), { n: 1, text: 'say "hi", you', missing: null, given: "it's" });
@@ -161,7 +161,7 @@ test("sql prints an object a line for programs, and comma-separated values", asy
   assert.equal(csv.stdout, 'n,text,missing,given\n1,"say ""hi"", you",,it\'s\n');
 });
 
-test("sql cuts wide columns to the terminal, and shows control characters as escapes", async () => {
+test("sql truncates wide columns to the terminal width and escapes control characters", async () => {
   const query = "SELECT printf('%300d', 1) AS wide, char(27) || '[31m' AS red";
   const shown = await runHere(["sql", query, "--no-color"], {
     variables,
@@ -172,7 +172,7 @@ test("sql cuts wide columns to the terminal, and shows control characters as esc
   assert.ok(!shown.stdout.includes("\u001b[31m"));
 });
 
-test("sql says what there is, and what would have been right", async () => {
+test("sql lists the tables and suggests corrections", async () => {
   const tables = await run("sql", "--tables");
   assert.match(tables.stdout, /^sys_invocation +id, /m);
   const table = await run("sql", "SELECT * FROM sys_invocatio");

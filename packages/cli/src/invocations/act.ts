@@ -34,10 +34,10 @@ export const selectionOptions = {
 
 type SelectionValues = ValuesOf<typeof selectionOptions>;
 
-/** An action as it was typed, and where it goes. */
+/** An action as entered on the command line, with the client and output that it uses. */
 type Action = {
   readonly name: InvocationAction;
-  /** The fields that were given, for one invocation or for many. */
+  /** The fields that were given, whether they apply to a single or a bulk request. */
   readonly fields: Readonly<Record<string, unknown>>;
   readonly client: Client;
   readonly out: Output;
@@ -45,17 +45,17 @@ type Action = {
 
 type Job = {
   readonly requests: readonly BulkRequest[];
-  /** Given ids that do not exist. */
+  /** The given ids that do not exist. */
   readonly unknown: Report["failed"];
-  /** True without `--status`: the request then names the statuses that the action is for. */
+  /** True if `--status` was not given. The request then filters by the statuses that the action applies to. */
   readonly hasUsualStatuses?: boolean;
   readonly isPlanShown?: boolean;
 };
 
 const MATCHES_SHOWN = 10;
-/** Most ids in one filter. */
+/** The maximum number of ids in one filter. */
 const IDS_MAX = 1_000;
-/** Number of ids that are looked up at the same time. */
+/** The number of ids that are looked up concurrently. */
 const LOOKUPS = 20;
 
 export async function act(
@@ -91,7 +91,7 @@ async function onOne(action: Action, id: string, options: SelectionValues): Prom
       : undefined;
   const cautions = planned === undefined ? [] : planText(planned, isDryRun);
   for (const caution of cautions) out.note(shownLine(caution));
-  // A request about many cannot have these.
+  // A bulk request cannot have these fields.
   const { input, result } = fieldsFor(action, "one");
   if (isDryRun && planned !== undefined && (input !== undefined || result !== undefined)) {
     out.result(planned, () => out.print(sentence(action, planned)));
@@ -121,7 +121,7 @@ function fieldsFor({ name, fields }: Action, about: "one" | "many"): InvocationA
   return Object.fromEntries(known.map(([field]) => [field, fields[field]]));
 }
 
-/** "cancelled", "rescheduled to 12:00" */
+/** Returns the action in the past tense, such as "cancelled" or "rescheduled to 12:00". */
 function pastOf({ name, fields, out }: Action): string {
   const { past, fields: known } = actionInfo(name);
   const [, time] = Object.entries(fields).find(([field]) => known[field]?.kind === "time") ?? [];
@@ -151,8 +151,8 @@ function requestOf(action: Action, filter: BulkRequest["filter"]): BulkRequest {
 }
 
 /**
- * Requires a filter, so that an empty command does not affect all invocations. Invocations whose status does not allow the action
- * are left out.
+ * Builds the job for a filter. A filter is required, so that an empty command does not affect all invocations. Invocations
+ * whose status does not allow the action are excluded.
  */
 function filterJob(
   action: Action,
@@ -177,7 +177,10 @@ function filterJob(
   };
 }
 
-/** Looks up the complete ids. An unknown id is reported with the others, and does not stop them. */
+/**
+ * Builds the job for a list of ids, expanding prefixes to full ids. An unknown id is included in the report and does not
+ * block the others.
+ */
 async function namedJob(action: Action, ids: readonly string[]): Promise<Job> {
   const found: Array<{ readonly id: string; readonly createdAt: string }> = [];
   const unknown: Array<Report["failed"][number]> = [];
@@ -191,7 +194,7 @@ async function namedJob(action: Action, ids: readonly string[]): Promise<Job> {
     }
   };
   for (let at = 0; at < ids.length; at += LOOKUPS) await Promise.all(ids.slice(at, at + LOOKUPS).map(lookUp));
-  // Callers come first, so that the server can skip invocations in later requests that their callers repeat.
+  // Sort callers first, so that the server can skip invocations in later requests that their callers will repeat.
   const wholeIds = found.toSorted((a, b) => (a.createdAt < b.createdAt ? -1 : 1)).map(({ id }) => id);
   const requests: BulkRequest[] = [];
   for (let at = 0; at < wholeIds.length; at += IDS_MAX)

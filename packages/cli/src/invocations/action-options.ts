@@ -1,4 +1,4 @@
-/** The options that stand for the fields of an action. */
+/** Maps the fields of an action to command-line options. */
 import {
   actionInfo,
   parseInstant,
@@ -15,7 +15,7 @@ import { readDuration, readIndex } from "../shared/read-option.ts";
 type Given = Pick<Context, "args" | "environment"> & { readonly options: Readonly<Record<string, unknown>> };
 
 type Reader = {
-  /** In the help. */
+  /** The placeholder shown in the help. */
   readonly placeholder: string;
   readonly read: (text: string, option: string, given: Given) => unknown;
 };
@@ -49,7 +49,7 @@ export function fieldOptions(action: InvocationAction): OptionSpecs {
   return Object.fromEntries(specs);
 }
 
-/** The fields whose options were given, as a request has them. */
+/** Returns the request fields for the options that were given. */
 export async function readFields(
   action: InvocationAction,
   given: Given,

@@ -28,7 +28,7 @@ function appliesTo(action) {
   return `${which}${isBulk ? "" : "; one at a time"}${role === "admin" ? "; for admins only" : ""}`;
 }
 
-test("docs/http.md has the actions with their fields", () => {
+test("docs/http.md lists the actions and their fields", () => {
   const rows = ACTION_NAMES.map((action) => {
     const { summary, fields } = actionInfo(action);
     const body = Object.entries(fields).map(([name, { kind, help, only, isRequired }]) => {
@@ -44,7 +44,7 @@ test("docs/http.md has the actions with their fields", () => {
   );
 });
 
-test("docs/cli.md has the commands of actions with their options", () => {
+test("docs/cli.md lists the action commands and their options", () => {
   const rows = ACTION_NAMES.map((action) => {
     const { summary, description } = actionInfo(action);
     const options = Object.entries(fieldOptions(action)).map(

@@ -7,7 +7,7 @@ import { failureOf } from "../failure.ts";
 import { served } from "../testing/command-harness.ts";
 import { runBulk } from "./bulk-run.ts";
 
-test("who loses the server during a bulk action is told that it goes on, and not to repeat it", async (t) => {
+test("losing the server during a bulk action yields a hint that the job continues and must not be repeated", async (t) => {
   const gone = await served([]);
   const client = connect({ url: gone.url, adminUrl: gone.url });
   await gone.close();

@@ -7,12 +7,12 @@ import { ExitCode } from "../exit-code.ts";
 import { failureOf } from "../failure.ts";
 import type { Output } from "../output/output.ts";
 
-/** Combined result of several bulk actions, or of their dry runs. */
+/** The combined result of several bulk actions or their dry runs. */
 export type Report = Omit<BulkProgress, "id" | "startedAt">;
 
 const SHOWN_MAX = 10;
 
-/** Runs the requests one after the other. The server continues even if this program is stopped. */
+/** Runs the requests sequentially. The server continues a job even if the CLI is stopped. */
 export async function runBulk(
   client: Client,
   out: Output,
@@ -58,7 +58,7 @@ async function untilFinished(client: Client, out: Output, begun: BulkProgress): 
   } catch (error) {
     const { error: code, message, exitCode } = failureOf(error);
     if (begun.dryRun || exitCode !== ExitCode.unreachable) throw error;
-    // A second restart of all that matches would also take the new invocations.
+    // Repeating a bulk restart would also match the invocations that the first one created.
     const hint = `Do not repeat the command: its job goes on when the server is back. See holdfast jobs describe ${begun.id}`;
     throw new CliError(code, message, { exitCode, hint });
   }
@@ -66,7 +66,7 @@ async function untilFinished(client: Client, out: Output, begun: BulkProgress): 
   return last;
 }
 
-/** Prints what the restarts of a dry run would keep, and do again. */
+/** Prints the steps that the restarts in a dry run would keep or repeat. */
 export function showSteps({ steps = [] }: Report, out: Output): void {
   if (steps.length === 0) return;
   out.print();
@@ -79,7 +79,7 @@ export function showSteps({ steps = [] }: Report, out: Output): void {
   out.print();
 }
 
-/** Prints where restarts begin, and which invocations were left out or failed, and why. */
+/** Prints where restarts begin, and which invocations were skipped or failed and why. */
 export function noteRest(
   { action, dryRun, reasons = [], leftOutCount, leftOut, failedCount, failed, stopped }: Report,
   out: Output,

@@ -1,4 +1,4 @@
-/** Options that select invocations, made from `INVOCATION_FILTERS`. */
+/** The options that select invocations, derived from `INVOCATION_FILTERS`. */
 import {
   INVOCATION_FILTERS,
   INVOCATION_REASONS,
@@ -43,7 +43,7 @@ export const filterOptions = Object.fromEntries(
 
 export type FilterValues = ValuesOf<FilterOptions>;
 
-/** "after" for "createdAfter". */
+/** Returns the option name for a filter, such as "after" for "createdAfter". */
 export function optionOfFilter(filter: string): string | undefined {
   return withOption.find(({ name }) => name === filter)?.option;
 }
@@ -94,7 +94,7 @@ function resultOf(text: string): "success" | "failure" {
 /** Parses a date, or a duration before now. */
 export function instantOf(text: string, option: string, now: number): string {
   const ago = parseDuration(text);
-  // The duration may be longer than a date can represent.
+  // The duration may reach beyond the range of `Date`.
   const time = new Date(ago === undefined ? (parseInstant(text) ?? Number.NaN) : now - ago);
   if (!Number.isNaN(time.getTime())) return time.toISOString();
   throw usageError(`${option} "${text}" is neither a time nor a duration`, {

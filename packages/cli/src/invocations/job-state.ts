@@ -1,6 +1,6 @@
 import type { BulkProgress } from "@holdfast/protocol";
 
-/** "412 of 500 done, 3 failed", and why it ended early if it did. */
+/** Formats a job's progress, such as "412 of 500 done, 3 failed". Includes the reason if the job stopped early. */
 export function jobState(job: BulkProgress): string {
   const { matched, done, failedCount, leftOutCount, finished, stopped } = job;
   const parts = [

@@ -1,9 +1,12 @@
-/** Shows what a restart would keep and do again. */
+/** Shows what a restart would keep and what it would repeat. */
 import type { InvocationActionResponse, RestartStep } from "@holdfast/protocol";
 
 const SHOWN_MAX = 10;
 
-/** What would be done. Unless in a dry run, only if something that has succeeded would be repeated. */
+/**
+ * Returns the lines of a restart plan. Outside a dry run, returns nothing unless the restart would repeat work that
+ * succeeded.
+ */
 export function planText({ reason, plan }: InvocationActionResponse, isDryRun: boolean): readonly string[] {
   if (plan === undefined) return [];
   const { kept, keptCount, again, againCount, changes = [] } = plan;

@@ -28,7 +28,7 @@ const none: FilterValues = {
   failure: undefined,
 };
 
-test("an object's parts are its key, its handler, or both", () => {
+test("an object's address contains a key, a handler or both", () => {
   const object = service("object", "add", "get");
   assert.deepEqual(targetFilter(object, ["add"]), { service: "counter", handler: "add" });
   assert.deepEqual(targetFilter(object, ["visits"]), { service: "counter", key: "visits" });
@@ -45,7 +45,7 @@ test("an object's parts are its key, its handler, or both", () => {
   assert.deepEqual(targetFilter(object, ["a", "b"]), { service: "counter", key: "a/b" });
 });
 
-test("a plain service has handlers only", () => {
+test("a plain service's address contains only a handler", () => {
   assert.deepEqual(targetFilter(service("service", "greet"), ["greet"]), {
     service: "counter",
     handler: "greet",
@@ -54,7 +54,7 @@ test("a plain service has handlers only", () => {
   assert.throws(() => targetFilter(service("service", "greet"), ["key", "greet"]), /no handler/);
 });
 
-test("statuses are separated by commas or given again", () => {
+test("statuses can be comma-separated or repeated", () => {
   const { status } = filterOf({ ...none, status: ["paused,queued", "running"] }, NOW);
   assert.deepEqual(status, ["paused", "queued", "running"]);
   assert.throws(() => filterOf({ ...none, status: ["pausd"] }, NOW), /not a status/);
@@ -62,7 +62,7 @@ test("statuses are separated by commas or given again", () => {
   assert.throws(() => filterOf({ ...none, reason: ["lock"] }, NOW), /"lock" is not a reason/);
 });
 
-test("a duration is so long ago, a time is itself", () => {
+test("a duration is relative to now, and a timestamp is used as is", () => {
   const filter = filterOf({ ...none, after: "2h", before: "2029-12-31T23:30:00Z" }, NOW);
   assert.equal(filter.createdAfter, "2029-12-31T22:00:00.000Z");
   assert.equal(filter.createdBefore, "2029-12-31T23:30:00.000Z");
@@ -70,7 +70,7 @@ test("a duration is so long ago, a time is itself", () => {
   assert.throws(() => filterOf({ ...none, result: "ok" }, NOW), /not a result/);
 });
 
-test("so long ago that there is no such time is refused like any other mistake", () => {
+test("a duration beyond the range of Date is rejected as a usage error", () => {
   assert.throws(() => filterOf({ ...none, before: "14500000w" }, NOW), CliError);
   assert.throws(() => filterOf({ ...none, after: "9007199254740991ms" }, NOW), CliError);
 });

@@ -1,4 +1,4 @@
-/** Selects the invocations for a command: by ids, by the first characters of ids, or by an address and filters. */
+/** Selects the invocations for a command: by ids, by id prefixes, or by an address and filters. */
 import { HoldfastClientError, type Client } from "@holdfast/client";
 import type { InvocationFilter, ServiceInfo } from "@holdfast/protocol";
 
@@ -41,7 +41,7 @@ export async function selectionOf(
 
 export const ONE_HELP = `${ADDRESS_HELP}: of several the newest`;
 
-/** The id that is given, or that of the newest invocation at an address. */
+/** Returns the given id, or the id of the newest invocation at the given address. */
 export async function oneInvocation(
   given: string,
   { client, out }: { readonly client: Client; readonly out: Output },
@@ -65,7 +65,10 @@ export async function oneInvocation(
   return newest;
 }
 
-/** The meaning of an address depends on the service: a plain service has no keys, and a key can have the name of a handler. */
+/**
+ * Converts an address to a filter. The meaning of an address depends on the service, because a plain service has no keys and
+ * a key can have the same name as a handler.
+ */
 async function addressFilter(address: string, client: Client): Promise<InvocationFilter> {
   const [service = "", ...rest] = address.split("/");
   if (service === "" || rest.at(-1) === "") throw badAddress(address);
@@ -82,7 +85,10 @@ async function addressFilter(address: string, client: Client): Promise<Invocatio
   return targetFilter(info, rest);
 }
 
-/** The last part is the handler, if the service has one with that name. Everything before it is the key, slashes included. */
+/**
+ * Treats the last segment as the handler if the service has a handler with that name. Everything before it is the key,
+ * including slashes.
+ */
 export function targetFilter(info: ServiceInfo, rest: readonly string[]): InvocationFilter {
   const { name: service, kind } = info;
   const last = rest.at(-1) ?? "";

@@ -16,7 +16,7 @@ import { relativeTime } from "../output/time.ts";
 export type ExtraColumn = "duration" | "reason" | "deployment";
 type Extra = { readonly column: Column; readonly cell: (summary: InvocationSummary) => string };
 
-/** Columns that a list has only if it is about them. */
+/** Optional columns, shown only if the list is sorted or filtered by them. */
 const EXTRAS: Readonly<Record<ExtraColumn, Extra>> = {
   duration: {
     column: { title: "TOOK", align: "right" },

@@ -45,7 +45,7 @@ export class Compiler {
     this.#sources = sources;
   }
 
-  /** JavaScript with an inline source map. Throws a SyntaxError that shows the line. */
+  /** Returns JavaScript with an inline source map. Throws a SyntaxError that shows the offending line. */
   compile(path: string): string {
     const source = this.#sources.parsed(path);
     const program = this.#programOf(path);
@@ -57,7 +57,7 @@ export class Compiler {
     return code;
   }
 
-  /** The values that a file exports with `export` declarations. */
+  /** Returns the names of the values that a file exports with `export` declarations. */
   exportedNames(path: string): ExportedNames {
     const ts = typescript();
     const checker = this.#programOf(path).getTypeChecker();
@@ -117,8 +117,9 @@ export class Compiler {
   }
 
   /**
-   * Declaration files can be large, so they are only read where the output depends on whether a name is a type. Elsewhere the
-   * compiler removes an import if the importer does not use it as a value.
+   * Returns the file that the compiler should see for an import. Declaration files can be large, so they are read only if
+   * the output depends on whether a name is a type. Otherwise the compiler removes an import that the importer does not use
+   * as a value.
    */
   #visibleFile(
     literal: TypeScript.StringLiteralLike,

@@ -17,7 +17,10 @@ export function commonJsFacade(path: string, { names, stars }: ExportedNames): s
   ].join("\n");
 }
 
-/** A JSON file that is imported without `with { type: "json" }`. As with bundlers, its top-level fields are named exports. */
+/**
+ * Generates the module for a JSON file that is imported without `with { type: "json" }`. As with bundlers, its top-level
+ * fields become named exports.
+ */
 export function jsonFacade(path: string, value: unknown): string {
   const isObject = typeof value === "object" && value !== null && !Array.isArray(value);
   const names = isObject ? Object.keys(value).filter((name) => name !== "default") : [];

@@ -1,4 +1,4 @@
-/** The kinds of TypeScript projects that `dev` and `check` load. */
+/** Tests the kinds of TypeScript projects that `dev` and `check` can load. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 

@@ -18,12 +18,15 @@ export type FailedImport = { readonly specifier: string; readonly importer: stri
 
 const failedImports = new WeakMap<object, FailedImport>();
 
-/** The import that an error of Node's resolver is about. */
+/** Returns the import that caused an error in Node's resolver. */
 export function failedImportOf(error: Error): FailedImport | undefined {
   return failedImports.get(error);
 }
 
-/** `onFile` is not called for installed packages. The hooks also apply to later dynamic imports, until they are deregistered. */
+/**
+ * Registers the module hooks for a project. `onFile` is not called for installed packages. The hooks also apply to later
+ * dynamic imports until they are deregistered.
+ */
 export async function registerProject(entry: string, onFile: OnFile): Promise<ModuleHooks> {
   const path = realpathSync(entry);
   const hooks = new Hooks(path, await nativeFiles(pathToFileURL(path).href), (file) => {
@@ -51,7 +54,10 @@ class Hooks {
     this.#compiler = new Compiler(projects, this.#resolver, this.#sources);
   }
 
-  /** A native file may import another one dynamically, which the first probe did not see. */
+  /**
+   * Resolves an import and probes it if needed. A native file may dynamically import another native file, which the first
+   * probe did not see.
+   */
   readonly resolve: ResolveHookSync = (specifier, context, next) => {
     const resolved = this.#resolve(specifier, context, next);
     const { url } = resolved;
@@ -127,7 +133,10 @@ function formatOf({ conditions }: { readonly conditions: Iterable<string> | unde
   return [...(conditions ?? [])].includes("require") ? "commonjs" : "module";
 }
 
-/** Stack traces and call sites then have the positions of the sources. The maps of packages are large, and only read if needed. */
+/**
+ * Makes stack traces and call sites show source positions. The source maps of packages are large, so they are read only if
+ * needed.
+ */
 function enableSourceMaps(path: string): void {
   const current = module.getSourceMapsSupport();
   const nodeModules = current.nodeModules || isInstalled(path);

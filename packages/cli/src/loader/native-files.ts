@@ -4,7 +4,7 @@
  */
 import { MessageChannel, receiveMessageOnPort, Worker } from "node:worker_threads";
 
-/** Only reached if the thread crashes without running its exit handler. */
+/** The timeout of a synchronous probe. It is reached only if the thread crashes without running its exit handler. */
 const BLOCKED_MS_MAX = 60_000;
 
 /**
@@ -42,7 +42,10 @@ import("data:text/javascript," + encodeURIComponent(graph)).catch((error) =>
 );
 `;
 
-/** The URLs of the ES modules that `url` imports statically, including itself. Empty unless Node can load all of them. */
+/**
+ * Returns the URLs of `url` and the ES modules that it imports statically. The result is empty unless Node can load all of
+ * them.
+ */
 export async function nativeFiles(url: string): Promise<readonly string[]> {
   const { worker, port } = startProbe(url);
   const urls = await new Promise<readonly string[]>((resolve) => {
@@ -53,7 +56,10 @@ export async function nativeFiles(url: string): Promise<readonly string[]> {
   return urls;
 }
 
-/** For module hooks, which cannot await. Call it only after `nativeFiles` has found files: it cannot tell that a thread failed to start. */
+/**
+ * A synchronous version for module hooks, which cannot await. Call it only after `nativeFiles` has found files, because it
+ * cannot detect that a thread failed to start.
+ */
 export function nativeFilesSync(url: string): readonly string[] {
   const { worker, port, done } = startProbe(url);
   Atomics.wait(done, 0, 0, BLOCKED_MS_MAX);

@@ -23,7 +23,7 @@ const NO_PROJECT: Project = { path: undefined, options: {} };
  * are ignored, because the project may use a newer compiler.
  */
 const FATAL_CODES: ReadonlySet<number> = new Set([5083, 6053, 18000]);
-/** The codes below this one are syntax errors. */
+/** Diagnostic codes below this one are syntax errors. */
 const FIRST_SEMANTIC_CODE = 2000;
 
 type Config = Project & {
@@ -41,7 +41,7 @@ export class Projects {
     this.#onFile = onFile;
   }
 
-  /** The nearest tsconfig, or the project among its `references` that includes the file. */
+  /** Returns the nearest tsconfig, or the project among its `references` that includes the file. */
   of(file: string): Project {
     const nearest = this.#nearestConfig(dirname(file));
     if (nearest === undefined) return NO_PROJECT;
@@ -54,7 +54,7 @@ export class Projects {
     return nearest;
   }
 
-  /** The field `type` of the nearest package.json. */
+  /** Returns the `type` field of the nearest package.json. */
   packageType(folder: string): unknown {
     return cached(this.#packageTypes, folder, () => {
       const path = join(folder, "package.json");
@@ -118,7 +118,10 @@ export class Projects {
   }
 }
 
-/** Workspace packages do not count: Node and TypeScript resolve their links to the real path. */
+/**
+ * Returns true if the path is inside node_modules. Workspace packages do not count, because Node and TypeScript resolve
+ * their links to the real path.
+ */
 export function isInstalled(path: string): boolean {
   return /[/\\]node_modules[/\\]/.test(path);
 }

@@ -1,4 +1,7 @@
-/** Resolves imports with TypeScript's rules for bundlers: `paths`, `baseUrl`, optional extensions, `.js` for `.ts`, and folders. */
+/**
+ * Resolves imports with TypeScript's rules for bundlers: `paths`, `baseUrl`, optional extensions, `.js` for `.ts`, and
+ * directories.
+ */
 import { existsSync, realpathSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 
@@ -12,7 +15,7 @@ export type Format = "module" | "commonjs";
 export type Resolution = {
   /** The real path. Undefined if no file matches. */
   readonly file: string | undefined;
-  /** The file was found through node_modules, so Node's own result takes precedence. */
+  /** True if the file was found through node_modules, in which case Node's own result takes precedence. */
   readonly isPackage: boolean;
   /** Paths that would have matched if they existed. */
   readonly candidates: readonly string[];
@@ -36,8 +39,8 @@ export class Resolver {
   }
 
   /**
-   * Uses the tsconfig of the importer, and then that of the services file: a shared folder may rely on the aliases of the
-   * application that compiles it. `wanted` is "types" to also find declaration files.
+   * Resolves an import with the importer's tsconfig and then with that of the services file, because a shared directory may
+   * rely on the aliases of the application that compiles it. Pass "types" as `wanted` to also find declaration files.
    */
   resolve(
     specifier: string,
@@ -90,7 +93,7 @@ export class Resolver {
   }
 }
 
-/** The first part of a missing path that has to be created. Only entries of an existing folder can be watched. */
+/** Returns the path up to its first missing component. Only entries of an existing directory can be watched. */
 export function firstMissing(path: string): string {
   return existsSync(dirname(path)) || dirname(path) === path ? path : firstMissing(dirname(path));
 }

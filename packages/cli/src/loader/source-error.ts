@@ -8,7 +8,7 @@ import { typescript } from "./typescript.ts";
 
 type Problem = Pick<TypeScript.Diagnostic, "file" | "start" | "messageText">;
 
-/** `path` is shown if the diagnostic has no position. */
+/** Converts a diagnostic to a SyntaxError. `path` is shown if the diagnostic has no position. */
 export function sourceError({ file, start, messageText }: Problem, path: string): SyntaxError {
   const error = new SyntaxError(typescript().flattenDiagnosticMessageText(messageText, "\n"));
   let place = path;

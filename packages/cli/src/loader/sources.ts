@@ -7,7 +7,7 @@ import { cached, type OnFile, type Projects } from "./projects.ts";
 import type { Format, Resolver } from "./resolver.ts";
 import { typescript } from "./typescript.ts";
 
-/** Files that Node may not be able to run without a compiler. */
+/** Returns true for files that Node may not be able to run without a compiler. */
 export function isCompilable(path: string): boolean {
   return /\.([cm]?ts|[jt]sx)$/.test(path);
 }
@@ -40,7 +40,10 @@ export class Sources {
     });
   }
 
-  /** Follows the extension and package.json. Without `"type"`, a file is CommonJS unless it can only be meant as an ES module. */
+  /**
+   * Determines the module format from the extension and package.json. Without `"type"`, a file is CommonJS unless it is
+   * clearly written as an ES module.
+   */
   format(path: string): Format {
     return cached(this.#formats, path, () => {
       if (/\.[cm]ts$/.test(path)) return path.endsWith(".mts") ? "module" : "commonjs";
@@ -74,7 +77,7 @@ export class Sources {
   }
 }
 
-/** Holdfast's own packages always run natively. In a checkout they are TypeScript sources. */
+/** Returns true for Holdfast's own packages, which always run natively. In a checkout they are TypeScript sources. */
 export function isSdk(specifier: string): boolean {
   return /^(holdfast(\/|$)|@holdfast\/)/.test(specifier);
 }

@@ -11,7 +11,7 @@ export const COMPILER_IMPORTER: string = import.meta.url;
 
 let loaded: typeof TypeScript | undefined;
 
-/** Synchronous, because Node's module hooks call it. */
+/** Returns the compiler. Loading is synchronous because Node's module hooks call this function. */
 export function typescript(): typeof TypeScript {
   loaded ??= (isSea() ? fromExecutable() : createRequire(import.meta.url)("#compiler")) as typeof TypeScript;
   return loaded;
