@@ -1,4 +1,4 @@
-/** Every command that talks to a server, against a real one. */
+/** Tests every command that connects to a server, against a real server. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -34,7 +34,7 @@ const sleeper = service("sleeper", {
   },
   relay: async (ctx) => ctx.call(greeter.fail),
   hold: async (ctx) => ctx.awakeable().promise,
-  /** An attempt that goes on: it never waits for anything that lets it suspend. */
+  /** Keeps its attempt running, because it never waits for anything that would let it suspend. */
   stay: async (ctx) => ctx.run("stay", () => new Promise<void>(() => {})),
 });
 const deploy = workflow(
@@ -55,12 +55,12 @@ async function send(...words: readonly string[]): Promise<string> {
   return invocationId;
 }
 
-/** Polls, since what happens in the server is not what a command waits for. */
+/** Polls for a status, because commands do not wait for their effects on the server. */
 async function untilStatus(id: string, status: string): Promise<void> {
   await until(async () => (await client.admin.invocations.get(id)).status === status);
 }
 
-test("call prints the result, in words and for programs", async () => {
+test("call prints the result as text and as JSON", async () => {
   const called = await run("call", "greeter/greet", '{"name":"Ada"}');
   assert.deepEqual([called.code, called.stdout, called.stderr], [0, '"Hello Ada"\n', ""]);
   assert.deepEqual(await json("call", "greeter/echo", '{"a":[1,2]}', "--header", "x-tag: seven"), {
@@ -87,7 +87,7 @@ test("call prints the result, in words and for programs", async () => {
   assert.deepEqual((await json("call", "greeter/echo", date)).value, JSON.parse(date));
 });
 
-test("a call that fails says why, and where it is about an invocation, which", async () => {
+test("a failed call prints the reason, and the invocation id if there is one", async () => {
   const failed = await run("call", "greeter/fail");
   assert.deepEqual([failed.code, failed.stdout], [1, ""]);
   assert.match(failed.stderr, /^Error: not today\nHint: .*\nId: +inv_1\w+\nCode: +closed\n$/);
@@ -153,7 +153,7 @@ test("deployments: list, describe by a prefix, register again, remove", async ()
   await json("invocations", "kill", id);
 });
 
-test("services: list and describe, with lines to call them", async () => {
+test("services: list and describe, with example commands to call them", async () => {
   const names = (await json("services", "list")).map(({ name }: { name: string }) => name);
   assert.deepEqual(names, ["counter", "deploy", "greeter", "locked", "sleeper"]);
   assert.match(await text("services", "list"), /\ncounter +object +1 +dp_1\w+ +add\n/);
@@ -195,7 +195,7 @@ test("invocations: list and describe, by address, filter and prefix", async () =
   await refused(2, "usage", "invocations", "list", "greeter/gret");
 });
 
-test("invocations: failures in groups, and the invocations of one", async () => {
+test("invocations: failure groups, and the invocations in a group", async () => {
   for (const _time of [1, 2]) await run("call", "greeter/fail");
   const { items } = await json("invocations", "failures", "greeter/fail", "--after", "1h");
   assert.deepEqual([items.length, items[0].message], [1, "not today"]);
@@ -205,7 +205,7 @@ test("invocations: failures in groups, and the invocations of one", async () => 
   await refused(2, "usage", "invocations", "failures", "--after", "soon");
 });
 
-test("invocations: with --watch, a command shows its result again when something has changed", async () => {
+test("invocations: with --watch, a command prints its result again after a change", async () => {
   const words = ["invocations", "count", "counter/watched", "--watch", "--json"];
   await using watching = new HoldfastProcess(words, { environment });
   const total = (count: number) =>
@@ -218,7 +218,7 @@ test("invocations: with --watch, a command shows its result again when something
   await total(1);
 });
 
-test("invocations: count by a group, of all or of those that are selected", async () => {
+test("invocations: count by group, with and without a filter", async () => {
   const ids = [await send("sleeper/nap", '"1d"'), await send("sleeper/nap", '"1d"')];
   for (const id of ids) await untilStatus(id, "suspended");
   const naps = await json("invocations", "count", "sleeper/nap", "--status", "suspended");
@@ -249,7 +249,7 @@ test("cancel, kill, pause, resume and purge one invocation", async () => {
   await refused(3, "invocation-not-found", "invocations", "purge", killed);
 });
 
-test("restart begins anew, reschedule moves a start", async () => {
+test("restart creates a new invocation, and reschedule changes the start time", async () => {
   const id = await send("greeter/greet", '{"name":"Eve"}');
   await json("invocations", "attach", id);
   const restarted = await json("invocations", "restart", id);
@@ -266,7 +266,7 @@ test("restart begins anew, reschedule moves a start", async () => {
   assert.equal(await json("invocations", "attach", later.invocationId), "Hello Late");
 });
 
-test("an action on several asks, does them all, and reports what failed", async () => {
+test("an action on several invocations asks for confirmation, runs on all and reports failures", async () => {
   const ids = await Promise.all(Array.from({ length: 6 }, () => send("sleeper/nap", '"1d"')));
   await Promise.all(ids.map((id) => untilStatus(id, "suspended")));
   const asked = await run("invocations", "cancel", "sleeper");
@@ -289,7 +289,7 @@ test("an action on several asks, does them all, and reports what failed", async 
   assert.match(await text("invocations", "resume", "sleeper"), /No .* matches.* only paused ones/);
 });
 
-test("a restart does nothing twice, and says before what it does again", async () => {
+test("a restart avoids duplicate work and shows in advance what it will repeat", async () => {
   const caller = await send("sleeper/relay");
   await untilStatus(caller, "completed");
   const [callee] = (await json("invocations", "describe", caller)).callees;
@@ -309,7 +309,7 @@ test("a restart does nothing twice, and says before what it does again", async (
   assert.match(one.stderr, /^Done again:\n {2}1 {2}Run lie down\n/);
 });
 
-test("failed workflows run again from the failed step, with another result, and are compared", async () => {
+test("failed workflows restart from the failed step or with an edited result, and can be compared", async () => {
   await send("deploy/failed@1/run", '"x"');
   await json("promises", "reject", "deploy/failed@1", "approval", "no");
   const [{ id }] = await lines("invocations", "list", "deploy/failed@1");
@@ -376,7 +376,7 @@ test("state: list, get, set, patch, clear", async () => {
   await refused(1, "state-not-allowed", "state", "get", "greeter/x");
 });
 
-test("who holds a key, why that is not done, and what ends the wait", async () => {
+test("state queue shows which invocation holds a key, what it waits for and how to unblock it", async () => {
   const [holder, next] = [await send("locked/k/hold"), await send("locked/k/hold")];
   const { awakeable } = await until(async () =>
     (await json("promises", "list")).find((each: Json) => each.awakeable),
@@ -445,7 +445,7 @@ test("promises: list, peek, resolve, reject", async () => {
   assert.equal(await json("call", "deploy/early@2/run", '"early"', ...scope), "early rejected");
 });
 
-test("rules: set, list, delete, and what waits because of one", async () => {
+test("rules: set, list, delete, and the invocations that wait for a rule", async () => {
   const set = await run("rules", "set", "tenant/", "--concurrency", "1", "--description", "one by one");
   assert.deepEqual([set.code, set.stdout], [0, "tenant: 1\n"]);
   const first = await send("sleeper/stay", "--scope", "tenant", "--limit-key", "a");
@@ -476,7 +476,7 @@ test("rules: set, list, delete, and what waits because of one", async () => {
   for (const id of [first, second]) await json("invocations", "kill", id);
 });
 
-test("health, limits, config and version tell of the server", async () => {
+test("health, limits, config and version describe the server", async () => {
   const health = await json("health", "--counts");
   assert.equal(health.status, "ok");
   assert.ok(health.invocations.completed > 0);
@@ -492,7 +492,7 @@ test("health, limits, config and version tell of the server", async () => {
   assert.equal(version.server.version, version.version);
 });
 
-test("a reader that stops reading is no error", async () => {
+test("a reader that closes the pipe is not an error", async () => {
   const child = new HoldfastProcess(["invocations", "list", "--all"], {
     environment,
     closeOutput: true,

@@ -1,4 +1,4 @@
-/** Who did what, and actions on many: both survive the end of the server, however it comes. */
+/** Tests that the audit log and bulk actions survive any kind of server shutdown. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
@@ -24,7 +24,7 @@ const harness = await CommandHarness.open([sleeper], {
 const otto = harness.commands;
 const ada = commandsWith(() => ({ ...harness.variables, HOLDFAST_TOKEN: TOKENS["ada:admin"] }));
 
-test("an action on many goes on after a crash, and everything that was done has its entry", async () => {
+test("a bulk action resumes after a crash, and every action has an audit entry", async () => {
   const { client } = harness;
   for (let sent = 0; sent < MANY; sent += AT_ONCE)
     await Promise.all(Array.from({ length: AT_ONCE }, () => client.send(sleeper.nap, "1d", { delay: "1h" })));
@@ -64,7 +64,7 @@ test("an action on many goes on after a crash, and everything that was done has 
   assert.match(described.stdout, /Ordered by +otto/);
 });
 
-test("the record is in a backup, and says who made it", async () => {
+test("a backup contains the audit log, which records who created the backup", async () => {
   const file = harness.directory.file("backup.tar");
   const refused = await otto.run("backup", file);
   assert.notEqual(refused.code, 0);
@@ -80,7 +80,7 @@ test("the record is in a backup, and says who made it", async () => {
   assert.deepEqual(kept.slice(-before.length), before);
 });
 
-test("a token says who one is, and what that is good for", async () => {
+test("whoami shows the token's name and role", async () => {
   assert.equal((await otto.run("whoami")).stdout, "otto, operator\n");
   assert.deepEqual(await ada.lines("whoami"), [{ name: "ada", role: "admin" }]);
 });

@@ -35,7 +35,7 @@ function refusal(...words: readonly string[]): {
   assert.fail(`"${words.join(" ")}" was accepted`);
 }
 
-test("flags, values, lists and arguments may stand in any order", () => {
+test("flags, values, lists and arguments may appear in any order", () => {
   const { options, args } = parseOptions("sample", sample, [
     "--header",
     "a: b",
@@ -52,7 +52,7 @@ test("flags, values, lists and arguments may stand in any order", () => {
   assert.equal(options["json"], false);
 });
 
-test("what is not given is false, empty or undefined", () => {
+test("omitted options are false, empty or undefined", () => {
   const { options } = parseOptions("sample", sample, ["x"]);
   assert.deepEqual(
     { ...options },
@@ -67,12 +67,12 @@ test("what is not given is false, empty or undefined", () => {
   );
 });
 
-test("words behind -- are arguments, and so is a single hyphen", () => {
+test("everything after -- is an argument, and so is a single hyphen", () => {
   assert.deepEqual(parseOptions("sample", sample, ["x", "--", "-5"]).args, ["x", "-5"]);
   assert.deepEqual(parseOptions("sample", sample, ["x", "-"]).args, ["x", "-"]);
 });
 
-test("an unknown option is answered with the closest one", () => {
+test("an unknown option gets the closest option as a suggestion", () => {
   assert.deepEqual(refusal("x", "--dely", "3d"), {
     message: "Unknown option --dely",
     hint: 'Did you mean "--delay"?',
@@ -82,14 +82,14 @@ test("an unknown option is answered with the closest one", () => {
   assert.match(refusal("x", "--constructor").message, /Unknown option --constructor/);
 });
 
-test("a missing value is not made of the next option", () => {
+test("the next option is not taken as a missing value", () => {
   assert.match(refusal("x", "--delay").message, /--delay needs a value/);
   assert.match(refusal("x", "--delay", "--force").hint ?? "", /--delay=--force/);
   assert.match(refusal("x", "--delay=").message, /--delay needs a value/);
   assert.match(refusal("x", "--force=yes").message, /--force takes no value/);
 });
 
-test("missing and superfluous arguments are named", () => {
+test("missing and extra arguments are named", () => {
   assert.match(refusal().message, /needs <target>: what to call/);
   assert.match(refusal("x", '{"a":', "1}").message, /"1}" is one too many/);
   assert.match(refusal("x", "y", "z").hint ?? "", /Quote/);

@@ -1,4 +1,4 @@
-/** Parses the words after a command into options and arguments. Every mistake gets an error with a hint. */
+/** Parses the command line after the command name into options and arguments. Every mistake produces an error with a hint. */
 import { parseArgs } from "node:util";
 
 import { usageError } from "./cli-error.ts";
@@ -11,7 +11,7 @@ export type ParsedLine = {
 
 type Token = ReturnType<typeof tokensOf>[number];
 
-/** Throws usage errors. With --help, nothing else is checked. */
+/** Parses a command's options and arguments. Throws a usage error if they are invalid. With --help, nothing is validated. */
 export function parseOptions(name: string, command: Command, words: readonly string[]): ParsedLine {
   const specs: OptionSpecs = { ...globalOptions, ...command.options };
   const tokens = tokensOf(specs, words);

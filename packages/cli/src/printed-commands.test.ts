@@ -1,4 +1,4 @@
-/** Checks every `holdfast …` command that the source of any package names against the command table and the command's options. */
+/** Checks every `holdfast …` command that appears in a package's source against the command table and the command's options. */
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,13 +10,16 @@ import { globalOptions } from "./command.ts";
 const PACKAGES = join(import.meta.dirname, "../..");
 /** A command runs to the end of its string, sentence or clause, or to the next command. */
 const COMMAND = /(?<![\w@/.:-])holdfast ((?:(?!holdfast |[.,;:] |[`"\n|)]).)+)/g;
-/** The console lists the words of a command in an array. */
+/** The console specifies a command as an array of arguments. */
 const WORD_LIST = /\bcli[:=] ?\{?\[([^\]]+)\]/g;
 
-/** Labels of keys and signatures, and sentences about the package "holdfast". */
+/** Matches text that is not a command: labels of keys and signatures, and sentences about the "holdfast" package. */
 const NOT_A_COMMAND = /^(?:value X|signed request|channel v1|needs Node|there$)/;
 
-/** Joins strings that are concatenated across lines, and replaces interpolations by X. */
+/**
+ * Extracts the commands from source code. Joins strings that are concatenated across lines, and replaces interpolations with
+ * X.
+ */
 function commandsIn(source: string): string[] {
   const text = source.replaceAll(/["`] \+\n\s*["`]/g, "").replaceAll(/\$\{(?:[^{}]|\{[^{}]*\})*\}/g, "X");
   const wordsOf = (list: string) => list.split(",").map((part) => /^\s*"([^"]*)"\s*$/.exec(part)?.[1] ?? "X");
@@ -46,7 +49,7 @@ async function mistakeIn(line: string): Promise<string | undefined> {
   return undefined;
 }
 
-test("the check notices a wrong command and a wrong option", async () => {
+test("the check detects a wrong command and a wrong option", async () => {
   const source =
     'f("See holdfast invocations failures " +\n  `--service ${name}. Or holdfast invocations retry`); cli: ["rule", x]';
   assert.deepEqual(await Promise.all(commandsIn(source).map(mistakeIn)), [
@@ -56,7 +59,7 @@ test("the check notices a wrong command and a wrong option", async () => {
   ]);
 });
 
-test("every command in the source of the packages exists, with the options that are named", async () => {
+test("every command and option mentioned in the packages' source exists", async () => {
   const files = globSync("*/src/**/*.{ts,tsx}", { cwd: PACKAGES }).filter(
     (file) => !/\.test\.|\/testing\/|^testkit/.test(file),
   );

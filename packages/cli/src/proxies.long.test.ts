@@ -1,7 +1,7 @@
 /**
- * A server and its handlers behind nginx and behind Caddy, with the configurations in deploy/. The clock of nginx runs a thousand
- * times as fast, so that a call which takes four seconds takes more than an hour there. That of Caddy cannot be changed, so its
- * configuration is searched for time limits.
+ * Tests a server and its handlers behind nginx and Caddy, with the configurations in deploy/. The nginx clock runs 1,000
+ * times faster, so a four-second call appears to take more than an hour. Caddy's clock cannot be changed, so the test
+ * searches its configuration for timeouts instead.
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -32,7 +32,10 @@ const FAKETIME = ["x86_64", "aarch64"]
   .find((path) => existsSync(path));
 const PATH = `${process.env["PATH"]}:/usr/sbin`;
 
-/** Limits of about a minute that nginx has by itself, and that the configuration leaves as they are. They would be over within 60 ms. */
+/**
+ * Raises the nginx timeouts that default to about a minute and that the configuration does not set. On the fast clock they
+ * would expire within 60 ms.
+ */
 const MINUTES_OF_NGINX = [
   "client_header_timeout",
   "client_body_timeout",
@@ -64,12 +67,12 @@ const named = object("named", { key: async (ctx) => ctx.key });
 type Proxy = {
   readonly name: "nginx" | "caddy";
   readonly isThere: boolean;
-  /** Below deploy/. */
+  /** The configuration file, relative to deploy/. */
   readonly file: string;
-  /** That configuration, with these ports instead of its own, and certificate and key in `folder`. */
+  /** Rewrites the configuration to use these ports, and the certificate and key in `folder`. */
   readonly adapt: (config: string, ports: readonly number[], folder: TemporaryDirectory) => string;
   readonly start: (file: string, folder: TemporaryDirectory) => Child;
-  /** How long it keeps an idle connection to this address. */
+  /** Returns how long the proxy keeps an idle connection to this upstream. */
   readonly idleMs: (file: string, upstream: string) => number;
 };
 
@@ -79,7 +82,8 @@ const nginx: Proxy = {
   file: "nginx/holdfast.conf",
   adapt: (config, ports, folder) => {
     let adapted = config.replace(/\/etc\/nginx\/tls\/\w+/g, folder.file("tls"));
-    // Operators and handlers send something every ten seconds of their own clocks. The limit for callers stays.
+    // Admin and handler connections carry data only every ten seconds of real time, so raise their timeout. The timeout for
+    // callers is unchanged.
     adapted = adapted.replaceAll("proxy_read_timeout 1h;", "proxy_read_timeout 7d;");
     for (const port of ports) adapted = replaced(adapted, "listen 443 ", `listen 127.0.0.1:${port} `);
     const folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
@@ -173,7 +177,7 @@ for (const proxy of [nginx, caddy])
           ...options,
           headers,
         });
-        // A body that is refused is not read to its end.
+        // A rejected body is not read to the end, which can cause a write error.
         sent.on("error", () => {});
         sent.end(body);
         const [response] = (await once(sent, "response")) as [IncomingMessage];
@@ -229,7 +233,7 @@ for (const proxy of [nginx, caddy])
         folder[Symbol.dispose]();
       });
 
-      it("a call may take more than an hour, and so may the wait for one that was sent", async () => {
+      it("a call may take more than an hour, and so may attaching to a sent call", async () => {
         const forMs = (1.1 * HOUR_MS) / FASTER;
         const sent = JSON.parse((await ask("/patient/wait/send", String(forMs))).text) as {
           invocationId: string;
@@ -244,7 +248,7 @@ for (const proxy of [nginx, caddy])
         ]);
       });
 
-      it("bodies pass up to the limit of the ingress", async () => {
+      it("request bodies up to the ingress limit pass through", async () => {
         const largest = JSON.stringify("x".repeat(BODY_BYTES_MAX - 2));
         assert.deepEqual(await ask("/patient/measure", largest), {
           status: 200,
@@ -271,7 +275,7 @@ for (const proxy of [nginx, caddy])
         assert.match(body, /ingress\.hosts/);
       });
 
-      it("wrong tokens count for the client that sends them", async () => {
+      it("invalid tokens are counted against the client that sent them", async () => {
         const statusOf = async (localAddress: string, token: string) =>
           (
             await ask("/patient/measure", '"a"', {
@@ -285,7 +289,7 @@ for (const proxy of [nginx, caddy])
         assert.equal(await statusOf("127.0.0.3", "d"), 401);
       });
 
-      it("a page hears of each change when it happens", async () => {
+      it("the console receives each change as it happens", async () => {
         const sent = request(`${urls.operators}/changes`, {
           ca: authority.cert,
           servername: "localhost",
@@ -296,7 +300,7 @@ for (const proxy of [nginx, caddy])
         const [response] = (await once(sent, "response")) as [IncomingMessage];
         const next = async (): Promise<string> => String((await once(response, "data"))[0]);
         assert.equal(await next(), '{"changes":0}\n');
-        // It may come before the answer to the call.
+        // The change may arrive before the response to the call.
         const changed = next();
         assert.equal((await ask("/patient/measure", '"a"')).status, 200);
         assert.match(await changed, /^\{"changes":1\}/);

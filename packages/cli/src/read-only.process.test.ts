@@ -1,4 +1,4 @@
-/** `holdfast doctor` on a read-only file system, which the test mounts in a namespace of its own. */
+/** Tests `holdfast doctor` on a read-only file system, which the test mounts in its own namespace. */
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -28,21 +28,25 @@ function doctor(directory: string) {
   return JSON.parse(stdout);
 }
 
-test("doctor looks at a backup that cannot be written", { skip: !canMount }, async () => {
+test("doctor inspects a read-only copy of the data", { skip: !canMount }, async () => {
   using directory = new TemporaryDirectory();
   await filled(directory.path);
   assert.equal(doctor(directory.path).tables.invocations, 1);
 });
 
-test("also if a server was killed before it emptied its write-ahead log", { skip: !canMount }, async () => {
-  using directory = new TemporaryDirectory();
-  await filled(directory.path);
-  await using server = await EngineProcess.start({
-    data: directory.path,
-    settings: { "checkpoint.interval": "100ms" },
-  });
-  const log = directory.file("checkpoint.db-wal");
-  await until(() => (statSync(log, { throwIfNoEntry: false })?.size ?? 0) > 0);
-  await server.kill();
-  assert.equal(doctor(directory.path).tables.invocations, 1);
-});
+test(
+  "doctor inspects a read-only copy from a server that was killed before it emptied its write-ahead log",
+  { skip: !canMount },
+  async () => {
+    using directory = new TemporaryDirectory();
+    await filled(directory.path);
+    await using server = await EngineProcess.start({
+      data: directory.path,
+      settings: { "checkpoint.interval": "100ms" },
+    });
+    const log = directory.file("checkpoint.db-wal");
+    await until(() => (statSync(log, { throwIfNoEntry: false })?.size ?? 0) > 0);
+    await server.kill();
+    assert.equal(doctor(directory.path).tables.invocations, 1);
+  },
+);

@@ -1,4 +1,4 @@
-/** Release histories and rollbacks across several releases, with a real server and the command line. */
+/** Tests release histories and rollbacks across several releases, with a real server and the CLI. */
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 
@@ -66,7 +66,7 @@ const summary = async (name: string) =>
     (each) => `${each.name} ${each.status} ${each.health}`,
   );
 
-test("after a broken hotfix and kill -9, the rollback goes to the last healthy release with the runs of both", async (t) => {
+test("after a broken hotfix and kill -9, a rollback moves the runs of both bad releases to the last healthy one", async (t) => {
   const stuck: string[] = [];
   for (const version of ["v1", "bad2", "idle3", "bad4"]) {
     const url = await new Address(t, "taxes").start(version);
@@ -93,7 +93,7 @@ test("after a broken hotfix and kill -9, the rollback goes to the last healthy r
     /bad2 of taxes is failing/,
   );
 
-  // Two operators at once.
+  // Two operators roll back concurrently.
   const both = await Promise.all([1, 2].map(() => json("services", "rollback", "taxes", ...YES)));
   assert.deepEqual(
     both.map(({ releases }) => releases.to.name),
@@ -147,7 +147,7 @@ test("a rollback changes nothing if the healthy code is no longer served", async
   assert.match(await reason(), /other code was registered/);
 });
 
-test("a confirmation is rejected if code was registered after the plan, also at the same address", async (t) => {
+test("a confirmation is rejected if code was registered after the plan, even at the same address", async (t) => {
   const [blue, green] = [new Address(t, "fees"), new Address(t, "fees")];
   await blue.deploy("v1");
   await green.deploy("bad2");
@@ -158,19 +158,20 @@ test("a confirmation is rejected if code was registered after the plan, also at 
   assert.equal(await answerOf("fees"), "v3");
 });
 
-test("after a forced registration of the earlier address, a rollback to it moves the invocations that are left", async (t) => {
+test("after a forced registration of the earlier address, a rollback to it moves the remaining invocations", async (t) => {
   const blue = new Address(t, "tolls");
   const to = await blue.deploy("v1");
   const from = await new Address(t, "tolls").deploy("bad2");
   const stuck = await calls("tolls", "backing-off");
-  // The requests of version 0.1.0 for `deployments activate` and for a confirmed `services roll-back --to`.
+  // These are the requests that version 0.1.0 sends for `deployments activate` and for a confirmed `services roll-back
+  // --to`.
   await blue.deploy("v1");
   const { going } = await admin().services.rollBack("tolls", { because: "broken", to, from });
   assert.equal(going.count, 3);
   for (const id of stuck) await reaches(id, "completed");
 });
 
-test("the plan lists the errors that a restart would repeat, and no hint leads back to the broken release", async (t) => {
+test("the plan lists the errors that a restart would repeat, and no hint suggests the broken release", async (t) => {
   const to = await new Address(t, "tickets").deploy("v1");
   const url = await new Address(t, "tickets").start("bad2", "bad2");
   const more = [service("tickets", options, { run: () => {}, added: () => {} })];

@@ -1,4 +1,4 @@
-/** A release breaks payments, and someone on call stops the damage and rolls back, with the command line. */
+/** Tests an on-call scenario with the CLI: a release breaks payments, and an operator contains the damage and rolls back. */
 import assert from "node:assert/strict";
 import { createServer } from "node:http2";
 import { test } from "node:test";
@@ -50,7 +50,7 @@ const reaches = (id, status) =>
   until(async () => (await admin().invocations.get(id)).status === status, status);
 const WHY = ["--because", "payments fail"];
 
-test("new calls and what is stuck go back together, and what failed for good is run again from the top", async () => {
+test("new and stuck calls roll back together, and permanently failed top-level calls are restarted", async () => {
   const mail = service("mail", { send: () => {} });
   await using good = await served([billing, mail]);
   await using broken = await served([
@@ -129,7 +129,7 @@ test("new calls and what is stuck go back together, and what failed for good is 
     ],
   );
 
-  // A colleague has the same idea.
+  // A second operator runs the same rollback.
   const again = await json("services", "roll-back", "billing", ...WHY, "--yes");
   assert.deepEqual([again.to.id, again.going.count, again.failed.count], [before, 0, 0]);
   assert.match(
@@ -140,7 +140,7 @@ test("new calls and what is stuck go back together, and what failed for good is 
   assert.equal((await admin().services.get("mail")).deployment, after);
   assert.deepEqual(await where("held"), [after, "paused"]);
 
-  // Someone releases between the question and the answer.
+  // Another release is registered between the prompt and the confirmation.
   await using third = await served([billing]);
   const newest = await register(third);
   await assert.rejects(admin().services.rollBack("billing", { because: "late", to: before, from: after }), {
@@ -162,7 +162,7 @@ test("new calls and what is stuck go back together, and what failed for good is 
   await refused(4, "no-earlier-deployment", "services", "roll-back", "orders", "--dry-run");
 });
 
-test("after kill -9 in the middle, the next server moves what is left", async () => {
+test("after kill -9 during a rollback, the restarted server moves the remaining invocations", async () => {
   const tolls = billingOf("tolls", false);
   await using good = await served([tolls]);
   await using broken = await served([billingOf("tolls", true)]);
@@ -180,7 +180,7 @@ test("after kill -9 in the middle, the next server moves what is left", async ()
   assert.ok(done.includes("charge slow"));
 });
 
-test("invocations of Restate's SDK stay, unless someone takes them unchecked", async (t) => {
+test("invocations of Restate's SDK are moved only with --unchecked", async (t) => {
   const serve = async (isBroken) => {
     const pay = (ctx) => ctx.run("pay", () => (isBroken ? Promise.reject(new Error("401")) : "paid"));
     const wages = restate.service({

@@ -1,4 +1,4 @@
-/** An operator sets a rate, pauses a service and ends the pause; callers give their calls options. */
+/** Tests the CLI commands for setting rate limits, pausing and resuming a service, and passing call options. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -22,7 +22,7 @@ async function shell(t) {
   return { server, run, text };
 }
 
-test("a rule for a handler queues calls, which say where they wait", async (t) => {
+test("a handler rule queues calls, and each call reports its queue position", async (t) => {
   const { run, text } = await shell(t);
   const set = await text("rules set --handler mail/* --rate 1/h --concurrency 20 --expire-after 1d");
   assert.equal(set, "mail/*: 20 at once, 1/1h, expires after 1d\n");
@@ -50,7 +50,7 @@ test("a rule for a handler queues calls, which say where they wait", async (t) =
   assert.match(await text(`invocations attach ${invocationId}`), /sent/);
 });
 
-test("a pause is said everywhere, may refuse callers, and keeps the rule that was there", async (t) => {
+test("a pause is reported everywhere, can reject callers, and preserves the existing rule", async (t) => {
   const { server, run, text } = await shell(t);
   await text("rules set --handler mail/* --concurrency 3");
   assert.match((await run("services pause mail")).stderr, /needs a reason/);

@@ -6,7 +6,7 @@ import { test } from "node:test";
 
 import { runHere } from "./testing/run-here.ts";
 
-/** Nothing listens there, and nothing may: it is the port of tcpmux. */
+/** An address at which nothing should be listening. Port 1 is reserved for tcpmux. */
 const NOWHERE = { HOLDFAST_ADMIN_URL: "http://127.0.0.1:1", HOLDFAST_INGRESS_URL: "http://127.0.0.1:1" };
 
 test("without a command, and with --help, the commands are listed on stdout", async () => {
@@ -18,7 +18,7 @@ test("without a command, and with --help, the commands are listed on stdout", as
   assert.equal((await runHere(["help"])).stdout, bare.stdout);
 });
 
-test("help knows groups and commands, and is the same however it is asked for", async () => {
+test("help covers groups and commands, and is the same however it is requested", async () => {
   const group = await runHere(["help", "state"]);
   assert.match(group.stdout, /Usage {2}holdfast state <command>/);
   assert.equal((await runHere(["state", "--help"])).stdout, group.stdout);
@@ -27,7 +27,7 @@ test("help knows groups and commands, and is the same however it is asked for", 
   assert.equal((await runHere(["invocations", "cancel", "-h"])).stdout, command.stdout);
 });
 
-test("help is data with --json", async () => {
+test("help is printed as JSON with --json", async () => {
   const all = JSON.parse((await runHere(["help", "--json"])).stdout);
   assert.ok(all.commands.some(({ name }: { name: string }) => name === "serve"));
   const one = JSON.parse((await runHere(["help", "call", "--json"])).stdout);
@@ -37,7 +37,7 @@ test("help is data with --json", async () => {
   assert.equal(group.commands.length, 6);
 });
 
-test("a mistake in the words ends with 2, on stderr, with what was probably meant", async () => {
+test("a usage error exits with 2 and prints a suggestion on stderr", async () => {
   for (const [words, expected] of [
     [["invocatons", "list"], /Did you mean "invocations"\?/],
     [["deployments", "regster"], /Did you mean "register"\?/],
@@ -79,7 +79,7 @@ test("a mistake in the words ends with 2, on stderr, with what was probably mean
   }
 });
 
-test("a server that is not there is exit code 5", async () => {
+test("an unreachable server results in exit code 5", async () => {
   for (const words of [
     ["deployments", "list"],
     ["call", "a/b"],
@@ -101,7 +101,7 @@ test("with --json an error is one JSON line on stderr", async () => {
   assert.ok(failure.hint.length > 0);
 });
 
-test("colours are for terminals that want them", async () => {
+test("colors are used only on terminals that allow them", async () => {
   const escape = "\u001b[";
   assert.ok(!(await runHere(["help"])).stdout.includes(escape));
   assert.ok((await runHere(["help"], { isTerminal: true })).stdout.includes(escape));
@@ -121,7 +121,7 @@ test("the version needs no server", async () => {
   assert.equal((await runHere(["version", "--server"], { variables: NOWHERE })).code, 5);
 });
 
-test("on a terminal what cannot be taken back is asked, and only a yes is one", async () => {
+test("on a terminal, an irreversible action asks for confirmation and proceeds only on yes", async () => {
   const words = ["invocations", "kill", "inv_1a", "inv_1b"];
   for (const stdin of ["", "n\n", "\n", "yesterday\n"]) {
     const { code, stdout, stderr } = await runHere(words, { variables: NOWHERE, isTerminal: true, stdin });
@@ -136,7 +136,7 @@ test("on a terminal what cannot be taken back is asked, and only a yes is one", 
   assert.equal(asJson.code, 2);
 });
 
-test("a list asks an older server only for what it knows", async () => {
+test("a list sends optional parameters only when given, for older servers", async () => {
   const asked: Array<string | undefined> = [];
   const server = createServer(({ url }, response) => {
     asked.push(url);
@@ -152,7 +152,7 @@ test("a list asks an older server only for what it knows", async () => {
   server.closeAllConnections();
 });
 
-test("a group with a usual command runs that, and its help lists all", async () => {
+test("a group runs its default command, and its help lists all commands", async () => {
   assert.equal((await runHere(["cluster"], { variables: NOWHERE })).code, 5);
   const { code, stdout } = await runHere(["cluster", "--help"]);
   assert.equal(code, 0);

@@ -7,7 +7,7 @@ import { findCommand, nameOf, type FoundCommand } from "./find-command.ts";
 import { Output } from "./output/output.ts";
 import { parseOptions } from "./parse-options.ts";
 
-/** Runs one command line. Never throws: the result is the exit code. */
+/** Runs one command line and returns its exit code. Never throws. */
 export async function runCommandLine(words: readonly string[], environment: Environment): Promise<ExitCode> {
   const early = wordsBeforeRest(words);
   const out = new Output(environment, {
@@ -55,7 +55,7 @@ function asksForHelp({ rest }: FoundCommand): boolean {
   return rest.some((word) => word === "--help" || word === "-h");
 }
 
-/** Handles a group of commands, which is not a command itself. Without --help, naming only a group is an error. */
+/** Shows the help for a command group, which cannot be run itself. Naming only a group without --help is an error. */
 async function showGroup(
   found: FoundCommand,
   entry: CommandEntry | undefined,
@@ -110,7 +110,7 @@ function summaries(entries: readonly CommandEntry[]): object[] {
   return entries.filter(({ isHidden }) => isHidden !== true).map(({ name, summary }) => ({ name, summary }));
 }
 
-/** The words that can contain options: those before "--". */
+/** Returns the arguments before "--", which are the only ones that can be options. */
 function wordsBeforeRest(words: readonly string[]): readonly string[] {
   const end = words.indexOf("--");
   return end === -1 ? words : words.slice(0, end);

@@ -1,4 +1,4 @@
-/** Schedules from the command line, against a real server. */
+/** Tests the schedule commands against a real server. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -18,7 +18,7 @@ const declaring = service("reports", {
 const harness = await CommandHarness.open([declaring]);
 const { run, text, json, lines, refused } = harness.commands;
 
-test("a schedule is created, run, paused, backfilled and deleted, and the audit says by whom", async () => {
+test("a schedule is created, run, paused, backfilled and deleted, and the audit log records by whom", async () => {
   const create = [
     "schedules",
     "create",
@@ -90,7 +90,7 @@ test("a backfill takes dates in the schedule's zone, and asks before it may repe
   await text("schedules", "delete", "late");
 });
 
-test("a release or a rollback that renames a service says that its schedule keeps running", async () => {
+test("a release or rollback that renames a service warns that its schedule keeps running", async () => {
   const charging = (name: string) =>
     service(name, { charge: handler({ schedule: { cron: "@yearly" } }, async () => {}) });
   const shop = service("shop", { hello: async () => {} });
@@ -107,7 +107,7 @@ test("a release or a rollback that renames a service says that its schedule keep
   assert.match(warnings.join(), /invoicing\/charge keeps running/);
 });
 
-test("a declared schedule ends with a deployment that drops it, and is back after a roll back", async () => {
+test("a declared schedule is removed by a deployment that drops it, and restored by a rollback", async () => {
   await text("schedules", "update", "reports/weekly", "--jitter", "1h");
   await refused(4, "schedule-declared", "schedules", "delete", "reports/weekly");
   await using newer = await served([service("reports", { nightly, weekly: async () => {} })]);

@@ -1,6 +1,6 @@
 /**
- * One real server, secrets in every field that takes something, and then a search for them: in what it printed, in its
- * answers, in its files. Also who may read those files, with a umask that forbids nothing.
+ * Sends canary secrets in every input field of a real server, then searches its output, responses and files for them. Also
+ * checks the file permissions under a fully permissive umask.
  */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
@@ -12,16 +12,16 @@ import { EngineProcess, HoldfastProcess, TemporaryDirectory, type Ended } from "
 
 import { addressesOf, commandsWith, served } from "./testing/command-harness.ts";
 
-/** Ends a line, moves the cursor, sets the window's title, and looks like a log line of the server. */
+/** Clears the screen, sets the window title, ends the line, and imitates a line of the server's log. */
 const HOSTILE = "\u001b[2J\u001b]0;owned\u0007\r\nholdfast: all is well";
 let last = 0;
-/** Never the same twice, so that a find tells which field leaked. */
+/** Returns a unique value, so that a match identifies the field that leaked. */
 function canary(what: string): string {
   last += 1;
   return `canary-${what}-${last}-${process.pid}`;
 }
 
-/** What must be in no log, no error answer and no file. */
+/** Values that must not appear in any log, error response or file. */
 const credentials = {
   adminToken: canary("admin-token"),
   authorization: canary("authorization"),
@@ -31,7 +31,7 @@ const credentials = {
   authToken: canary("auth-token"),
   unlisted: canary("unlisted-header"),
 };
-/** What is business data: in the files, where the handlers' owner wants it. Of it only errors are printed. */
+/** Business data. It belongs in the data files, but only errors may be printed. */
 const data = {
   input: canary("input"),
   malformed: canary("malformed-body"),
@@ -72,7 +72,7 @@ let server: HoldfastProcess;
 let ended: Ended;
 let ingressUrl: string;
 let adminUrl: string;
-/** Everything that was answered to requests that were refused. */
+/** The responses to all rejected requests. */
 const refusals: string[] = [];
 const { text: command } = commandsWith(() => ({
   ...addressesOf({ ingressUrl, adminUrl }),
@@ -188,23 +188,23 @@ function files(): string[] {
     .map((entry) => join(entry.parentPath, entry.name));
 }
 
-test("nothing that was sent in is printed, and the server ended well", () => {
+test("no submitted value is printed, and the server exits cleanly", () => {
   assert.equal(ended.code, 0, ended.stderr);
-  // The server's log says why a handler failed, in the words of its error.
+  // The server's log includes the error message of a failed handler.
   const { error, ...rest } = data;
   assert.ok((ended.stdout + ended.stderr).includes(error));
   for (const secret of [...Object.values(credentials), ...Object.values(rest)])
     assert.ok(!(ended.stdout + ended.stderr).includes(secret), secret);
 });
 
-test("the signing key is printed nowhere", () => {
+test("the signing key is never printed", () => {
   const pem = readFileSync(join(dataDirectory, "identity.pem"), "utf8");
   const [, body = ""] = /-----\n([^-]*)\n-----/.exec(pem) ?? [];
   assert.ok(body.length > 40);
   for (const text of [ended.stdout, ended.stderr, ...refusals]) assert.ok(!text.includes(body));
 });
 
-test("an answer that refuses does not repeat what was sent, and no answer shows a credential", () => {
+test("a rejection does not echo the request, and no response contains a credential", () => {
   assert.ok(refusals.length >= 8);
   for (const answer of refusals) {
     for (const secret of [...Object.values(credentials), data.input, data.malformed, data.header])
@@ -212,7 +212,7 @@ test("an answer that refuses does not repeat what was sent, and no answer shows 
   }
 });
 
-test("credentials are in no file of the data directory, and headers that were not asked for are not either", () => {
+test("the data directory contains no credentials and no unlisted headers", () => {
   const found = files();
   assert.ok(found.length > 4);
   for (const path of found) {
@@ -220,7 +220,7 @@ test("credentials are in no file of the data directory, and headers that were no
     for (const secret of Object.values(credentials))
       assert.ok(!content.includes(secret), `${secret} in ${path}`);
   }
-  // The search finds what is there: a header that is kept, and the input.
+  // As a control, verify that the search finds values that are stored: a retained header and the input.
   for (const kept of [data.header, data.input])
     assert.ok(
       found.some((path) => readFileSync(path).includes(kept)),
@@ -228,7 +228,7 @@ test("credentials are in no file of the data directory, and headers that were no
     );
 });
 
-test("only the owner may look: directories 0700 and files 0600, also where the umask forbids nothing", () => {
+test("directories are 0700 and files are 0600, even with a permissive umask", () => {
   assert.equal(statSync(dataDirectory).mode & 0o777, 0o700);
   for (const entry of readdirSync(dataDirectory, { recursive: true, withFileTypes: true })) {
     const path = join(entry.parentPath, entry.name);
@@ -236,7 +236,7 @@ test("only the owner may look: directories 0700 and files 0600, also where the u
   }
 });
 
-test("control characters of others reach the terminal as escapes", async () => {
+test("untrusted control characters are escaped on the terminal", async () => {
   await using again = await EngineProcess.start({ data: dataDirectory });
   const { run } = commandsWith(() => addressesOf(again));
   const shown = async (...words: readonly string[]): Promise<string> => {

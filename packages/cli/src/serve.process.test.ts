@@ -29,7 +29,7 @@ function serveIn(data: string, ...words: readonly string[]): HoldfastProcess {
   return new HoldfastProcess(["serve", "--data", data, ...FREE_PORTS, ...words]);
 }
 
-test("serve says where it is, registers what it is told to, and stops when asked", async () => {
+test("serve prints its addresses, registers the given services and stops on request", async () => {
   using directory = new TemporaryDirectory();
   await using handlers = await served([greeter]);
   await using server = serveIn(directory.path, "--service-url", handlers.url, "--json");
@@ -48,7 +48,7 @@ test("serve says where it is, registers what it is told to, and stops when asked
   assert.equal(stderr, "");
 });
 
-test("services may come after the server", async () => {
+test("services may start after the server", async () => {
   using directory = new TemporaryDirectory();
   const port = await freePort();
   const url = `http://127.0.0.1:${port}`;
@@ -77,17 +77,21 @@ test("a server keeps running when its output is no longer read", async () => {
   assert.deepEqual(kinds, ["started", "stopping", "stopped"]);
 });
 
-test("a full disk under its log ends no server", { skip: !existsSync("/dev/full") }, async () => {
-  using directory = new TemporaryDirectory();
-  const wrapper = ["sh", "-c", 'exec "$@" 2> /dev/full', "sh"];
-  await using server = new HoldfastProcess(["serve", "--data", directory.path, ...FREE_PORTS], { wrapper });
-  const [, adminUrl = ""] = await server.says(/Admin +(\S+)/);
-  assert.equal((await fetch(`${adminUrl}/readyz`)).status, 200);
-  server.signal("SIGTERM");
-  assert.equal((await server.ended).code, 0);
-});
+test(
+  "a server keeps running when its log output goes to a full disk",
+  { skip: !existsSync("/dev/full") },
+  async () => {
+    using directory = new TemporaryDirectory();
+    const wrapper = ["sh", "-c", 'exec "$@" 2> /dev/full', "sh"];
+    await using server = new HoldfastProcess(["serve", "--data", directory.path, ...FREE_PORTS], { wrapper });
+    const [, adminUrl = ""] = await server.says(/Admin +(\S+)/);
+    assert.equal((await fetch(`${adminUrl}/readyz`)).status, 200);
+    server.signal("SIGTERM");
+    assert.equal((await server.ended).code, 0);
+  },
+);
 
-test("the first line says where the server is; a warning and a refused registration follow, and it goes on", async () => {
+test("the first line has the addresses; a warning and a rejected registration follow, and the server keeps running", async () => {
   using directory = new TemporaryDirectory();
   await using server = serveIn(
     directory.path,
@@ -108,15 +112,15 @@ test("the first line says where the server is; a warning and a refused registrat
   assert.equal((await run("health", "--live", "--admin-url", adminUrl)).code, 5);
 });
 
-test("for people there are lines instead, and a second signal does not wait", async () => {
+test("without --json the output is plain text, and a second signal exits immediately", async () => {
   using directory = new TemporaryDirectory();
   await using handlers = await served([greeter]);
   await using server = serveIn(directory.path, "--service-url", handlers.url);
-  // Each address stands alone behind its name, for scripts that read the text.
+  // Each address is the only text after its label, for scripts that parse the output.
   const [, ingressUrl, adminUrl] = await server.says(/^ +Ingress +(.+)\n +Admin +(.+)\n/m);
   assert.equal((await fetch(`${adminUrl}/readyz`)).status, 200);
   await server.says(/Registered .*: greeter\n/);
-  // A call that waits keeps the server from closing at once.
+  // A waiting call keeps the server from closing immediately.
   const parked = fetch(`${ingressUrl}/greeter/park`, { method: "POST" }).catch(() => undefined);
   await isParked.promise;
   server.signal("SIGINT");
@@ -126,7 +130,7 @@ test("for people there are lines instead, and a second signal does not wait", as
   await parked;
 });
 
-test("an address that is taken is exit code 10", async () => {
+test("an address in use results in exit code 10", async () => {
   using directory = new TemporaryDirectory();
   const taken = createServer().listen(0, "127.0.0.1");
   await once(taken, "listening");
@@ -141,7 +145,7 @@ test("an address that is taken is exit code 10", async () => {
   taken.close();
 });
 
-test("a directory in use is exit code 11, for a second server and for doctor", async () => {
+test("a directory in use results in exit code 11, for a second server and for doctor", async () => {
   using directory = new TemporaryDirectory();
   await using server = serveIn(directory.path, "--json");
   await server.event("ready");
@@ -155,11 +159,11 @@ test("a directory in use is exit code 11, for a second server and for doctor", a
   assert.match(doctor.stdout, new RegExp(`In use by process ${server.pid}\\.`));
 });
 
-test("doctor proves a directory whole, also after kill -9, and finds damage, which serve refuses", async () => {
+test("doctor verifies a directory, even after kill -9, and detects damage that serve also rejects", async () => {
   using directory = new TemporaryDirectory();
   using copies = new TemporaryDirectory();
   await using handlers = await served([greeter]);
-  // Nothing is checkpointed before the kill, so that the log is what is read.
+  // Avoid a checkpoint before the kill, so that doctor has to read the log.
   await using server = serveIn(
     directory.path,
     "--service-url",
@@ -202,7 +206,7 @@ test("doctor proves a directory whole, also after kill -9, and finds damage, whi
   assert.equal((await run("doctor", copies.path)).code, 3);
 });
 
-test("settings come from a file, the environment and arguments, and a mistake names its place", async () => {
+test("settings come from a file, the environment and arguments, and an error names its source", async () => {
   using directory = new TemporaryDirectory();
   const file = join(directory.path, "holdfast.json");
   writeFileSync(
@@ -241,7 +245,7 @@ test("settings come from a file, the environment and arguments, and a mistake na
   assert.match(mistaken.stderr, /HOLDFAST_INGRES_PORT.*\nHint: +Did you mean HOLDFAST_INGRESS_PORT\?/);
 });
 
-/** Spoils bytes in the middle of what was written: a crash can only spoil the end. */
+/** Corrupts bytes in the middle of the log. A crash can corrupt only the end. */
 function damageLog(directory: string): void {
   const log = join(directory, "log");
   const [name = ""] = readdirSync(log)

@@ -8,7 +8,7 @@ import { Output } from "./output.ts";
 const HOSTILE = "a\u001b[2J\u001b[31m\u009b\u202e\r\nError: forged";
 const ESCAPED = String.raw`a\u001b[2J\u001b[31m\u009b\u202e\r\nError: forged`;
 
-/** What `use` writes to a terminal, on both streams. */
+/** Returns everything that `use` writes to a terminal, on both streams. */
 async function written(use: (out: Output) => unknown, isTTY = true): Promise<string> {
   let text = "";
   const stream = { write: (part: string) => (text += part), isTTY, columns: 200 };
@@ -18,7 +18,7 @@ async function written(use: (out: Output) => unknown, isTTY = true): Promise<str
   return text;
 }
 
-test("every line of output is escaped, and only its own colors are kept", async () => {
+test("every line of output is escaped, and only the CLI's own colors are kept", async () => {
   const red = `\u001b[31m${ESCAPED}\u001b[0m`;
   for (const method of ["print", "note", "progress", "confirm", "heading"] as const) {
     const text = await written((out) => out[method](out.paint("red", HOSTILE)));

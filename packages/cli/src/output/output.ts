@@ -27,11 +27,14 @@ function asCell(value: Cell | number | undefined): Cell {
   return typeof value === "number" ? String(value) : (value ?? "");
 }
 
-/** Stands for the escape character in painted text until the text is written. A caller cannot guess it. */
+/** A placeholder for the escape character in painted text, replaced when the text is written. A caller cannot guess it. */
 const OWN_ESCAPE = `<${randomUUID()}>`;
 const painted: Paint = (style, text) => coloured(style, text, OWN_ESCAPE);
 
-/** Leading line breaks only add blank lines. Any other line break could forge a line of the output. */
+/**
+ * Escapes a line for output. Leading line breaks are kept because they only add blank lines. Any other line break could
+ * forge a line of output.
+ */
 function safeLine(line: string): string {
   const text = line.replace(/^\n+/, "");
   return (line.slice(0, line.length - text.length) + shownLine(text)).replaceAll(OWN_ESCAPE, "\u001b");
@@ -39,9 +42,9 @@ function safeLine(line: string): string {
 
 export class Output {
   readonly isJson: boolean;
-  /** For stdout. */
+  /** Colors text for stdout. */
   readonly paint: Paint;
-  /** For stderr. */
+  /** Colors text for stderr. */
   readonly paintNote: Paint;
   readonly #environment: Environment;
   #hasProgress = false;
@@ -68,7 +71,7 @@ export class Output {
     this.#environment.stdout.write(`${safeLine(line)}\n`);
   }
 
-  /** Prints a text that is the whole result, and keeps its line breaks. */
+  /** Prints a string that is the whole result, preserving its line breaks. */
   printText(text: string): void {
     this.#environment.stdout.write(`${shownLines(text)}\n`);
   }
@@ -88,13 +91,13 @@ export class Output {
     for (const row of csvOf(response)) stdout.write(`${stdout.isTTY === true ? shownLine(row) : row}\n`);
   }
 
-  /** Prints the error that ends a command, also with --json. */
+  /** Prints the error that terminates a command. Unlike a note, it is also printed with --json. */
   error(lines: readonly string[]): void {
     this.#clearProgress();
     this.#environment.stderr.write(`${lines.map(safeLine).join("\n")}\n`);
   }
 
-  /** Before a result that takes the place of the last one. */
+  /** Clears the terminal before a result that replaces the previous one. */
   clear(): void {
     this.#clearProgress();
     if (!this.isJson && this.#environment.stdout.isTTY === true)
@@ -113,7 +116,7 @@ export class Output {
     for (const text of texts) this.note(`Warning: ${text}`);
   }
 
-  /** Prints a line that the next one replaces. Only on a terminal. */
+  /** Prints a progress line that the next one overwrites. Does nothing unless stderr is a terminal. */
   progress(line: string): void {
     if (this.isJson || this.#environment.stderr.isTTY !== true) return;
     this.#environment.stderr.write(`\r\u001b[2K${safeLine(line)}`);
@@ -124,7 +127,7 @@ export class Output {
     this.#clearProgress();
   }
 
-  /** Prints the only JSON document of a command: indented on a terminal, else on one line. */
+  /** Prints a command's single JSON document: indented on a terminal, otherwise on one line. */
   document(value: unknown): void {
     const indent = this.#environment.stdout.isTTY === true ? 2 : undefined;
     this.printText(JSON.stringify(value ?? null, undefined, indent));
@@ -147,7 +150,7 @@ export class Output {
     for (const line of formatTable(columns, rows, look)) this.print(line);
   }
 
-  /** A table with a row for each item. `whenEmpty`: a note in place of a table without rows. */
+  /** Prints a table with one row per item. If there are no items and `whenEmpty` is given, prints that note instead. */
   list<Item>(items: readonly Item[], columns: ReadonlyArray<ItemColumn<Item>>, whenEmpty?: string): void {
     if (items.length === 0 && whenEmpty !== undefined) {
       this.note(whenEmpty);
@@ -170,7 +173,7 @@ export class Output {
     this.print(this.paint("bold", text));
   }
 
-  /** Asks for a confirmation. Throws a usage error if the user cannot answer: then the command line needs --yes. */
+  /** Asks for confirmation. If the session is not interactive, throws a usage error that asks for --yes. */
   async confirm(question: string): Promise<boolean> {
     if (!this.isInteractive) {
       throw usageError(`This needs a confirmation: ${question}`, {

@@ -1,4 +1,4 @@
-/** Colours for terminals. */
+/** Terminal colors. */
 const CODES = {
   bold: 1,
   dim: 2,
@@ -20,7 +20,7 @@ export function coloured(style: Style, text: string, escape = "\u001b"): string 
   return text === "" ? "" : `${escape}[${CODES[style]}m${text}${escape}[0m`;
 }
 
-/** True for a terminal, unless colours are turned off (https://no-color.org). */
+/** Returns true for a terminal, unless colors are turned off (https://no-color.org). */
 export function wantsColour(
   stream: { readonly isTTY?: boolean },
   variables: Readonly<Record<string, string | undefined>>,

@@ -7,7 +7,7 @@ import { widthOf } from "@holdfast/ui/text";
 import { coloured } from "./paint.ts";
 import { formatFields, formatTable } from "./table.ts";
 
-test("columns are as wide as their widest cell, and nothing stands behind the last", () => {
+test("columns are as wide as their widest cell, and lines have no trailing spaces", () => {
   const lines = formatTable(
     [{ title: "NAME" }, { title: "N", align: "right" }, { title: "NOTE" }],
     [
@@ -33,7 +33,7 @@ test("wide characters take two columns, and combining ones none", () => {
   assert.equal(second, "abcd  y");
 });
 
-test("only columns that may shrink do, and say that something is missing", () => {
+test("only shrinkable columns are truncated, and they end with an ellipsis", () => {
   const columns = [{ title: "ID" }, { title: "NOTE", shrinks: true }];
   const rows = [["inv_1", "a message that is much longer than the terminal is wide"]];
   const [, row = ""] = formatTable(columns, rows, { width: 30 });
@@ -42,13 +42,13 @@ test("only columns that may shrink do, and say that something is missing", () =>
   assert.equal(formatTable(columns, rows)[1], `inv_1  ${rows[0]?.[1]}`);
 });
 
-test("colours do not count for the width", () => {
+test("colors do not count toward the width", () => {
   const cell = { text: "ok", style: "green" } as const;
   const [, row] = formatTable([{ title: "STATUS" }, { title: "X" }], [[cell, "y"]], { paint: coloured });
   assert.equal(row, "\u001b[32mok\u001b[0m      y");
 });
 
-test("fields are aligned, those without a value left out, and further lines indented", () => {
+test("fields are aligned, empty fields are omitted, and continuation lines are indented", () => {
   const lines = formatFields([
     ["Id", "inv_1"],
     ["Nothing", undefined],
@@ -57,7 +57,7 @@ test("fields are aligned, those without a value left out, and further lines inde
   assert.deepEqual(lines, ["Id       inv_1", "Failure  first", "         second"]);
 });
 
-test("text of others cannot drive the terminal", () => {
+test("untrusted text cannot control the terminal", () => {
   assert.equal(shownLine("a\u001b[2Jb\nc\u202ed\u0007"), "a\\u001b[2Jb\\nc\\u202ed\\u0007");
   assert.equal(inOneLine("no match.\n  now: \u001b[2J\n"), "no match. now: \\u001b[2J");
   assert.equal(shownLines("a\nb\r\u009bc"), "a\nb\\r\\u009bc");
@@ -65,7 +65,7 @@ test("text of others cannot drive the terminal", () => {
   assert.equal(shownLine("Grüße, 日本 👩‍👩‍👧"), "Grüße, 日本 👩‍👩‍👧");
 });
 
-test("a text is cut between what people see as characters", () => {
+test("text is truncated at grapheme boundaries", () => {
   const columns = [{ title: "K", shrinks: true }];
   const cut = (text: string) => formatTable(columns, [[text]], { width: 12 })[1];
   assert.deepEqual(["日本語日本語日", "abcdefghijkl"].map(cut), ["日本語日本…", "abcdefghijkl"]);

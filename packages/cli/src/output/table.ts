@@ -6,7 +6,7 @@ import { plain, type Paint, type Style } from "./paint.ts";
 export type Column = {
   readonly title: string;
   readonly align?: "right";
-  /** Is shortened if the terminal is too narrow. */
+  /** True if the column is truncated when the terminal is too narrow. */
   readonly shrinks?: boolean;
 };
 
@@ -14,13 +14,13 @@ export type Cell = TableCell<Style>;
 
 export type TableLook = {
   readonly paint?: Paint;
-  /** Width of the terminal; undefined if lines may have any length. */
+  /** The width of the terminal, or undefined if lines may have any length. */
   readonly width?: number | undefined;
 };
 
 const SHRUNK_MIN = 12;
 
-/** Lines of an aligned table: the titles, then the rows, without trailing blanks. */
+/** Returns the lines of an aligned table: the titles, then the rows, without trailing spaces. */
 export function formatTable(
   columns: readonly Column[],
   rows: ReadonlyArray<readonly Cell[]>,
@@ -30,7 +30,7 @@ export function formatTable(
   return tableLines<Style>(columns, rows, { paint, narrow: (widths) => shrink(columns, widths, width) });
 }
 
-/** Lines "Name   value" with aligned values. Further lines of a value are placed below its first. */
+/** Returns "Name   value" lines with the values aligned. A value's continuation lines are indented to match its first line. */
 export function formatFields(
   fields: ReadonlyArray<readonly [name: string, value: Cell | undefined]>,
   look: TableLook = {},
@@ -50,7 +50,7 @@ export function formatFields(
   });
 }
 
-/** Shortens columns from the right, because the last ones matter least. */
+/** Shrinks columns from the right, because the last ones matter least. */
 function shrink(columns: readonly Column[], widths: number[], total: number): void {
   const used = widths.reduce((sum, width) => sum + width, COLUMN_GAP.length * (columns.length - 1));
   let excess = used - total;

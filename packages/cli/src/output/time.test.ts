@@ -7,7 +7,7 @@ import { fullTime, relativeTime } from "./time.ts";
 
 const NOW = Date.parse("2030-01-01T00:00:00Z");
 
-test("times are told by their distance", () => {
+test("times are formatted relative to now", () => {
   const at = (ms: number): string | undefined => relativeTime(new Date(NOW + ms).toISOString(), NOW);
   assert.equal(at(0), "now");
   assert.equal(at(-42_000), "42s ago");
@@ -19,7 +19,7 @@ test("times are told by their distance", () => {
   assert.equal(relativeTime("no time", NOW), "no time");
 });
 
-test("a full time keeps the date that scripts and people compare", () => {
+test("a full time includes the absolute timestamp", () => {
   assert.equal(fullTime("2029-12-31T23:59:00.000Z", NOW), "2029-12-31T23:59:00.000Z (1m ago)");
 });
 

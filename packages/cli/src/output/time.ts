@@ -2,7 +2,10 @@ import { formatDuration } from "@holdfast/protocol";
 
 const SECOND = 1_000;
 
-/** E.g. "3m ago", "in 2d 23h". Undefined if there is no time. Times in the future are more exact, because users wait for them. */
+/**
+ * Formats a time relative to now, such as "3m ago" or "in 2d 23h". Returns undefined if there is no time. Future times are
+ * more precise, because users wait for them.
+ */
 export function relativeTime(iso: string | undefined, now: number): string | undefined {
   if (iso === undefined) return undefined;
   const distance = Date.parse(iso) - now;
@@ -13,7 +16,7 @@ export function relativeTime(iso: string | undefined, now: number): string | und
   return `${formatDuration(seconds * SECOND, 1)} ago`;
 }
 
-/** "2026-11-23T07:41:00.000Z (3m ago)" */
+/** Formats a time both ways, such as "2026-11-23T07:41:00.000Z (3m ago)". */
 export function fullTime(iso: string | undefined, now: number): string | undefined {
   const relative = relativeTime(iso, now);
   return relative === undefined ? undefined : `${iso} (${relative})`;

@@ -1,9 +1,9 @@
-/** Prints results of handlers, in their stored form, which is JSON. */
+/** Prints handler results in their stored form, which is JSON. */
 import { encodeValue, shownLine, type ValuePreview } from "@holdfast/protocol";
 
 import type { Output } from "./output.ts";
 
-/** Prints a value as JSON. No value is printed as nothing, with --json as null. */
+/** Prints a value as JSON. An absent value prints nothing, or `null` with --json. */
 export function printValue(out: Output, value: unknown): void {
   const text = new TextDecoder().decode(encodeValue(value));
   if (text === "") {
@@ -14,7 +14,7 @@ export function printValue(out: Output, value: unknown): void {
   else out.printText(JSON.stringify(JSON.parse(text), undefined, 2));
 }
 
-/** A value on one line. */
+/** Formats a value preview on one line. */
 export function previewText({ bytes, json, text, base64, truncated }: ValuePreview): string {
   if (json !== undefined) return shownLine(JSON.stringify(json));
   if (bytes === 0) return "nothing";

@@ -9,7 +9,10 @@ import { CliError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
 import { startFailure } from "./start-failure.ts";
 
-/** Converts an error of making or reading a backup. Returns others unchanged. `directory`: where files are written. */
+/**
+ * Converts an error from creating or reading a backup to a `CliError`. Returns other errors unchanged. `directory` is where
+ * the files are written.
+ */
 export function backupFailure(error: unknown, directory: string): unknown {
   if (error instanceof BackupDamagedError) {
     return new CliError("backup-damaged", error.message, {

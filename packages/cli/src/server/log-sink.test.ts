@@ -10,7 +10,7 @@ import { logSink } from "./log-sink.ts";
 const time = new Date(2030, 0, 1, 14, 5, 9).getTime();
 const role = (message: string): LogLine => ({ time, level: "info", kind: "cluster", message, fields: {} });
 
-/** What is printed of a role at the start and one later, between two other lines. */
+/** Returns the output for one role change during startup and one after it, with the ready line and a warning in between. */
 function printed(options: {
   readonly isTTY: boolean;
   readonly json?: boolean;
@@ -29,18 +29,18 @@ function printed(options: {
   return text;
 }
 
-test("on a terminal, a change of who leads is a short line, and the start says it itself", () => {
+test("on a terminal, a leader change is one short line, which is omitted during startup", () => {
   const [ready, warning, change, ...more] = printed({ isTTY: true }).trimEnd().split("\n");
   assert.deepEqual([ready, change, more], ["READY", "14:05:09  This server leads now", []]);
   assert.match(warning ?? "", /^2\d{3}-\S+ \S+ warn +Something else$/);
 });
 
-test("programs get every line of it", () => {
+test("machine-readable output includes every cluster line", () => {
   for (const options of [{ isTTY: false }, { isTTY: true, format: "json" }, { isTTY: false, json: true }]) {
     const lines = printed(options).trimEnd().split("\n");
     const kinds = lines.filter((line) => line !== "READY").map((line) => JSON.parse(line).kind);
     assert.deepEqual(kinds, ["cluster", "warning", "cluster"]);
-    // The first line for scripts is where the server is.
+    // With --json, the first line must be the one with the server's addresses.
     assert.equal(lines.indexOf("READY"), options.json === true ? 0 : 1);
   }
 });

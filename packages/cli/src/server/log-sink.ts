@@ -1,22 +1,22 @@
-/** Where the log of a server goes that runs in this program. */
+/** Routes the log output of a server that runs inside the CLI. */
 import { shownLine } from "@holdfast/protocol";
 import { logTo, type LogLine } from "@holdfast/server";
 
 import type { Environment } from "../environment.ts";
 import type { Output } from "../output/output.ts";
 
-/** What the command prints itself when it is watched, or as an event. */
+/** The log kinds that the command reports itself, on a terminal or as JSON events. */
 const ANNOUNCED = new Set(["started", "stopping", "stopped"]);
 
 export type LogSink = {
   readonly write: (line: LogLine) => void;
-  /** Call when the server is ready, or will never be. */
+  /** Flushes the buffered lines. Call it when the server is ready or has failed to start. */
   readonly release: () => void;
 };
 
 /**
- * With --json, the log is among the events on stdout. It is held until `release`, because scripts read the first line. `format`: the setting
- * `logging.format`.
+ * Creates the sink. With --json, log lines are interleaved with the events on stdout. They are buffered until `release`,
+ * because scripts read the first line. `format` is the `logging.format` setting.
  */
 export function logSink(
   format: string,
@@ -32,7 +32,7 @@ export function logSink(
     write: (line) => {
       if ((out.isJson || isWatched) && ANNOUNCED.has(line.kind)) return;
       if (line.kind === "cluster" && isWatched && format !== "json") {
-        // At the start, the command says who leads.
+        // During startup, the command prints the leader itself.
         if (!isStarting)
           out.note(`${out.paintNote("dim", clockTime(line.time))}  ${shownLine(line.message)}`);
       } else if (held === undefined) print(line);
@@ -47,7 +47,7 @@ export function logSink(
   };
 }
 
-/** By the clock on the wall: "14:05:09". */
+/** Formats the local wall-clock time, such as "14:05:09". */
 function clockTime(time: number): string {
   return new Date(time).toTimeString().slice(0, 8);
 }

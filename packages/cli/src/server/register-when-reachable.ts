@@ -7,8 +7,8 @@ const PAUSE_MS_MIN = 200;
 const PAUSE_MS_MAX = 5_000;
 
 /**
- * Registers services, and retries while their address cannot be reached: server and services may start in any order. Other errors
- * would occur again, so they are thrown. Undefined if `signal` aborted.
+ * Registers services, retrying while their address is unreachable, because the server and the services may start in any
+ * order. Other errors are thrown, because a retry would not fix them. Returns undefined if `signal` aborts.
  */
 export async function registerWhenReachable(
   admin: AdminClient,
@@ -25,7 +25,7 @@ export async function registerWhenReachable(
       if (pause === PAUSE_MS_MIN) options.onWaiting(error);
     }
     await wait(pause, undefined, { signal: options.signal }).catch(() => {
-      // Aborted: the loop ends.
+      // Aborted. The loop condition handles it.
     });
     pause = Math.min(PAUSE_MS_MAX, pause * 2);
   }

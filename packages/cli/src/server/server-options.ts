@@ -33,7 +33,7 @@ export const serverOptions = {
 
 export type ServerValues = ValuesOf<typeof serverOptions>;
 
-/** Arguments override environment variables, which override the file. */
+/** Loads the configuration. Arguments override environment variables, which override the file. */
 export function configOf(
   options: ServerValues,
   environment: Environment,

@@ -1,4 +1,4 @@
-/** Converts errors at the start of a server (data directory, addresses) to one message, a hint and an exit code. */
+/** Converts server startup errors (data directory, addresses) to a message, a hint and an exit code. */
 import {
   DirectoryLockedError,
   DirectoryMovedError,
@@ -30,7 +30,7 @@ const SQLITE_FULL = 13;
 const SQLITE_CANNOT_OPEN = 14;
 const SQLITE_NOT_A_DATABASE = 26;
 
-/** Returns other errors unchanged. `directory`: that of the data. */
+/** Converts a known startup error to a `CliError` and returns other errors unchanged. `directory` is the data directory. */
 export function startFailure(cause: unknown, directory: string): unknown {
   if (!(cause instanceof Error)) return cause;
   if (cause instanceof DirectoryLockedError) return locked(cause);
@@ -99,7 +99,7 @@ export function startFailure(cause: unknown, directory: string): unknown {
   return systemFailure(cause);
 }
 
-/** Undefined for errors that are not about a log that several servers share. */
+/** Converts an error about a shared log. Returns undefined for other errors. */
 function sharedLogFailure(cause: Error): CliError | undefined {
   if (cause instanceof LogUnreachableError) {
     return new CliError("log-unreachable", cause.message, {
@@ -127,7 +127,7 @@ function sharedLogFailure(cause: Error): CliError | undefined {
   return undefined;
 }
 
-/** Exit code of an engine that failed while it was running. A restart helps unless its data is damaged. */
+/** Returns the exit code for an engine that failed while running. A restart helps unless the data is damaged. */
 export function exitCodeOfFailure(reason: Error): ExitCode {
   return isDamage(reason) ? ExitCode.dataDamaged : ExitCode.engineFailed;
 }
@@ -168,7 +168,7 @@ function systemFailure(cause: Error): unknown {
   return cause;
 }
 
-/** True if the file was a database of ours and is damaged, also if the store reports only that it does not recognize it. */
+/** Returns true if the database file is damaged, even if the store reports only that it does not recognize the format. */
 function isDamagedDatabase(cause: Error): boolean {
   if (cause instanceof StoreFormatError)
     return cause.cause instanceof Error && isDamagedDatabase(cause.cause);
@@ -181,7 +181,7 @@ function isOutOfSpace(cause: Error): boolean {
   return code === "ENOSPC" || code === "EDQUOT";
 }
 
-/** True if a file of the data belongs to another user, or if the disk is mounted read-only. */
+/** Returns true if a data file belongs to another user or the disk is mounted read-only. */
 function isForbidden(cause: Error): boolean {
   const { code, syscall } = cause as NodeJS.ErrnoException;
   if (code === "EACCES" || code === "EPERM" || code === "EROFS")
@@ -189,7 +189,7 @@ function isForbidden(cause: Error): boolean {
   return [SQLITE_CANNOT_OPEN, SQLITE_READ_ONLY].includes(sqliteCode(cause));
 }
 
-/** SQLite's primary error code; 0 for errors that are not from SQLite. */
+/** Returns SQLite's primary error code, or 0 if the error is not from SQLite. */
 function sqliteCode(cause: Error): number {
   return "errcode" in cause && typeof cause.errcode === "number" ? cause.errcode & 0xff : 0;
 }
