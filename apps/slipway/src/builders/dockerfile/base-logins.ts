@@ -6,7 +6,10 @@ export interface BaseImage {
   readonly repository: string;
 }
 
-/** The content of buildah's auth.json with the logins for these base images only, and warnings for the build log. */
+/**
+ * Returns the contents of an auth.json for buildah with credentials for these base images only, plus warnings for the build
+ * log.
+ */
 export async function baseLogins(logins: RegistryLogins, bases: readonly BaseImage[]) {
   const auths: Record<string, { readonly auth: string; readonly identitytoken: string | undefined }> = {};
   const warnings = new Set<string>();

@@ -1,4 +1,7 @@
-/** The ONBUILD triggers of base images. buildah runs them as they are, because they are not part of the translated Dockerfile. */
+/**
+ * Handles the ONBUILD triggers of base images. buildah runs them unchanged, because they are not part of the translated
+ * Dockerfile.
+ */
 
 import { parseBaseConfig } from "./base-config.ts";
 import { argsOf } from "./dockerfile-stages.ts";
@@ -8,14 +11,17 @@ import { secretIdOf, type Translation } from "./dockerfile-translation.ts";
 const WARNINGS_MAX = 20;
 
 export interface BaseTriggers {
-  /** False if a base has triggers, or may have some. They run before the cache key that covers its configuration. */
+  /** False if a base image has or may have triggers. Triggers run before the cache key that covers the image's configuration. */
   readonly allowsCache: boolean;
   /** Values for `--build-arg`. */
   readonly args: ReadonlyMap<string, string>;
   readonly warnings: readonly string[];
 }
 
-/** `configs` has the JSON configuration of each base image, if it is known. `variables` includes the secrets. */
+/**
+ * Inspects the triggers of the base images. `configs` holds each image's JSON configuration, if known. `variables` includes
+ * the secrets.
+ */
 export function baseTriggers(
   configs: ReadonlyMap<string, string | undefined>,
   { given, secrets }: Pick<Translation, "given" | "secrets">,

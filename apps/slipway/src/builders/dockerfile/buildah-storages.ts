@@ -14,19 +14,19 @@ const PRIVATE_FOLDER = 0o700;
 export interface BuildahStorage {
   /** Global options that select the storage. */
   readonly options: readonly string[];
-  /** For TMPDIR, below which buildah keeps the directories of `--mount=type=cache`. */
+  /** The value for TMPDIR, under which buildah keeps the directories of `--mount=type=cache`. */
   readonly temporary: string;
 }
 
 /**
- * The folders in which buildah keeps base images and layers between builds. They are not among the other caches: without root, their
- * files belong to the user's subordinate ids, and only buildah can delete them.
+ * Manages the directories in which buildah keeps base images and layers between builds. They are separate from the other
+ * caches: in rootless mode their files belong to the user's subordinate IDs, and only buildah can delete them.
  */
 export class BuildahStorages {
   readonly #directory: string;
   readonly #environment: Readonly<Record<string, string>>;
   readonly #users = new Map<string, number>();
-  /** No build begins meanwhile. */
+  /** The cleanup in progress. Builds wait for it before they start. */
   #tidying: Promise<void> = Promise.resolve();
   #measureAt = 0;
 
@@ -46,13 +46,16 @@ export class BuildahStorages {
       return await work({ options: optionsOf(folder), temporary });
     } finally {
       this.#users.set(name, (this.#users.get(name) ?? 0) - 1);
-      // The next build tries again, and none depends on it.
+      // Ignore cleanup errors. No build depends on the cleanup, and the next build retries it.
       this.#tidying = this.#tidying.then(() => this.#tidy(name)).catch(() => undefined);
       await this.#tidying;
     }
   }
 
-  /** Removes the containers of builds that were ended or killed. Once in an hour also storages: old ones, and the oldest if all are too large. */
+  /**
+   * Removes containers left by stopped or killed builds. Once an hour, also deletes expired storages, and the oldest ones if
+   * the total is too large.
+   */
   async #tidy(used: string): Promise<void> {
     const isFree = (name: string): boolean => (this.#users.get(name) ?? 0) === 0;
     if (isFree(used)) await this.#buildah(...optionsOf(join(this.#directory, used)), "rm", "--all");

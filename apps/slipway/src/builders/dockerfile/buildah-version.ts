@@ -1,4 +1,4 @@
-/** Which Dockerfile features the installed buildah supports. */
+/** Determines which Dockerfile features the installed buildah supports. */
 
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
@@ -24,11 +24,11 @@ export type Feature = keyof typeof FEATURES;
 export interface BuildahVersion {
   /** For example "1.28.2". */
   readonly text: string;
-  /** 28 for 1.28.2. Infinite after version 1, and if the version is unknown. */
+  /** The minor version, such as 28 for 1.28.2. Infinity if the major version is above 1 or unknown. */
   readonly minor: number;
 }
 
-/** Undefined if buildah is not installed. */
+/** Returns the installed buildah version, or undefined if buildah is not installed. */
 export async function buildahVersion(
   env: Readonly<Record<string, string | undefined>>,
 ): Promise<BuildahVersion | undefined> {
@@ -42,7 +42,7 @@ export async function buildahVersion(
   }
 }
 
-/** For `doctor`. */
+/** Describes the version and its missing features for `doctor`. */
 export function describeBuildah({ text, minor }: BuildahVersion): string {
   const missing = Object.entries(FEATURES)
     .filter(([, since]) => minor < since)

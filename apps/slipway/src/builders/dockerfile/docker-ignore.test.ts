@@ -7,7 +7,7 @@ import { temporaryDirectory } from "@holdfast/testkit";
 
 import { DockerIgnore } from "./docker-ignore.ts";
 
-it(".dockerignore has Docker's pattern rules", (t) => {
+it(".dockerignore follows Docker's pattern rules", (t) => {
   const root = temporaryDirectory(t);
   for (const [text, ignored, kept] of [
     ["\uFEFF.env\r\n", [".env", ".env/a"], ["a/.env", ".envs", ".ENV"]],

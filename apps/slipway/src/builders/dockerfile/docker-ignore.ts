@@ -6,10 +6,13 @@ import { join, posix } from "node:path";
 
 import { readText } from "../../app-files/text-files.ts";
 
-/** One step of a pattern. "*" stays in a directory, "**" matches anything, and "directories" matches any number of whole directories. */
+/**
+ * One element of a pattern. "*" matches within a directory, "**" matches anything, and "directories" matches any number of
+ * whole directories.
+ */
 type Token = "*" | "**" | "directories" | ((character: string) => boolean);
 
-/** A path pattern of `.dockerignore` or COPY. Matching never backtracks, because deployers write the patterns. */
+/** A path pattern from `.dockerignore` or COPY. Matching never backtracks, because the patterns are user input. */
 export class PathPattern {
   readonly #tokens: readonly Token[];
 
@@ -63,7 +66,7 @@ function classOf(part: string): Token {
 }
 
 export class DockerIgnore {
-  /** The file that applies, relative to the context. */
+  /** The ignore file in effect, relative to the build context. */
   readonly file: string | undefined;
   readonly #rules: readonly {
     readonly text: string;
@@ -98,12 +101,12 @@ export class DockerIgnore {
       });
   }
 
-  /** The last matching rule decides. */
+  /** Returns whether the path is ignored. The last matching rule wins. */
   ignores(path: string): boolean {
     return this.#rules.findLast(({ pattern }) => pattern.covers(path))?.isException === false;
   }
 
-  /** Whether the path and everything below it is ignored. False whenever an exception could match below it. */
+  /** Returns whether the path and everything below it is ignored. Returns false if an exception could match below it. */
   ignoresAll(path: string): boolean {
     const mayReachBelow = (text: string): boolean => /[*?[\\]/.test(text) || text.startsWith(`${path}/`);
     return (

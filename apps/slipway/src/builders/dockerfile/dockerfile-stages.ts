@@ -16,14 +16,14 @@ import {
 } from "./dockerfile-syntax.ts";
 
 export interface Stage {
-  /** In lower case, because Docker ignores the case of stage names. */
+  /** The stage name in lowercase. Docker treats stage names as case-insensitive. */
   readonly name: string | undefined;
-  /** With variables substituted: an image, or the name of `parent`. */
+  /** The image, or the name of `parent`, with variables substituted. */
   readonly base: string;
   readonly parent: Stage | undefined;
   readonly from: Instruction;
   readonly instructions: Instruction[];
-  /** The ARG instructions of its ancestors and then its own, in the order in which they run. */
+  /** The ARG instructions of the stage's ancestors and then its own, in execution order. */
   readonly args: Instruction[];
 }
 
@@ -41,8 +41,8 @@ export interface Stages {
 const INHERITED_CHARACTERS_MAX = 1_000_000;
 
 /**
- * `given` has the build arguments. `predefined` has the variables that need no ARG before the first FROM.
- * `triggersOf` returns the ONBUILD triggers of a base image.
+ * Resolves the stages. `given` holds the build arguments. `predefined` holds the variables that need no ARG before the first
+ * FROM. `triggersOf` returns the ONBUILD triggers of a base image.
  *
  * @throws TerminalError "build_detect_failed" if the stages inherit too many ARGs.
  */
@@ -108,12 +108,12 @@ export function declareArgs(
   }
 }
 
-/** Names and defaults of an ARG instruction. */
+/** Returns the names and defaults that an ARG instruction declares. */
 export function argsOf({ keyword, rest }: Instruction): readonly (readonly [string, string | undefined])[] {
   return keyword === "ARG" ? wordsOf(rest).map(splitPair) : [];
 }
 
-/** The stages and images that `--from` and `--mount=from=` name. */
+/** Returns the stages and images referenced by `--from` and `--mount=from=`. */
 export function originsOf(instruction: Instruction): readonly string[] {
   const flags = instruction.flags.filter(({ name }) => name === "from").map(({ value }) => value);
   return [...flags, ...mountsOf(instruction).map((mount) => mount.get("from"))].flatMap((from) => from || []);

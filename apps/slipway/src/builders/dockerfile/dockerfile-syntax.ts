@@ -2,22 +2,22 @@
 
 export interface Flag {
   readonly name: string;
-  /** Without quotes. Undefined for a flag without "=". */
+  /** The unquoted value. Undefined for a flag without "=". */
   readonly value: string | undefined;
 }
 
 export interface Heredoc {
   readonly body: readonly string[];
-  /** The line that ends it. Undefined if the file ends first. */
+  /** The terminating line. Undefined if the file ends first. */
   readonly end: string | undefined;
 }
 
 export interface Instruction {
-  /** First line in the file, from 1. */
+  /** The 1-based number of the instruction's first line. */
   readonly line: number;
-  /** The instruction follows ONBUILD. */
+  /** True if the instruction follows ONBUILD. */
   readonly isTrigger: boolean;
-  /** In upper case. */
+  /** The keyword in uppercase. */
   readonly keyword: string;
   readonly flags: readonly Flag[];
   /** The text after the flags, with continuation lines joined. */
@@ -35,11 +35,11 @@ const DIRECTIVE = /^\s*#\s*(syntax|escape|check)\s*=(.+)$/i;
 const BLANK_OR_COMMENT = /^\s*(#|$)/;
 const WORD = /(?:\\.|"(?:\\.|[^"\\])*"|'[^']*'|\S)+/g;
 const HEREDOC = /^\d*<<(-?)([^<]+)$/;
-/** A heredoc operator that a space separates from its delimiter, or else any word. */
+/** Matches a heredoc operator followed by a space and its delimiter, or any other word. */
 const SPACED_HEREDOC = new RegExp(String.raw`(\d*<<-?)\s+(${WORD.source})|${WORD.source}`, "g");
 const VARIABLE = /\$(?:(\w+)|\{(\w+)(?:(:?[-+?])((?:[^{}]|\{[^{}]*\})*))?\})/g;
 
-/** `text` has line feeds as line ends. Never throws: invalid instructions are returned as written. */
+/** Parses a Dockerfile with LF line endings. Never throws: invalid instructions are returned as written. */
 export function parseDockerfile(text: string): Dockerfile {
   const lines = text.split("\n");
   const directives = new Map<string, string>();
@@ -104,7 +104,7 @@ export function printInstruction({ isTrigger, keyword, flags, rest, heredocs }: 
   return [head, ...heredocs.flatMap(({ body, end }) => body.concat(end ?? []))].join("\n");
 }
 
-/** The words keep their quotes. */
+/** Splits text into words, keeping their quotes. */
 export function wordsOf(text: string): readonly string[] {
   return text.match(WORD) ?? [];
 }
@@ -150,7 +150,7 @@ export function expand(text: string, values: ReadonlyMap<string, string>): strin
 
 const QUOTED_PART = new RegExp(String.raw`\\(["\\$])|${VARIABLE.source}|\$\{`, "g");
 const WORD_PART = new RegExp(String.raw`\\(.)|'[^']*'|"(?:\\.|[^"\\])*"|${VARIABLE.source}|\$\{`, "g");
-/** Each ARG or ENV can multiply the length of the previous one. */
+/** The maximum length of a variable's value. Without a limit, each ARG or ENV could multiply the length of the previous one. */
 export const VALUE_CHARACTERS_MAX = 4_096;
 
 /**
@@ -193,7 +193,7 @@ const MOUNT_ALIASES: ReadonlyMap<string, string> = new Map([
   ["readwrite", "rw"],
 ]);
 
-/** The options of a `--mount` under their canonical names. "type" is always set, and an option without a value is "true". */
+/** Parses the options of a `--mount`, using canonical names. "type" is always set, and an option without a value is "true". */
 export function mountOptions(value: string): Map<string, string> {
   const options = new Map([["type", "bind"]]);
   for (const field of value.split(",")) {

@@ -125,7 +125,7 @@ it("lists every instruction that cannot be built", () => {
   assert.match(describeBuildah({ text: "1.28.2", minor: 28 }), /heredocs \(1\.33\)/);
 });
 
-it("uses no build context with a buildah that has none", () => {
+it("does not use a build context if buildah does not support them", () => {
   const { instructions, warnings } = translate("FROM a\nUSER 5\nWORKDIR /w", 23);
   assert.deepEqual(
     instructions.map(({ keyword }) => keyword),
@@ -134,7 +134,7 @@ it("uses no build context with a buildah that has none", () => {
   assert.match(warnings.join(), /may belong to root/);
 });
 
-it("warns about what differs from Docker", () => {
+it("warns about differences from Docker", () => {
   for (const [text, warning] of [
     ["# syntax=example/frontend\nFROM a", /frontend/],
     ["# check=error=true\nFROM a", /checks do not run/],

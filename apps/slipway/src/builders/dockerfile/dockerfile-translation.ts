@@ -1,6 +1,6 @@
 /**
- * Rewrites a Dockerfile so that the installed buildah gives it Docker's meaning, and collects what buildah cannot do.
- * Stages that the image does not depend on are emptied. They keep their place, because `--from` can name a stage by its index.
+ * Rewrites a Dockerfile so that the installed buildah builds it as Docker would, and reports what buildah cannot do. Stages
+ * that the image does not depend on are emptied rather than removed, because `--from` can refer to a stage by index.
  */
 
 import { posix } from "node:path";
@@ -35,7 +35,7 @@ export interface TranslationInput {
   readonly name: string;
   readonly text: string;
   readonly version: BuildahVersion;
-  /** RUN is isolated by chroot, which always has the network of the machine. */
+  /** True if RUN uses chroot isolation, which always has access to the host network. */
   readonly isChroot: boolean;
   readonly variables: Readonly<Record<string, string>>;
   /** Names of the variables that are not secrets. */
@@ -53,11 +53,11 @@ export interface Translation extends Dockerfile {
   readonly args: ReadonlyMap<string, string>;
   /** The variables that are mounted as secrets. */
   readonly secrets: ReadonlyMap<string, string>;
-  /** The images that FROM, `--from` and `--mount=from=` name. */
+  /** The images referenced by FROM, `--from` and `--mount=from=`. */
   readonly images: ReadonlySet<string>;
-  /** The images that FROM names. Only their ONBUILD triggers run. */
+  /** The images referenced by FROM. Only these images' ONBUILD triggers run. */
   readonly bases: ReadonlySet<string>;
-  /** An ONBUILD trigger reads a stage. buildah does not see that dependency, and would skip the stage. */
+  /** True if an ONBUILD trigger reads from a stage. buildah does not see that dependency and would skip the stage. */
   readonly needsAllStages: boolean;
   readonly warnings: readonly string[];
 }
@@ -68,7 +68,7 @@ const KEYWORDS = new Set(
   ),
 );
 const STANDARD_SYNTAX = /^(docker\.io\/)?docker\/dockerfile(-upstream)?([:@]|$)/;
-/** Flags that only affect caching, or that select what buildah does without them. */
+/** Flags that affect only caching, or that select buildah's default behavior. */
 const REDUNDANT =
   /^(link(=true|=false)?|network=(default|host)|security=sandbox|(parents|keep-git-dir)=false)$/;
 /** Flags that fail with every buildah up to `NEWEST_TESTED`. */
@@ -116,7 +116,7 @@ class Translator {
   readonly #bases = new Set<string>();
   readonly #warnings = new Set<string>();
   readonly #problems = new Set<string>();
-  /** Each stage's working directory so far. Undefined while it depends on a base image. */
+  /** Each stage's current working directory. Undefined while it depends on a base image. */
   readonly #workdirs = new Map<Stage | undefined, string | undefined>();
   readonly #configs: ReadonlyMap<string, BaseConfig | undefined>;
   readonly #states = new Map<Stage | undefined, StageState>();
@@ -274,7 +274,10 @@ class Translator {
     }
   }
 
-  /** The result may contain variables, which buildah substitutes. Undefined if the working directory is unknown. */
+  /**
+   * Makes a path absolute. The result may contain variables, which buildah substitutes. Returns undefined if the working
+   * directory is unknown.
+   */
   #absolute(path: string): string | undefined {
     if (expand(path, this.#values).startsWith("/") || path.startsWith("$")) return path;
     const workdir = this.#workdirs.get(this.#stage);
@@ -331,7 +334,10 @@ class Translator {
       );
   }
 
-  /** buildah has no `env=`, so the secret is mounted as a file, and `exports` gets shell commands that read the file. */
+  /**
+   * Handles a secret mount. buildah does not support `env=`, so the secret is mounted as a file, and shell commands that
+   * read it are added to `exports`.
+   */
   #secret(mount: Map<string, string>, exports: string[]): void {
     const [variable, target] = [mount.get("env"), mount.get("target")];
     const id = expand(secretIdOf(mount), this.#values);

@@ -1,4 +1,4 @@
-/** Docker sees files that an upload normally omits, such as a `dist` that `.gitignore` lists. */
+/** Handles files that Docker would see but an upload normally omits, such as a `dist` directory listed in `.gitignore`. */
 
 import { join } from "node:path";
 
@@ -11,10 +11,13 @@ const PATHS_SHOWN = 10;
 /** These files usually hold the secrets of a developer's machine. Only `.slipwayignore` can add them. */
 const ENV_FILE = /(^|\/)\.env(\.[^/]*)?$/;
 
-/** Adds the omitted paths that a Dockerfile names to an upload, and reports those that it only copies as part of a directory. */
+/**
+ * Adds omitted paths to an upload if the Dockerfile names them. Reports omitted paths that it copies only as part of a
+ * directory.
+ */
 export class DockerfileUpload {
   readonly #ignore: DockerIgnore;
-  /** What the Dockerfile reads, as one pattern for each path segment. Empty: the whole context. */
+  /** The paths that the Dockerfile reads, each as one pattern per path segment. An empty list means the whole context. */
   readonly #sources: (readonly PathPattern[])[] = [];
   /** Omitted directories that are uploaded with all their contents. */
   readonly #added = new Set<string>();
@@ -39,7 +42,7 @@ export class DockerfileUpload {
     }
   }
 
-  /** Decides about a path that would be omitted. Directories are passed before their contents. */
+  /** Returns whether to upload a path that would otherwise be omitted. Directories must be passed before their contents. */
   needs(path: string, isDirectory: boolean, isReported: boolean): boolean {
     if (path === this.#ignore.file) return true;
     if (isDirectory ? this.#ignore.ignoresAll(path) : this.#ignore.ignores(path)) return false;
@@ -57,7 +60,7 @@ export class DockerfileUpload {
     return false;
   }
 
-  /** Complete after the files have been packed. */
+  /** Warnings about omitted paths. Complete only after the files have been packed. */
   get notices(): readonly string[] {
     if (this.#missing.size === 0) return [];
     const more = this.#missing.size > PATHS_SHOWN ? ` and ${this.#missing.size - PATHS_SHOWN} more` : "";

@@ -7,10 +7,10 @@ import type { BuildSettings } from "../../model/app-settings.ts";
 const NAMES = ["Dockerfile", "Containerfile"];
 
 /**
- * The file from which the application of a directory is built where there are containers. Undefined if there is none, or if its
- * slipway.json says no.
+ * Returns the Dockerfile to build the application from when containers are enabled. Returns undefined if there is none or
+ * slipway.json disables it.
  *
- * @throws TerminalError "build_detect_failed" if the one that slipway.json names is missing.
+ * @throws TerminalError "build_detect_failed" if the file named in slipway.json is missing.
  */
 export function findDockerfile(directory: string, { dockerfile }: BuildSettings): string | undefined {
   if (dockerfile === false) return undefined;

@@ -1,4 +1,7 @@
-/** The rows of docs/slipway/dockerfiles.md, with the machine's buildah and with the current one that `.ci/run` installs. */
+/**
+ * Tests the table rows of docs/slipway/dockerfiles.md, with the system's buildah and with the current version that `.ci/run`
+ * installs.
+ */
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -81,7 +84,7 @@ for (const [name, path] of [
   }
 
   describe(`Dockerfiles with ${name}`, { skip: version === undefined && "it is not installed" }, () => {
-    it("copies the sticky bit of a folder", async () => {
+    it("copies the sticky bit of a directory", async () => {
       const own = await open();
       const Dockerfile = `${BASE}COPY src /s\nRUN test -k /s/t -a ! -k /s/g && echo kept > /made\n`;
       const made = await own.made({ Dockerfile, "src/g/a": "", "src/t/a": "" }, {}, (folder) => {
@@ -90,7 +93,7 @@ for (const [name, path] of [
       assert.equal(made, "kept");
     });
 
-    it("gives instructions and flags their effect", async () => {
+    it("applies instructions and flags", async () => {
       const own = await open();
       const built = await own.build(
         { Dockerfile: INSTRUCTIONS, a: "A" },
@@ -114,7 +117,7 @@ for (const [name, path] of [
       });
     });
 
-    it("mounts every type", async () => {
+    it("supports every mount type", async () => {
       const own = await open();
       const variables = { TOKEN: "a b\n", OTHER: "other" };
       const built = await own.build(
@@ -142,7 +145,7 @@ RUN --mount=source=d,target=/d echo $(cat /d/a) $(test -x /d/a && echo x) > made
       ["another stage", `FROM scratch AS s\nCOPY a /\n${BASE}RUN --mount=from=s,target=/s cat /s/a > made`],
       ["ONBUILD", `FROM scratch AS s\nCOPY shell/ /\nONBUILD RUN --mount=target=/s cat /s/a > made\nFROM s`],
     ])
-      it(`sees a change that is mounted through ${what}`, async () => {
+      it(`detects a change that is mounted through ${what}`, async () => {
         const own = await open();
         for (const a of ["1", "2"])
           assert.equal(
@@ -250,7 +253,7 @@ RUN test -O /a -a -O /a/b -a -G /a/b -a -O /c -a ! -O /bin -a -d /r -a ! -O /r &
       assert.match(own.output.join(), /Using cache/);
     });
 
-    it("follows a base image in which only the configuration has changed", async () => {
+    it("rebuilds when only the configuration of a base image has changed", async () => {
       const parts = new Map();
       const mediaType = "application/vnd.docker.distribution.manifest.v2+json";
       const add = (type, content) => {
@@ -285,7 +288,7 @@ RUN test -O /a -a -O /a/b -a -G /a/b -a -O /c -a ! -O /bin -a -d /r -a ! -O /r &
       assert.match(own.output.join(), /Using cache/);
     });
 
-    it("applies Dockerfile.dockerignore instead of .dockerignore, also to bind mounts", async () => {
+    it("applies Dockerfile.dockerignore instead of .dockerignore, including to bind mounts", async () => {
       const own = await open();
       const files = {
         Dockerfile: `${BASE}COPY d /d\nRUN --mount=source=d,target=/m echo /d/* /m/* > made`,
@@ -343,7 +346,7 @@ RUN test -O /a -a -O /a/b -a -G /a/b -a -O /c -a ! -O /bin -a -d /r -a ! -O /r &
       },
     );
 
-    it("downloads a URL again, and checks its checksum", async () => {
+    it("downloads a URL again on each build and verifies its checksum", async () => {
       let body = "1";
       await using server = createServer((_, response) => response.end(body));
       await once(server.listen(0, "127.0.0.1"), "listening");
@@ -356,7 +359,7 @@ RUN test -O /a -a -O /a/b -a -G /a/b -a -O /c -a ! -O /bin -a -d /r -a ! -O /r &
       await assert.rejects(own.build({ Dockerfile }), { code });
     });
 
-    it("builds heredocs, --parents and --exclude, or names the version before anything runs", async () => {
+    it("builds heredocs, --parents and --exclude, or reports the required version before running anything", async () => {
       const own = await open();
       const files = (word) => ({
         "d/e/a": "",

@@ -45,15 +45,15 @@ const PULL_POLICIES_SINCE = 24;
 const PUSH = ["push", "--quiet", "--format=v2s2", "--disable-compression=false"];
 const PULL = ["pull", "--policy=always", "--"];
 const INSPECT = ["inspect", "--type=image", "--format={{.Config}}", "--"];
-/** buildah's default for open files and processes. */
+/** buildah's default limit for open files and processes. */
 const RESOURCE_LIMIT_MAX = 1024 * 1024;
 const DOCKERFILE_BYTES_MAX = 1024 * 1024;
 const PRIVATE_FOLDER = 0o700;
 const PAUSE_MS_MAX = 30_000;
 const NAME_CHARACTERS = 16;
-/** Variables of Slipway's own environment by which its operator sets up buildah. */
+/** The variables in Slipway's environment that the operator can use to configure buildah. */
 const BUILDAH_SETTINGS = /^(BUILDAH_\w+|CONTAINERS_\w+|STORAGE_(DRIVER|OPTS))$/;
-/** buildah's last line when it did not get the image of a FROM, and the reasons in it that may pass. */
+/** `NO_BASE` matches buildah's last line when it cannot pull a base image. `PASSING` matches the transient causes. */
 const NO_BASE = /^error:? creating build container: (.*)/i;
 const PASSING =
   /connection re(fused|set)|timeout|unexpected EOF|toomanyrequests|status[^:]*:? (429|5\d\d)\b/i;
@@ -63,12 +63,12 @@ export interface ImageBuildsOptions {
   /** The data directory. */
   readonly owner: string;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** How long a registry is tried that does not give a base image, or take the image. */
+  /** How long to retry a registry that fails to serve a base image or to accept the built image. */
   readonly registryMs: number;
 }
 
 interface Prepared {
-  /** Of the Dockerfile, relative to the context. */
+  /** The Dockerfile's path, relative to the context. */
   readonly path: string;
   readonly input: TranslationInput;
   readonly translation: Translation;
@@ -76,9 +76,9 @@ interface Prepared {
   readonly aside: string;
 }
 
-/** buildah with the storage and the logins of one build. */
+/** Runs buildah with the storage and credentials of one build. */
 interface Buildah {
-  /** `command` is the text for the log. */
+  /** Runs buildah with the given arguments. `command` is the text shown in the log. */
   run(command: string, ...words: readonly string[]): Promise<void>;
   /** Returns the image's JSON configuration. Undefined if the pull fails: the build then pulls again and reports the reason. */
   pull(image: string): Promise<string | undefined>;
@@ -91,7 +91,7 @@ interface Pulled {
   readonly configs: ReadonlyMap<string, string | undefined>;
 }
 
-/** Builds images from Dockerfiles with buildah, and puts them into the registry. */
+/** Builds images from Dockerfiles with buildah and pushes them to the registry. */
 export class ImageBuilds {
   readonly #options: ImageBuildsOptions;
   readonly #environment: Readonly<Record<string, string>>;
@@ -103,13 +103,13 @@ export class ImageBuilds {
     const own = Object.entries(environment).flatMap(([name, value]) =>
       value !== undefined && BUILDAH_SETTINGS.test(name) ? [[name, value] as const] : [],
     );
-    // It needs no runtime, no control groups and no network of its own, so it works without root and in a container.
+    // chroot isolation needs no OCI runtime, cgroups or network namespace, so it works without root and inside a container.
     const settings = { BUILDAH_ISOLATION: "chroot", ...Object.fromEntries(own) };
     this.#environment = childEnvironment(environment, { owner, directory: owner }, settings);
     this.#storages = new BuildahStorages(join(owner, "buildah"), this.#environment);
   }
 
-  /** `dockerfile` is relative to the application's folder. */
+  /** Builds and pushes the image. `dockerfile` is relative to the application's directory. */
   async build(build: Build, dockerfile: string): Promise<Built> {
     const { request, root, log } = build;
     const { deployment, folder = "", projectName = deployment } = request;
@@ -130,7 +130,7 @@ export class ImageBuilds {
     ];
     log.write(early.map((warning) => `Warning: ${warning}`));
     await ignore.prune(root);
-    // Beside the source, where no COPY finds it.
+    // Keep this directory outside the source, where COPY cannot reach it.
     const aside = `${root}.image`;
     try {
       await mkdir(aside, { mode: PRIVATE_FOLDER });
@@ -176,7 +176,7 @@ export class ImageBuilds {
     return { name, isChroot, text: readText(join(root, name)) ?? "", version, variables, plain };
   }
 
-  /** Returns the warnings that depend on the base images. */
+  /** Runs the build. Returns the warnings that depend on the base images. */
   async #runBuildah(build: Build, prepared: Prepared): Promise<readonly string[]> {
     const configs = new Map<string, string | undefined>();
     const unknownUsers = new Set<string>();
@@ -231,7 +231,10 @@ export class ImageBuilds {
     });
   }
 
-  /** Variables that tell buildah how to get the base images. It is given the logins of their registries alone. */
+  /**
+   * Returns the environment variables that configure how buildah pulls the base images. buildah receives credentials for
+   * those registries only.
+   */
   async #basesFor(images: ReadonlySet<string>, aside: string, log: BuildLog) {
     const bases = [...images].flatMap(nameOfBase);
     const registries = new Set(bases.map(({ registry }) => registry));
@@ -252,7 +255,7 @@ export class ImageBuilds {
     return files;
   }
 
-  /** Tries again while a registry is away. `again` says so in the log. */
+  /** Retries `work` while a registry is unavailable. `again` is the log message that announces a retry. */
   async #patiently<Result>(
     log: BuildLog,
     signal: AbortSignal,
@@ -325,7 +328,7 @@ function lastLineOf(error: unknown): string {
   return (data as { readonly lastLines?: string[] } | undefined)?.lastLines?.at(-1) ?? "";
 }
 
-/** Throws what has ended a build, as `RegistryUnavailableError` if that was the absence of a base image's registry. */
+/** Rethrows a build error. Converts it to `RegistryUnavailableError` if a base image's registry was unavailable. */
 function throwWithBase(error: unknown): never {
   const reason = NO_BASE.exec(lastLineOf(error))?.[1] ?? "";
   throw PASSING.test(reason)
@@ -333,7 +336,7 @@ function throwWithBase(error: unknown): never {
     : error;
 }
 
-/** Warnings about a `.dockerignore` that the deployer may expect to apply. */
+/** Returns warnings about a `.dockerignore` that the user may wrongly expect to apply. */
 function unusedIgnoreFiles(root: string, dockerfile: string, { file }: DockerIgnore): readonly string[] {
   const nearby = posix.join(posix.dirname(dockerfile), ".dockerignore");
   if (file === ".containerignore" && existsSync(join(root, ".dockerignore")))
@@ -372,7 +375,7 @@ function configOf(
   );
 }
 
-/** None for what is no name of an image. buildah says so. */
+/** Parses an image name. Returns an empty list for an invalid name, which buildah reports later. */
 function nameOfBase(base: string): readonly ReturnType<typeof readImageName>[] {
   try {
     return [readImageName(base)];
@@ -382,7 +385,7 @@ function nameOfBase(base: string): readonly ReturnType<typeof readImageName>[] {
   }
 }
 
-/** A folder with one image, as buildah writes it for the transport "dir". */
+/** A directory with one image, in the layout of buildah's "dir" transport. */
 class Layout implements ImageReader {
   readonly #directory: string;
 

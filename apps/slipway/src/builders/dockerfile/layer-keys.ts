@@ -1,8 +1,8 @@
 /**
- * Adds to buildah's cache key what buildah leaves out of it. Depending on its version, buildah reuses the layer of a RUN although a bind
- * mount or a heredoc has changed. Every version reuses `ENV A=$B` although the value of the ARG B has changed, and identifies a base
- * image by its layers and history, without its configuration. The names of build arguments are always part of the key, so an ARG whose
- * name has a digest of the omitted inputs precedes the instruction, or follows the FROM.
+ * Adds missing inputs to buildah's cache key. Some buildah versions reuse the layer of a RUN after a bind mount or a heredoc
+ * has changed. All versions reuse `ENV A=$B` after the ARG B has changed, and identify a base image by its layers and
+ * history but not its configuration. The names of build arguments are always part of the key. This module therefore inserts
+ * an ARG whose name contains a digest of the missing inputs, before the instruction or after the FROM.
  */
 
 import { createHash, randomUUID, type Hash } from "node:crypto";
@@ -31,7 +31,7 @@ export interface KeyedContext {
   readonly configs: ReadonlyMap<string, string | undefined>;
 }
 
-/** The text that buildah builds. */
+/** Returns the Dockerfile text that buildah builds, with the cache keys inserted. */
 export async function printWithKeys(file: Dockerfile, context: KeyedContext): Promise<string> {
   const lines = file.directives.get("escape") === "`" ? ["# escape=`"] : [];
   const globals = new Map<string, string>();
@@ -56,7 +56,10 @@ function printKey(key: string): string {
   return `ARG SLIPWAY_CACHE_KEY_${key.slice(0, KEY_CHARACTERS)}=1`;
 }
 
-/** Whether an ONBUILD trigger reads such inputs. No key can precede a trigger, so its build cannot use the cache. */
+/**
+ * Returns whether an ONBUILD trigger reads inputs that buildah's key omits. No key can precede a trigger, so such a build
+ * cannot use the cache.
+ */
 export function hasUnkeyedTrigger({ instructions }: Dockerfile): boolean {
   return instructions.some((instruction) => instruction.isTrigger && needsKey(instruction));
 }
@@ -68,7 +71,10 @@ function needsKey(instruction: Instruction): boolean {
   return instruction.heredocs.length > 0 || hasPaths || mountsOf(instruction).some(reads);
 }
 
-/** Covers the defaults, and the value of every argument that the instruction names. `globals` has the keys of the ARGs before the first FROM. */
+/**
+ * Returns a key that covers the defaults and the value of every argument that the instruction mentions. `globals` holds the
+ * keys of the ARGs before the first FROM.
+ */
 function keyOfArg(
   { rest }: Instruction,
   args: KeyedContext["args"],
@@ -94,7 +100,10 @@ async function keyOf(instruction: Instruction, { root, source }: KeyedContext): 
   return hash.digest("hex");
 }
 
-/** Adds names, modes and contents. Returns false at a symbolic link, whose target may be elsewhere in the context. */
+/**
+ * Adds names, modes and contents to the hash. Returns false on a symbolic link, whose target may be elsewhere in the
+ * context.
+ */
 async function addTree(hash: Hash, path: string): Promise<boolean> {
   const status = await lstat(path);
   if (status.isSymbolicLink()) return false;

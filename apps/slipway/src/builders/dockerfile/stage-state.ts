@@ -25,7 +25,7 @@ export interface BuildValues {
   readonly given: ReadonlyMap<string, string>;
   /** The ARGs before the first FROM. */
   readonly globals: ReadonlyMap<string, string>;
-  /** These values of USER cannot own a WORKDIR. */
+  /** The USER values that buildah cannot resolve, and that therefore cannot own a WORKDIR. */
   readonly unknownUsers: ReadonlySet<string>;
   /** Whether buildah supports `EMPTY_CONTEXT`. */
   readonly hasContexts: boolean;
@@ -38,7 +38,7 @@ export class StageState {
   readonly #env: Values;
   /** For each ARG with a value, the word that declares it again in a child stage. */
   readonly #declarations: Map<string, string>;
-  /** What the next instruction sees. */
+  /** The variables visible to the next instruction. */
   readonly #values: Values;
   /** The names whose ENV temporarily holds the value of an ARG. */
   readonly #shadowed = new Set<string>();
@@ -72,7 +72,7 @@ export class StageState {
     return inherited.map((name) => generated(line, "ARG", this.#declarations.get(name) ?? name));
   }
 
-  /** Returns the instruction with the ones that have to surround it. */
+  /** Returns the instruction together with the generated instructions that must surround it. */
   next(instruction: Instruction): readonly Instruction[] {
     const { keyword, line, rest, isTrigger } = instruction;
     if (isTrigger) return [instruction];
@@ -119,12 +119,12 @@ export class StageState {
     return [{ ...generated(line, "COPY", JSON.stringify(["/", `${rest}/`])), flags }];
   }
 
-  /** Undefined for root. */
+  /** Returns the current user, or undefined for root. */
   #owner(): string | undefined {
     return ROOT.test(this.#user ?? "") ? undefined : this.#user;
   }
 
-  /** Returns the names of the ARGs whose new value an ENV would hide from buildah. */
+  /** Applies an instruction to the state. Returns the names of the ARGs whose new value an ENV would hide from buildah. */
   #apply(instruction: Instruction): readonly string[] {
     const { keyword, rest } = instruction;
     const { given, globals } = this.#build;
@@ -147,7 +147,7 @@ export class StageState {
     });
   }
 
-  /** All values of one ENV instruction see the variables from before it. */
+  /** Evaluates an ENV instruction. All of its values use the variables as they were before the instruction. */
   #evaluateEnv(rest: string): readonly (readonly [string, string | undefined])[] {
     const words = wordsOf(rest);
     const [first = ""] = words;
@@ -164,7 +164,7 @@ export function unknownUserIn(lastLine: string): string | undefined {
   return UNKNOWN_OWNER.exec(lastLine)?.[1];
 }
 
-/** `NAME='value'`. Undefined if the value is unknown or does not fit on one line. */
+/** Returns `NAME='value'`, or undefined if the value is unknown or spans several lines. */
 function assignment(name: string, value: string | undefined): string | undefined {
   if (value === undefined || /[\r\n]/.test(value)) return undefined;
   return `${name}='${value.replaceAll("'", `'"'"'`)}'`;
