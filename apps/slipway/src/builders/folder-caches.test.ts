@@ -23,7 +23,7 @@ it("projects and their previews have separate caches", async () => {
   assert.equal(new Set(paths).size, paths.length);
 });
 
-it("caches of builds are limited, the largest first, and never while a build uses them", async () => {
+it("build caches are evicted largest first, and never while a build uses them", async () => {
   const folder = new TemporaryDirectory();
   const fill = (name: string, bytes: number): void => {
     mkdirSync(folder.file(name), { recursive: true });
@@ -39,7 +39,7 @@ it("caches of builds are limited, the largest first, and never while a build use
     await caches.limit();
     assert.deepEqual(readdirSync(folder.path).toSorted(), ["go-modules", "npm", "python"]);
   });
-  fill("cleared", KB); // A crash has left it.
+  fill("cleared", KB); // Left over from a crash.
   await caches.limit();
   assert.deepEqual(readdirSync(folder.path).toSorted(), ["npm", "python"]);
 });

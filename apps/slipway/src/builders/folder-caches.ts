@@ -9,17 +9,17 @@ import { sizeOnDisk } from "./build-limits.ts";
 
 const BYTES_MAX = 10 * 1024 ** 3;
 const DISK_SHARE = 0.1;
-/** What is to be deleted. After a crash, the next call finds it here. */
+/** The directory for caches that are pending deletion. After a crash, the next call to `limit` deletes them. */
 const CLEARED = "cleared";
-/** Applications run with these versions of Python, and what was built from what is small. */
+/** Never evicted. Running applications use the Python installations, and the build index is small. */
 const KEPT = new Set(["python", "builds", CLEARED]);
 
-/** Caches in a folder, with a subfolder for each owner. */
+/** Stores build caches in a directory, with one subdirectory per owner. */
 export class FolderCaches implements Caches {
   readonly directory: string;
   readonly #bytesMax: number;
   #users = 0;
-  /** Measuring takes seconds, and is only worth it if somebody has used them since. */
+  /** True if the caches were used since the last measurement. Measuring takes seconds, so it is skipped otherwise. */
   #mayHaveGrown = true;
 
   constructor(directory: string, bytesMax = BYTES_MAX) {
@@ -40,7 +40,7 @@ export class FolderCaches implements Caches {
     }
   }
 
-  /** The largest go first, until the others are small enough. Only one call at a time. */
+  /** Evicts the largest caches until the total is within the limit. Must not be called concurrently. */
   async limit(): Promise<void> {
     const names = await readdir(this.directory).catch(() => []);
     if (!this.#mayHaveGrown || names.length === 0) return;
@@ -49,7 +49,7 @@ export class FolderCaches implements Caches {
       caches.push({ name, bytes: await sizeOnDisk(join(this.directory, name)) });
     const { blocks, bsize } = await statfs(this.directory);
     const max = Math.min(this.#bytesMax, blocks * bsize * DISK_SHARE);
-    // No `await` from here to the last rename: nobody can begin to use them meanwhile.
+    // There is no `await` from here to the last rename, so no build can start using a cache in between.
     if (this.#users > 0) return;
     this.#mayHaveGrown = false;
     const cleared = join(this.directory, CLEARED);

@@ -8,7 +8,10 @@ import { OWN_FOLDER, quote } from "./site.ts";
 
 const PROGRAM = `${OWN_FOLDER}/program`;
 
-/** Undefined without a go.mod. The program keeps the files beside it, such as its templates. */
+/**
+ * Plans a Go build, or returns undefined if there is no go.mod. The artifact keeps the program's other files, such as
+ * templates.
+ */
 export function planGo({ root, folder }: Place): LanguagePlan | undefined {
   const directory = join(root, folder);
   const module = readText(join(directory, "go.mod"));
@@ -21,7 +24,7 @@ export function planGo({ root, folder }: Place): LanguagePlan | undefined {
   };
 }
 
-/** The folder with the program: the root, or one in `cmd`. */
+/** Returns the directory of the main package: the root or a subdirectory of `cmd`. */
 function mainPackage(directory: string, module: string): string {
   if (isMain(directory)) return ".";
   const commands = existsSync(join(directory, "cmd"))

@@ -8,12 +8,12 @@ import ignore, { type Ignore } from "ignore";
 import { readLines } from "../app-files/text-files.ts";
 
 export const OWN_IGNORE_FILE = ".slipwayignore";
-/** Read in this order: what the second says counts more. */
+/** Read in this order, so the second file takes precedence. */
 const IGNORE_FILES = [".gitignore", OWN_IGNORE_FILE];
-/** Git does the same on systems whose file names have no letter case. */
+/** Matching ignores case on systems with case-insensitive file names, as Git does. */
 const hasLetterCase = process.platform !== "win32" && process.platform !== "darwin";
 const MATCH_MS_MAX = 1_000;
-/** A match within these limits is quick, and skips the cost of a timeout. */
+/** Matching within these limits is fast, so it runs without the overhead of a timeout. */
 const SIMPLE = { lines: 2_000, wildcards: 2, pathLength: 256 };
 
 type Matcher = Ignore["test"];
@@ -22,27 +22,31 @@ type Matcher = Ignore["test"];
 let timedContext: Context | undefined;
 
 /**
- * Which files of a folder are left out by the `.gitignore` and `.slipwayignore` files in it, in the folders inside, and in those
- * above it up to the repository's root. As with Git, the closest file decides.
+ * Decides which files of a directory are ignored. Applies the `.gitignore` and `.slipwayignore` files in the directory, its
+ * subdirectories and its parents up to the repository root. As in Git, the closest file wins.
  */
 export class IgnoreRules {
-  /** About lines that could not be read, in the files that were needed so far. */
+  /** Warnings about unreadable lines in the ignore files loaded so far. */
   readonly warnings: string[] = [];
   readonly #root: string;
   readonly #files: readonly string[];
-  /** Folders above the root, from the inside out, with the path from there to the root. */
+  /** The parent directories of the root, innermost first, each with its relative path to the root. */
   readonly #above: readonly { readonly folder: string; readonly path: string }[];
   readonly #rules = new Map<string, Matcher | undefined>();
 
   constructor(root: string, above = foldersAbove(root), files = IGNORE_FILES) {
     this.#root = root;
     this.#files = files;
-    // What is built is often ignored, and may be deployed as it is: then the rules above say nothing about its contents.
+    // Build output is often ignored but may be deployed directly. If the root itself is ignored, the parents' rules do not
+    // apply to its contents.
     const isIgnored = above.some(({ folder, path }) => this.#judge(folder, `${path}/`) === true);
     this.#above = isIgnored ? [] : above;
   }
 
-  /** Folders are asked about before what they contain, which nobody asks about when they are ignored. */
+  /**
+   * Returns whether the path is ignored. Callers must check a directory before its contents, and skip the contents if it is
+   * ignored.
+   */
   ignores(path: string, isFolder: boolean): boolean {
     const name = isFolder ? `${path}/` : path;
     for (let folder = posix.dirname(path); ; folder = posix.dirname(folder)) {
@@ -96,7 +100,7 @@ function matcherOf(lines: readonly string[]): Matcher {
   };
 }
 
-/** None if the root is not inside of a repository. */
+/** Returns the parent directories up to the repository root. Empty if `root` is not inside a repository. */
 function foldersAbove(root: string): readonly { readonly folder: string; readonly path: string }[] {
   const above: { folder: string; path: string }[] = [];
   let path = "";

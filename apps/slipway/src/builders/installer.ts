@@ -5,10 +5,10 @@ import type { Manifest } from "../app-files/manifest.ts";
 import { readText } from "../app-files/text-files.ts";
 
 export interface Installer {
-  /** Package of npm's registry that has it, such as "pnpm@10.0.0". Undefined for npm itself. */
+  /** The npm package that provides the package manager, such as "pnpm@10.0.0". Undefined for npm itself. */
   readonly tool: string | undefined;
   readonly install: string;
-  /** Runs a package's script with what belongs to it, such as `prebuild`. */
+  /** Returns the command that runs a package script along with its hooks, such as `prebuild`. */
   readonly run: (script: string) => string;
 }
 
@@ -16,12 +16,12 @@ const PNPM = "pnpm";
 const YARN = "yarn";
 const YARN_BERRY = "@yarnpkg/cli-dist";
 
-/** The package manager that a package, or a workspace's root, is made for: in `packageManager`, or by its lock file. */
+/** Detects the package manager of a package or workspace root, from `packageManager` or from the lock file. */
 export function installerOf(root: string, manifest: Manifest | undefined): Installer {
   const has = (name: string): boolean => existsSync(join(root, name));
   const [, name, version] = /^(npm|pnpm|yarn)@(\d[^+]*)/.exec(manifest?.packageManager ?? "") ?? [];
   if (name === PNPM || (name === undefined && (has("pnpm-lock.yaml") || has("pnpm-workspace.yaml")))) {
-    // Updates a lock file that does not fit, as on a developer's machine.
+    // Update an outdated lock file, as on a developer's machine.
     const install = "pnpm install --no-frozen-lockfile";
     return {
       tool: `${PNPM}@${version ?? pnpmVersion(root)}`,
@@ -38,7 +38,7 @@ export function installerOf(root: string, manifest: Manifest | undefined): Insta
   };
 }
 
-/** The newest major version that reads the lock file as it is. */
+/** Returns the newest major pnpm version that reads the lock file without converting it. */
 function pnpmVersion(root: string): string {
   const [, lockVersion = "9"] =
     /^lockfileVersion: *'?(\d+)/m.exec(readText(join(root, "pnpm-lock.yaml")) ?? "") ?? [];
@@ -50,9 +50,9 @@ function yarn(root: string, version: string | undefined): Installer {
   const lock = readText(join(root, "yarn.lock"));
   const isFirst = version === undefined ? !(lock ?? "").includes("__metadata:") : version.startsWith("1.");
   const isLocked = lock !== undefined && lock.trim() !== "";
-  // In builds, newer versions refuse to write a lock file unless they are told to.
+  // In CI, newer Yarn versions do not write a lock file unless explicitly allowed to.
   const [first, later] = isLocked ? [" --frozen-lockfile", " --immutable"] : ["", " --no-immutable"];
-  // Without a lock file, newer versions look for the project in the folders above.
+  // Without a lock file, newer Yarn versions search the parent directories for the project.
   const mark = lock === undefined && !isFirst ? "touch yarn.lock && " : "";
   return {
     tool: isFirst ? `${YARN}@${version ?? "1"}` : `${YARN_BERRY}@${version ?? "4"}`,

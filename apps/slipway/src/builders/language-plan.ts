@@ -1,49 +1,49 @@
 import type { BuildSettings } from "../model/app-settings.ts";
 
-/** Where an application is, and what its slipway.json says about its build. */
+/** An application's location and the build settings from its slipway.json. */
 export interface Place {
   /** Root of the unpacked tree. */
   readonly root: string;
-  /** The application's folder in it, "" for the root. */
+  /** The application's directory relative to `root`, or "" for the root itself. */
   readonly folder: string;
   readonly settings: BuildSettings;
 }
 
 export interface Step {
   readonly command: string;
-  /** Relative to the root of the tree. */
+  /** The working directory, relative to the root of the tree. */
   readonly folder: string;
-  /** Installs dependencies: also those that are only needed for the build, whatever NODE_ENV says. */
+  /** True if the step installs dependencies. Build-only dependencies are installed too, regardless of NODE_ENV. */
   readonly isInstall?: boolean;
 }
 
-/** What one language does for an application. */
+/** One language's contribution to an application's build. */
 export interface LanguagePlan {
-  /** Programs that it needs and that Slipway can fetch, such as "pnpm@10.0.0". */
+  /** Required tools that Slipway can download, such as "pnpm@10.0.0". */
   readonly tools?: readonly string[];
-  /** Comes first, also before an installation of the application's own. */
+  /** Steps that run first, even before a custom install command. */
   readonly setup?: readonly Step[];
   readonly install: readonly Step[];
   readonly build: readonly Step[];
-  /** Folders with the application's own programs, relative to its folder, for the search path. */
+  /** Directories to add to `PATH`, relative to the application's directory. */
   readonly path?: readonly string[];
-  /** Variables that it gets where it runs. */
+  /** Environment variables that the application receives at run time. */
   readonly environment?: Readonly<Record<string, string>>;
-  /** Files that Slipway adds to the application's folder: contents by path. */
+  /** Files that Slipway adds to the application's directory, as contents keyed by path. */
   readonly files?: Readonly<Record<string, string>>;
-  /** What is done otherwise than the application's files say, in whole sentences. */
+  /** Complete sentences that describe where the build deviates from the application's files. */
   readonly warnings?: readonly string[];
-  /** Whether it has a server for certain, and other languages in the folder only help. */
+  /** True if this language definitely provides the server. Other languages in the directory then only support it. */
   readonly isServer: boolean;
-  /** Looks for what can be started, when all steps have run. */
+  /** Finds the start command. Called after all steps have run. */
   readonly findStart: () => Start | undefined;
 }
 
 export interface Start {
   readonly command: string;
-  /** A site has been built: the packages that built it are not needed any more. */
+  /** True if the result is a static site, which no longer needs the packages that built it. */
   readonly isSite?: boolean;
   readonly release?: string;
-  /** Like those of `LanguagePlan`. */
+  /** Files to add, as in `LanguagePlan`. */
   readonly files?: Readonly<Record<string, string>>;
 }

@@ -61,12 +61,12 @@ describe("the builder", () => {
     return builder.build({ deployment: "shop-1", source: digest, key: "key", ...rest }, abort);
   }
 
-  /** An application whose build is one command. */
+  /** Returns the files of an application whose build is a single command. */
   const command = (line: string): Readonly<Record<string, string>> => ({
     "slipway.json": JSON.stringify({ build: line, start: "./serve" }),
   });
 
-  it("warns before the build of variables that only the example has, also when it builds nothing", async () => {
+  it("warns before the build about variables found only in the example file, even for a cached build", async () => {
     const files = {
       ...command("echo building"),
       ".env.example": "Copy this file.\nPORT=3000\nDB=\nMAIL=<yours>\n# OPTIONAL=\nCOLOR=\n",
@@ -79,7 +79,7 @@ describe("the builder", () => {
     }
   });
 
-  it("builds again for another project only if the source mentions its address", async () => {
+  it("rebuilds after a link to another project changes only if the source mentions its variable", async () => {
     const isReused = async (variables: Record<string, string>, links = Object.keys(variables)) =>
       (await build({ ...command("true"), "src/page.js": "env.API_URL" }, signal, { variables, links }))
         .isCached;
@@ -91,7 +91,7 @@ describe("the builder", () => {
     assert.equal(await isReused({ API_URL: "3", OWN_URL: "4" }, ["API_URL"]), false);
   });
 
-  it("runs the application's own build, keeps what it prints, and stores what it makes", async () => {
+  it("runs the application's build script, logs its output and stores the result", async () => {
     const scripts = {
       prebuild: "echo before",
       build: "echo made > made.txt && echo done >&2",
@@ -106,7 +106,7 @@ describe("the builder", () => {
     assert.deepEqual(readdirSync(join(root, "work")), []);
   });
 
-  it("installs dependencies, and only where there are any", async () => {
+  it("installs dependencies only if there are any", async () => {
     const manifest = { name: "shop", version: "1.0.0", dependencies: { sail: "file:sail" } };
     const lock = {
       name: "shop",
@@ -131,7 +131,7 @@ describe("the builder", () => {
     assert.ok(output.includes("hoisted"));
   });
 
-  it("fails with the last lines of a build that fails", async () => {
+  it("includes the last log lines in a build failure", async () => {
     const scripts = { build: "echo leak in the hull && exit 4", start: "x" };
     await assert.rejects(build({ "package.json": JSON.stringify({ scripts }) }), (error) => {
       assert.ok(error instanceof Error);
@@ -142,7 +142,7 @@ describe("the builder", () => {
     assert.deepEqual(readdirSync(join(root, "work")), []);
   });
 
-  it("ends what a build has left behind", async () => {
+  it("kills processes that a build leaves behind", async () => {
     const leave = `require("node:child_process").spawn("sleep", ["1000"], { detached: true, stdio: "inherit" }).unref()`;
     const scripts = { build: "node leave.cjs && echo built", start: "x" };
     await build({ "package.json": JSON.stringify({ scripts }), "leave.cjs": leave });
@@ -150,7 +150,7 @@ describe("the builder", () => {
     assert.deepEqual(findAllWithin(root), []);
   });
 
-  it("ends the build and all it has started when it is no longer wanted", async () => {
+  it("kills the build and its child processes when it is aborted", async () => {
     const abort = new AbortController();
     const scripts = { build: "echo rowing && sleep 1000", start: "x" };
     const outcome = build({ "package.json": JSON.stringify({ scripts }) }, abort.signal);
@@ -160,7 +160,7 @@ describe("the builder", () => {
     assert.deepEqual(findAllWithin(root), []);
   });
 
-  it("uses what was built before from the same source with the same variables", async () => {
+  it("reuses an earlier build with the same source and variables", async () => {
     const files = command("echo $COLOUR; echo $COLOUR > made.txt; date >> made.txt");
     const first = await build(files, signal, { variables: { COLOUR: "red" } });
     let begun = 0;
@@ -180,26 +180,26 @@ describe("the builder", () => {
     assert.equal((await build(files, signal, { variables: { COLOUR: "red" } })).isCached, false);
   });
 
-  it("does not begin when the request is not wanted any more at its turn", async () => {
+  it("does not start a build that is superseded by the time it gets a slot", async () => {
     const onBegin = (): Promise<void> => Promise.reject(new Error("superseded"));
     await assert.rejects(build(command("echo built"), signal, { onBegin }), /superseded/);
     assert.deepEqual(output, []);
   });
 
-  it("shows a build the application's variables, and none of Slipway's", async () => {
+  it("passes the application's variables to a build, but not Slipway's", async () => {
     const show = "echo db=$BILLING_DB, env=$NODE_ENV, colour=$COLOUR";
     await build(command(show), signal, { variables: { COLOUR: "red" } });
     assert.ok(output.includes("db=, env=, colour=red"), output.join("\n"));
   });
 
-  it("cuts the log of a loud build, and keeps the build", async () => {
+  it("truncates the log of a verbose build without failing the build", async () => {
     builder = newBuilder({ logBytes: 10_000 });
     await build(command("yes | head -c 2000000; head -c 2000000 /dev/zero | tr '\\0' x; echo; echo built"));
     assert.ok(statSync(join(root, "shop-1.log")).size < 30_000);
     assert.equal(output.at(-1), "built");
   });
 
-  it("ends a build that exceeds a limit, for good", async (t) => {
+  it("permanently fails a build that exceeds a limit", async (t) => {
     const exceeds = async (limits: Partial<BuildLimits>, line: string, code: string): Promise<void> => {
       builder = newBuilder(limits);
       await assert.rejects(

@@ -27,16 +27,16 @@ import { addStartFiles } from "./start-environment.ts";
 import { Toolbox } from "./toolbox.ts";
 import { unsetVariablesWarning } from "./unset-variables.ts";
 
-/** Made by a build, and not needed to run: at any depth. */
+/** Build by-products, at any depth, that are not needed at run time. */
 const NOT_IN_ARTIFACTS = /(^|\/)(\.git|\.next\/cache|node_modules\/\.cache)$/;
 
 const NOT_IN_SITES = /(^|\/)(\.git|\.next|node_modules)$/;
 
 export interface LocalBuilderOptions {
   readonly store: TreeStore;
-  /** Directory for builds. The program clears it at its start. */
+  /** The working directory for builds. Slipway clears it at startup. */
   readonly workDirectory: string;
-  /** What is kept between builds. Their folder also has which artifact was built from what. */
+  /** The caches kept between builds. Their directory also holds the index from build inputs to artifacts. */
   readonly caches: FolderCaches;
   readonly logPath: (deployment: string) => string;
   /** Called with every line of a build's log. */
@@ -44,20 +44,20 @@ export interface LocalBuilderOptions {
   /** The data directory. */
   readonly owner: string;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** The npm to use, as a command line. */
+  /** The command line that runs npm. */
   readonly npm: string;
-  /** Where images are kept. Undefined: none can run, and no Dockerfile is used. */
+  /** The image storage. If undefined, images cannot run and Dockerfiles are ignored. */
   readonly images?: LocalImages | undefined;
   readonly limits?: Partial<BuildLimits>;
 }
 
-/** Builds applications on this machine with the tools of their languages or as images, in a new directory for each execution. */
+/** Builds applications on this machine, with their language's tools or as images. Each execution uses a new directory. */
 export class LocalBuilder implements Builder {
   readonly #options: LocalBuilderOptions;
   readonly #limits: BuildLimits;
   readonly #queue: BuildQueue;
   readonly #cache: BuildCache;
-  /** Of the builds that run. */
+  /** The limit watches of the running builds. */
   readonly #watches = new Set<LimitWatch>();
   #imageBuilds: ImageBuilds | undefined = undefined;
   #builds = 0;
@@ -81,7 +81,7 @@ export class LocalBuilder implements Builder {
     const known = await this.#findEarlier(request);
     if (known !== undefined) return known;
     return this.#queue.run(request, signal, async (whileWanted) => {
-      // The same may have been built while this waited.
+      // The same input may have been built while this build was queued.
       const built = await this.#findEarlier(request);
       if (built !== undefined) return built;
       await request.onBegin?.();
@@ -89,7 +89,7 @@ export class LocalBuilder implements Builder {
     });
   }
 
-  /** Together, the builds that run take less than half of the memory that one may take. */
+  /** Returns whether the running builds together use less than half of one build's memory limit. */
   #hasRoom(): boolean {
     const bytes = [...this.#watches].reduce((sum, watch) => sum + watch.memoryBytes, 0);
     return bytes < this.#limits.memoryBytes / 2;
@@ -121,7 +121,7 @@ export class LocalBuilder implements Builder {
       const built = isGood
         ? reuse(earlier.built, log)
         : await this.#buildIn({ request, root, log, watch, signal });
-      // A registry may delete an image. buildah has a cache of its own.
+      // Do not cache images: a registry may delete them, and buildah has its own cache.
       if (built.image === undefined) await this.#cache.add(request, built);
       return built;
     } catch (error) {
@@ -161,7 +161,7 @@ export class LocalBuilder implements Builder {
     const isLeftOut =
       isSite && release === undefined && workers.length === 0 ? NOT_IN_SITES : NOT_IN_ARTIFACTS;
     const leaveOut = (path: string): boolean => isLeftOut.test(path);
-    // Its own size: a copy of it goes into the store.
+    // The store receives a copy of the build, so require that much free space.
     await requireFreeSpace(workDirectory, await sizeOnDisk(root));
     const artifact = await store
       .put(root, request.deployment, leaveOut, { linksOut: "keep" })
@@ -193,7 +193,7 @@ export class LocalBuilder implements Builder {
   async #runSteps(build: Build, plan: Plan): Promise<void> {
     const { environment, caches, workDirectory } = this.#options;
     const machine = environment["PATH"] ?? "";
-    // Tools are installed with the project's variables, which can name another package registry.
+    // Tools are installed with the project's variables, which can select another package registry.
     const toolbox = new Toolbox(join(caches.directory, cacheScope(build.request), "tools"), workDirectory);
     const tools = await toolbox.prepare(plan.tools, machine, (command, directory) =>
       this.#run(build, { command, folder: "", isInstall: true }, [], directory),
@@ -212,7 +212,7 @@ export class LocalBuilder implements Builder {
     const { request, root, log, watch, signal } = build;
     const { environment, owner, caches, npm } = this.#options;
     const variables = { ...request.variables };
-    // With NODE_ENV=production, package managers would leave out what the build needs.
+    // With NODE_ENV=production, package managers would skip dependencies that the build needs.
     if (step.isInstall === true) delete variables["NODE_ENV"];
     await runStep({
       command: step.command,

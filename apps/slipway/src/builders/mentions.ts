@@ -2,7 +2,10 @@ import { createReadStream } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 
-/** Whether a file of the tree has one of the names in it, in any letter case: settings in Python spell them in lower case. */
+/**
+ * Returns whether any file in the tree contains one of the names. Ignores case, because Python settings spell variable names
+ * in lowercase.
+ */
 export async function mentionsAny(root: string, names: readonly string[]): Promise<boolean> {
   const wanted = names.map((name) => name.toLowerCase());
   const longest = Math.max(...wanted.map(({ length }) => length));

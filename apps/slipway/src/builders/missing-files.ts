@@ -4,14 +4,16 @@ import { join, posix } from "node:path";
 import { detectFailed } from "../app-files/manifest.ts";
 import { IgnoreRules } from "./ignore-rules.ts";
 
-/** Files without which Node does not start: "--env-file=.env", and "node dist/main.js". Many other programs do without theirs. */
+/**
+ * Matches files that Node requires to start: "--env-file=.env" and "node dist/main.js". Many other programs tolerate missing
+ * files.
+ */
 const NEEDED_FILES = [/--env-file=([\w./-]+)/g, /\bnode (?:-\S+ )*([\w./-]+\.[cm]?[jt]s)(?=\s|$)/g];
 
 /**
- * Explains a start that cannot work: its command line names a file that is not there, because a `.gitignore` has kept it out of the
- * upload.
+ * Rejects a start command that references a file that is missing because `.gitignore` excluded it from the upload.
  *
- * @throws TerminalError "build_detect_failed" with the ways out.
+ * @throws TerminalError "build_detect_failed" with suggested fixes.
  */
 export function explainMissingFiles(root: string, folder: string, command: string): void {
   const rules = new IgnoreRules(root, []);
@@ -28,7 +30,7 @@ export function explainMissingFiles(root: string, folder: string, command: strin
   );
 }
 
-/** A file is also ignored with one of its folders. */
+/** Returns whether the file or one of its parent directories is ignored. */
 function isIgnored(rules: IgnoreRules, path: string): boolean {
   if (path.startsWith("..")) return false;
   const parts = path.split("/");

@@ -9,27 +9,30 @@ import { otherNodeWarnings } from "./node-version.ts";
 import { findSite, quote } from "./site.ts";
 import { neededPackages } from "./workspace.ts";
 
-/** Files to start if there is no start script, in this order. */
+/** Entry points to try, in order, if there is no start script. */
 const ENTRIES = ["server.js", "server.mjs", "server.ts", "index.js", "index.mjs", "index.ts"];
-/** Servers that frameworks build, each with a file that tells it from others of its name. */
+/** Server entry points that frameworks generate, each with a marker file that identifies the framework. */
 const BUILT_SERVERS = [
   [".output/server/index.mjs", ".output/nitro.json"],
   ["build/index.js", "build/handler.js"],
   ["dist/server/entry.mjs", "dist/client"],
   ["dist/main.js", "nest-cli.json"],
 ] as const;
-/** Commands that begin a server for development, which no visitor should meet, without their options. The site is built instead. */
+/**
+ * Matches commands, with options removed, that start a development server. These must not serve real traffic, so the site is
+ * built instead.
+ */
 const DEVELOPMENT_SERVER =
   /^((react-scripts|craco|rescripts|react-app-rewired|docusaurus|nest) start|(ng|ember) (s|server?)|(vue-cli-service|webpack(-cli)?|rspack)( \S+)* serve|gatsby develop|(astro|next|nux[ti]|ng|quasar|rsbuild|snowpack|umi) dev|next(?= \d|$)|preact watch|vite|parcel|webpack-dev-server)(?![\w-])/;
-/** What stands in front of a command and only passes it on: variables, and programs that set them or find it. */
+/** Matches command prefixes: variable assignments, and wrappers that set variables or locate the program. */
 const WRAPPERS =
   /^(\w+=("[^"]*"|'[^']*'|\S*)\s+|(cross-env|env|npx|exec|(pnpm|npm|yarn) exec)\s+(-\S+\s+)*|(dotenv|env-cmd)\s+(-[ef]\s+\S+\s+)*(--\s+)?|(\.\/)?node_modules\/\.bin\/)+/;
-/** It takes PORT from its environment, but not HOST: and would be open to the whole network. */
+/** Next.js reads PORT from the environment but not HOST. Without `--hostname` it would listen on all interfaces. */
 const NEXT = 'next start --hostname "${HOST:-127.0.0.1}"';
-/** The npm scripts of a build, as `npm run build` would run them. */
+/** The name of the npm script that builds a package. */
 const BUILD = "build";
 
-/** Undefined if nothing in the folder is for Node. */
+/** Plans a Node build. Returns undefined if the directory has no Node application. */
 export function planNode(place: Place): LanguagePlan | undefined {
   const { root, folder } = place;
   const directory = join(root, folder);
@@ -38,7 +41,7 @@ export function planNode(place: Place): LanguagePlan | undefined {
   const warnings = otherNodeWarnings([directory, root], manifest?.engines["node"]);
   if (manifest === undefined) {
     if (entryOf(directory, undefined) === undefined) return undefined;
-    // Without one, the package.json of a folder above would decide whether a `.js` is CommonJS.
+    // Without a package.json, the one in a parent directory would decide whether `.js` files are CommonJS.
     const files = { "package.json": '{ "private": true }\n' };
     return { install: [], build: [], files, warnings, isServer: true, findStart };
   }
@@ -66,28 +69,31 @@ export function planNode(place: Place): LanguagePlan | undefined {
 
 function startScript({ scripts, dependencies }: Manifest): string | undefined {
   const { start } = scripts;
-  // What `react-scripts eject` leaves.
+  // The start script that `react-scripts eject` generates.
   if (start?.endsWith("node scripts/start.js") === true && dependencies.includes("react-dev-utils"))
     return undefined;
   return start === undefined || isForDevelopment(start, scripts) ? undefined : start;
 }
 
-/** Whether a line only calls the start script, which is not used because the build makes something better. */
+/** Returns whether `line` only calls a start script that Slipway ignores in favor of the build output. */
 export function callsUnusedStart(directory: string, line: string): boolean {
   const manifest = /^(npm|pnpm|yarn)( run)? start$/.test(line) ? readManifest(directory) : undefined;
   if (manifest?.scripts["start"] === undefined || manifest.scripts[BUILD] === undefined) return false;
   return startScript(manifest) === undefined;
 }
 
-/** The last command of the line decides. One that starts several at once may have a real server among them. */
+/**
+ * Returns whether the script's last command is a development server. A script that starts several commands concurrently does
+ * not count, because one may be a real server.
+ */
 function isForDevelopment(line: string, scripts: Manifest["scripts"]): boolean {
   const commands = line.split(/&&|;/).filter((command) => !/^\s*(set|export) /i.test(command));
   const last = (commands.at(-1) ?? "").trim().replace(WRAPPERS, "");
-  // What comes before a program with a server of its own may be its migration, which must not be passed over with it.
+  // If the program has a real server, the preceding commands may be a migration, which must not be skipped.
   if (commands.length > 1 && /^(nest|next|nux[ti]|astro|npm|pnpm|yarn) /.test(last)) return false;
   if (/[&|]/.test(line.replaceAll("&&", ""))) return false;
   const [, name = ""] = /^(?:npm|pnpm|yarn)(?: run)? ([\w:-]+)/.exec(last) ?? [];
-  // Without itself, because scripts may call each other.
+  // Remove the called script before recursing, because scripts may call each other.
   const { [name]: called, ...others } = scripts;
   if (typeof called === "string") return isForDevelopment(called, others);
   const words = last.split(/\s+/).filter((word) => !word.startsWith("-"));
@@ -112,14 +118,17 @@ function startOf(directory: string, manifest: Manifest | undefined): Start | und
   return entry === undefined ? undefined : { command: `node ${quote(entry)}` };
 }
 
-/** Next.js can export a site, which `next start` then refuses to serve. */
+/** Returns whether Next.js has exported a static site, which `next start` cannot serve. */
 function isExported(directory: string): boolean {
   return (
     existsSync(join(directory, ".next", "export-detail.json")) && findSite(directory, ["out"]) !== undefined
   );
 }
 
-/** Beside pages, a script may also be meant for them. Then only one that listens is a server. */
+/**
+ * Finds the entry point. If the directory has HTML pages, a script may be browser code, so it counts only if it listens on a
+ * port.
+ */
 function entryOf(directory: string, manifest: Manifest | undefined): string | undefined {
   const names = manifest?.main === undefined ? ENTRIES : [manifest.main, ...ENTRIES];
   const hasPages = findSite(directory) !== undefined;
@@ -130,7 +139,7 @@ function entryOf(directory: string, manifest: Manifest | undefined): string | un
   });
 }
 
-/** What `npm start` tells a program about its package. */
+/** Returns the package variables that `npm start` would set. */
 function scriptVariables(manifest: Manifest, start: string): Readonly<Record<string, string>> {
   const { name, version, config, engines } = manifest;
   return {

@@ -8,7 +8,7 @@ import { temporaryDirectory } from "@holdfast/testkit";
 import { otherNodeWarnings } from "./node-version.ts";
 import { planBuild } from "./plan.ts";
 
-it("warns of a range only if it leaves out the major version that runs", () => {
+it("warns about a range only if it excludes the running major version", () => {
   const warns = (range) => otherNodeWarnings([], range, "24.3.0").length > 0;
   const allowing = ["*", "24.x", "^24.9", ">= 18", ">24.1", "<24.5", "^20 || ^24", "18 - 24", "lts/*", ""];
   assert.deepEqual(allowing.filter(warns), []);
@@ -16,7 +16,7 @@ it("warns of a range only if it leaves out the major version that runs", () => {
   assert.deepEqual(others.filter(warns), others);
 });
 
-it("names the file that asks for another Node, and the one that runs", (t) => {
+it("names the file that requests another Node version, and the running version", (t) => {
   const root = temporaryDirectory(t);
   writeFileSync(join(root, "server.js"), "");
   writeFileSync(join(root, ".nvmrc"), "v16.20.2 # old\r\n");

@@ -1,4 +1,4 @@
-/** Applications run with Slipway's own Node. Those that ask for another one are told so. */
+/** Applications run on Slipway's own Node version. This module warns if an application requests a different one. */
 
 import { join } from "node:path";
 
@@ -7,7 +7,10 @@ import { skimText } from "../app-files/text-files.ts";
 const VERSION_FILES = [".nvmrc", ".node-version"];
 const COMPARISON = /(<=?|>=?)?\s*v?(\d+)((?:\.[\dx*]+)*)\S*/gi;
 
-/** Only major versions are compared. What is not understood, such as "lts/*", allows every one. */
+/**
+ * Returns a warning if the requested version excludes Slipway's. Compares major versions only. Unrecognized ranges, such as
+ * "lts/*", allow any version.
+ */
 export function otherNodeWarnings(
   directories: readonly string[],
   engine: string | undefined,

@@ -17,7 +17,7 @@ import { DEPTH_MAX } from "../model/patch/read-patch.ts";
 
 const TOKENS_MAX = 120_000;
 const ALIASES_MAX = 500;
-/** Characters and nodes of all documents, with aliases expanded. */
+/** The maximum number of characters and nodes in all documents, with aliases expanded. */
 const EXPANDED_MAX = 1_000_000;
 /** kubectl reads YAML 1.1, in which `yes` and `off` are booleans. In other fields, Slipway has always read them as strings. */
 const BOOLEAN_FIELD =
@@ -81,7 +81,7 @@ function prepare(document: Document, invalid: (offset: number, code: string) => 
       return size;
     }
     if (!isScalar(node) && !isCollection(node)) return 0;
-    // An alias inside its own anchor never ends.
+    // An alias inside its own anchor would expand forever.
     if (node.anchor !== undefined) anchors.delete(node.anchor);
     const keys = new Set<unknown>();
     for (const { key } of isMap(node) ? node.items : []) {

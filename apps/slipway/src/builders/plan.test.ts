@@ -18,7 +18,7 @@ function write(root: string, files: Files): void {
   }
 }
 
-/** The commands of a build, and what is started when they have made `made`. */
+/** Returns the build commands, and the start command once the build has produced `made`. */
 function plan(t: TestContext, files: Files, made: Files = {}, folder = "") {
   const root = temporaryDirectory(t);
   write(root, files);
@@ -37,8 +37,8 @@ function plan(t: TestContext, files: Files, made: Files = {}, folder = "") {
 
 const SITE = "node .slipway/site-server.mts";
 
-describe("the plan of a build", () => {
-  it("is a package's scripts, with its own package manager", (t) => {
+describe("the build plan", () => {
+  it("runs a package's scripts with its package manager", (t) => {
     const manifest = { dependencies: { a: "1" }, scripts: { build: "tsc", start: "node dist/main.js" } };
     const commands = (files: Files): string => {
       const { tools, steps } = plan(t, { "package.json": manifest, ...files });
@@ -57,7 +57,7 @@ describe("the plan of a build", () => {
     );
   });
 
-  it("passes over a server for development, whatever stands around it", (t) => {
+  it("skips a development server regardless of wrappers and options", (t) => {
     const startOf = (start: string): string =>
       plan(
         t,
@@ -102,7 +102,7 @@ describe("the plan of a build", () => {
     assert.equal(start, "(migrate) || exit; serve");
   });
 
-  it("builds the packages of the workspace first that an application needs, in their order", (t) => {
+  it("first builds the workspace packages that an application needs, in dependency order", (t) => {
     const local = (name: string, ...dependencies: readonly string[]): object => ({
       name,
       scripts: { build: "tsc", start: "node ." },
@@ -135,13 +135,13 @@ describe("the plan of a build", () => {
     );
   });
 
-  it("starts what NestJS has compiled, and does not compile it at each start", (t) => {
+  it("starts the compiled NestJS output instead of compiling on every start", (t) => {
     const scripts = { build: "nest build", start: "nest start" };
     const files = { "package.json": { scripts }, "nest-cli.json": {} };
     assert.equal(plan(t, files, { "dist/main.js": "" }).start, "node dist/main.js");
   });
 
-  it("serves a site: as it is, or as it was built, and no server for development", (t) => {
+  it("serves a static site as is or as built, never with a development server", (t) => {
     assert.equal(plan(t, { "index.html": "", "index.js": "document.title" }).start, `${SITE} .`);
     const vite = { "package.json": { scripts: { build: "vite build", start: "vite" } }, "index.html": "" };
     assert.equal(plan(t, vite, { "dist/index.html": "" }).start, `${SITE} dist`);
@@ -151,7 +151,7 @@ describe("the plan of a build", () => {
     assert.throws(() => plan(t, named), /no index\.html in "my site", which slipway\.json names/);
   });
 
-  it("starts a server that has a page beside it", (t) => {
+  it("starts a server that has an HTML page next to it", (t) => {
     const files = {
       "package.json": { main: "index.js" },
       "index.js": "app.listen(process.env.PORT)",
@@ -160,7 +160,7 @@ describe("the plan of a build", () => {
     assert.equal(plan(t, files).start, "node index.js");
   });
 
-  it("knows the usual servers of Python", (t) => {
+  it("detects the common Python servers", (t) => {
     const requirements = { "requirements.txt": "x" };
     const start = (files: Files): string => plan(t, { ...requirements, ...files }).start;
     assert.match(start({ "main.py": "app = FastAPI()" }), /^uvicorn .* main:app$/);
@@ -181,7 +181,7 @@ describe("the plan of a build", () => {
     assert.equal(django.steps.at(-1), "python manage.py collectstatic --noinput");
   });
 
-  it("has an environment of Python's also for an installation of the application's own", (t) => {
+  it("creates a Python virtual environment for a custom install command too", (t) => {
     const files = {
       "slipway.json": { install: "pip install ." },
       Pipfile: "",
@@ -194,7 +194,7 @@ describe("the plan of a build", () => {
     ]);
   });
 
-  it("builds a program in Go, also one of several", (t) => {
+  it("builds a Go program, including in a module with several programs", (t) => {
     const main = "// A shop.\npackage main\n";
     const module = { "go.mod": "module example.com/shop\n" };
     assert.deepEqual(plan(t, { ...module, "main.go": main }).steps, ["go build -o .slipway/program ."]);
@@ -204,7 +204,7 @@ describe("the plan of a build", () => {
     assert.throws(() => plan(t, unclear), /several programs \(a, b\)\. Name one in slipway\.json/);
   });
 
-  it("builds the pages of a server in another language first", (t) => {
+  it("first builds the front end of a server written in another language", (t) => {
     const files = {
       "package.json": { scripts: { build: "tailwind" }, devDependencies: { tailwind: "1" } },
       "go.mod": "module shop",
@@ -217,7 +217,7 @@ describe("the plan of a build", () => {
     ]);
   });
 
-  it("is what slipway.json says, then what a Procfile says", (t) => {
+  it("prefers slipway.json, then the Procfile", (t) => {
     const files = {
       "package.json": { dependencies: { a: "1" }, scripts: { build: "x", start: "x" } },
       Procfile: "release: migrate\r\nweb: serve --port $PORT\r\n",
@@ -233,7 +233,7 @@ describe("the plan of a build", () => {
     });
   });
 
-  it("says what is missing when a build has made nothing that can be started", (t) => {
+  it("reports what is missing when a build produces nothing to start", (t) => {
     const files = { "package.json": { scripts: { build: "vite build" } } };
     assert.throws(() => plan(t, files), /nothing that can be started\. Looked for/);
     assert.throws(

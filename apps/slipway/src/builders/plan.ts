@@ -19,7 +19,7 @@ export interface Plan extends Required<
 > {
   readonly steps: readonly Step[];
   readonly workers: readonly Worker[];
-  /** @throws TerminalError "build_detect_failed" that says what was looked for. */
+  /** @throws TerminalError "build_detect_failed", listing the files that Slipway looked for. */
   readonly findStart: () => Start;
 }
 
@@ -33,7 +33,7 @@ const LOOKED_FOR = [
   'a slipway.json with "start" or "static"',
 ].join("; ");
 
-/** What a folder with such a file or folder lacks. */
+/** Hints for the error message, each shown if the given file or directory exists. */
 const HINTS = [
   [".svelte-kit/output", "SvelteKit needs @sveltejs/adapter-node, or adapter-static for a site. "],
   ["Procfile.txt", "Procfile.txt has to be called Procfile. "],
@@ -46,10 +46,10 @@ const HINTS = [
 ] as const;
 
 /**
- * Finds out how an application is built and started. Its slipway.json decides first, then its Procfile, then the languages that
- * its files are written in.
+ * Determines how to build and start an application. slipway.json takes precedence, then the Procfile, then language
+ * detection.
  *
- * @throws TerminalError "build_detect_failed" that says what was looked for.
+ * @throws TerminalError "build_detect_failed", listing the files that Slipway looked for.
  */
 export function planBuild(place: Place): Plan {
   const { settings, folder } = place;
@@ -127,7 +127,10 @@ function guessStart(place: Place, languages: readonly LanguagePlan[], workers: r
   throw nothingToStart(place);
 }
 
-/** With a server in one language, others matter as far as they build something for it: the pages of a Django program. */
+/**
+ * Detects the languages. If one provides the server, the others are included only if they build something, such as the front
+ * end of a Django application.
+ */
 function languagesOf(place: Place): readonly LanguagePlan[] {
   const found = [planNode(place), planGo(place), planPython(place)].filter((plan) => plan !== undefined);
   const server = found.find(({ isServer }) => isServer);

@@ -5,20 +5,20 @@ import { detectFailed } from "../app-files/manifest.ts";
 import { readText, skimText } from "../app-files/text-files.ts";
 import type { LanguagePlan, Place, Start, Step } from "./language-plan.ts";
 
-/** The program that installs Python's packages. It also fetches a Python if the machine has none that fits. */
+/** The tool that installs Python packages. It also downloads Python if the machine has no compatible version. */
 export const UV = "uv";
 const ENVIRONMENT = ".venv";
-/** Its programs also start where the artifact is unpacked. */
+/** Creates a relocatable environment, so that its programs run wherever the artifact is unpacked. */
 const CREATE = `uv venv --quiet --allow-existing --relocatable`;
 const ADDRESS = '"${HOST:-127.0.0.1}:$PORT"';
 const WSGI = `gunicorn --threads 8 --bind ${ADDRESS}`;
 
-/** A server for a kind of program, with the package that it comes from. */
+/** The server for a kind of application. `needs` is the package that provides it. */
 interface Server extends Start {
   readonly needs?: string;
 }
 
-/** Undefined if nothing in the folder is for Python. */
+/** Plans a Python build. Returns undefined if the directory has no Python application. */
 export function planPython({ root, folder, settings }: Place): LanguagePlan | undefined {
   const directory = join(root, folder);
   const has = (name: string): boolean => existsSync(join(directory, name));
@@ -27,9 +27,9 @@ export function planPython({ root, folder, settings }: Place): LanguagePlan | un
   const server = serverOf(directory);
   if (!isPython && server === undefined) return undefined;
 
-  // Installations of the application's own may call pip.
+  // A custom install command may call pip.
   const setup = [`${CREATE}${settings.install === undefined ? "" : " --seed"} ${ENVIRONMENT}`];
-  // Before the application's packages, which may name another version.
+  // Install the server before the application's packages, which may pin another version.
   if (server?.needs !== undefined) setup.push(`uv pip install ${server.needs}`);
   const install: string[] = [];
   if (has("requirements.txt")) install.push("uv pip install -r requirements.txt");
@@ -56,7 +56,7 @@ export function planPython({ root, folder, settings }: Place): LanguagePlan | un
     install: steps(install),
     build,
     path: [`${ENVIRONMENT}/bin`],
-    // Files that a program writes are kept for its next version, and compiled modules are none of them.
+    // Files that an application writes are preserved for its next version, and bytecode must not be among them.
     environment: { PYTHONDONTWRITEBYTECODE: "1" },
     isServer: server !== undefined,
     findStart: () => server,
@@ -89,7 +89,7 @@ function serverOf(directory: string): Server | undefined {
   return main === undefined ? undefined : { command: `python ${main}` };
 }
 
-/** The package with a Django program's settings: "shop" for "shop.settings". */
+/** Returns the package that contains a Django application's settings, such as "shop" for "shop.settings". */
 function djangoModule(directory: string): string | undefined {
   const manage = skimText(join(directory, "manage.py"));
   return /DJANGO_SETTINGS_MODULE["'],\s*["']([\w.]+?)\.settings/.exec(manage)?.[1];
@@ -102,7 +102,10 @@ function settingsOf(directory: string): string | undefined {
     : readText(join(directory, module.replaceAll(".", "/"), "settings.py"));
 }
 
-/** Python files in which the program may be: of the folder itself, then of the packages in it. Usual names come first. */
+/**
+ * Returns the Python files that may define the application: top-level files, then files in packages. Conventional names come
+ * first.
+ */
 function modules(directory: string): readonly string[] {
   const usual = ["main.py", "app.py", "server.py", "api.py", "wsgi.py", "asgi.py"];
   const entries = readdirSync(directory, { withFileTypes: true });

@@ -9,19 +9,19 @@ import { BUILD_VARIABLE } from "./build-environment.ts";
 import type { LimitWatch } from "./build-limits.ts";
 import { type BuildLog, LineSplitter } from "./build-log.ts";
 
-/** How long to wait for the last output of a command that has ended, ms. */
+/** How long to wait for remaining output after a command exits. */
 const LAST_WORDS_MS = 1_000;
 const NOT_FOUND = 127;
 const KILLED = 137;
 const UNPROCESSABLE = 422;
 /**
- * Builds give way to the applications: they get less of the processor, and when memory runs out, the system ends them first. Systems
- * and containers that do not allow it go on without.
+ * Gives builds lower priority than applications: they get less CPU time, and the OOM killer picks them first. The build
+ * continues if the system or container does not allow this.
  */
 const GIVE_WAY = "{ renice -n 5 -p $$; echo 700 > /proc/self/oom_score_adj; } > /dev/null 2>&1; ";
 
 export interface RunOptions {
-  /** As the user knows it. */
+  /** The command as shown to the user. */
   readonly command: string;
   readonly commandLine: string;
   readonly directory: string;
@@ -32,9 +32,10 @@ export interface RunOptions {
 }
 
 /**
- * Runs one command of a build. When it has ended, or the signal or a limit has ended it, nothing that it has started is left.
+ * Runs one build command. Kills every process that the command started once it exits or is stopped by the signal or a limit.
  *
- * @throws TerminalError "build_command_failed" or "build_oom", with the lines that say why in `data`, or the signal's reason.
+ * @throws TerminalError "build_command_failed" or "build_oom", with the relevant log lines in `data`, or the signal's
+ * reason.
  */
 export async function runStep(options: RunOptions): Promise<void> {
   const { command, directory, environment, log, watch } = options;
@@ -49,11 +50,11 @@ export async function runStep(options: RunOptions): Promise<void> {
   });
   if (child.pid !== undefined) watch.groups.add(child.pid);
   const reading = child.outputs.map((output) => readLines(output, log));
-  const stop = (): void => void child.stop(); // `exited` below tells when it has ended.
+  const stop = (): void => void child.stop(); // `exited` is awaited below.
   signal.addEventListener("abort", stop, { once: true });
   const exitCode = await child.exited;
   killMarked(`${BUILD_VARIABLE}=${environment[BUILD_VARIABLE]}`);
-  // On other systems, processes that the command has left behind may keep its outputs open for ever.
+  // On systems other than Linux, leftover processes may keep the command's output streams open forever.
   const lastWords = setTimeout(() => {
     for (const output of child.outputs) output.destroy();
   }, LAST_WORDS_MS);
@@ -79,7 +80,7 @@ function commandFailed(exitCode: number, { command, log }: RunOptions): Terminal
 
 /** Resolves when the output has ended or failed. */
 function readLines(output: Readable, log: BuildLog): Promise<void> {
-  const decoder = new StringDecoder("utf8"); // A character may come in two pieces.
+  const decoder = new StringDecoder("utf8"); // A multibyte character may span two chunks.
   const lines = new LineSplitter();
   return new Promise((resolve) => {
     output

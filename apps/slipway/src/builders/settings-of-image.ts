@@ -10,7 +10,8 @@ import { parsePatchYaml } from "./patch-yaml.ts";
 const PATCH_KB_MAX = 1_024;
 
 /**
- * The settings in the slipway.json of a directory, with the documents of the patch next to it as "kubernetes".
+ * Returns the settings in a directory's slipway.json. The documents of the patch file next to it become the "kubernetes"
+ * setting.
  *
  * @throws TerminalError "settings_invalid".
  */
@@ -26,7 +27,7 @@ export function settingsOfImage(directory: string): Readonly<Record<string, unkn
   return { ...settings, kubernetes: readPatch(parsePatchYaml(yaml)) };
 }
 
-/** Zero where `readText` finds no file, such as for a circular link. */
+/** Returns the file size, or 0 if `readText` would find no file, as with a circular link. */
 function sizeOf(path: string): number {
   try {
     return statSync(path).size;

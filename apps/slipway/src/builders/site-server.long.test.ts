@@ -17,7 +17,7 @@ interface Answer {
 
 type Ask = (path: string, headers?: Readonly<Record<string, string>>, method?: string) => Promise<Answer>;
 
-/** Runs the server as in an artifact, where it is alone. */
+/** Runs the server as a standalone file, as in an artifact. */
 async function serve(t: TestContext, files: Readonly<Record<string, string>>, site = "."): Promise<Ask> {
   const root = temporaryDirectory(t);
   for (const [path, content] of Object.entries(files)) {
@@ -60,8 +60,8 @@ async function serve(t: TestContext, files: Readonly<Record<string, string>>, si
     });
 }
 
-describe("the server of sites", () => {
-  it("serves pages by their paths, with types, tags, ranges and compression", async (t) => {
+describe("the static site server", () => {
+  it("serves pages by path, with content types, ETags, ranges and compression", async (t) => {
     const style = "body { color: red }\n".repeat(100);
     const ask = await serve(t, {
       "index.html": "front",
@@ -111,7 +111,7 @@ describe("the server of sites", () => {
     assert.deepEqual([head.headers["content-length"], head.body.length], [String(style.length), 0]);
   });
 
-  it("tells an application with further pages from a site", async (t) => {
+  it("distinguishes a single-page application with extra pages from a multi-page site", async (t) => {
     const statuses = [
       { "index.html": "app", "google0123456789abcdef.html": "", "offline.html": "" },
       { "index.html": '<div id="root">\n</div>', "terms.html": "" },
@@ -123,7 +123,7 @@ describe("the server of sites", () => {
     assert.deepEqual(await Promise.all(statuses), [200, 200, 200, 404, 200, 404]);
   });
 
-  it("leaves the paths of an application with a single page to the page", async (t) => {
+  it("serves the index page for unknown paths of a single-page application", async (t) => {
     const ask = await serve(t, { "dist/index.html": "app", "dist/app.js": "1" }, "dist");
     for (const path of ["/orders/7", "/users/jane.doe"]) assert.equal(String((await ask(path)).body), "app");
     assert.equal((await ask("/missing.js")).status, 404);

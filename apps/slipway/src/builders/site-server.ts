@@ -1,6 +1,7 @@
-// Serves a folder of pages on PORT:  node site-server.mts FOLDER
+// Serves a static site on PORT:  node site-server.mts FOLDER
 //
-// It is copied into the artifacts of static sites, so it imports nothing but Node. The files that it serves never change.
+// This file is copied into the artifacts of static sites, so it imports only Node built-ins. The files that it serves never
+// change.
 
 import { createHash } from "node:crypto";
 import { createReadStream, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
@@ -44,18 +45,21 @@ const TYPES: Readonly<Record<string, string>> = {
   ".xml": "application/xml; charset=utf-8",
 };
 const COMPRESSIBLE = /charset=utf-8$|wasm$|x-icon$|font\/(otf|ttf)$/;
-/** Smaller answers do not get shorter. */
+/** Smaller responses do not benefit from compression. */
 const COMPRESSED_BYTES_MIN = 1_000;
-/** Smaller files are kept in memory, up to `KEPT_BYTES_MAX` together. */
+/** Files up to this size are cached in memory, up to `KEPT_BYTES_MAX` in total. */
 const SMALL_BYTES_MAX = 4 * 1024 * 1024;
 const KEPT_BYTES_MAX = 64 * 1024 * 1024;
 const BROTLI = { params: { [constants.BROTLI_PARAM_QUALITY]: 5 } };
-/** Files of the application that are no pages, when its own folder is served. */
+/** Files that are not served when the site is the application's own directory. */
 const PRIVATE = new Set(["node_modules", "package.json", "package-lock.json", "slipway.json", "Procfile"]);
-/** Pages that do not make a site of an application: proofs for search engines, helpers of logins, the page without a network. */
+/**
+ * Pages that a single-page application may also have: search engine verification files, login callbacks and the offline
+ * page.
+ */
 const HELPER_PAGE =
   /^(google[0-9a-f]{6,}|yandex_\w+|pinterest-\w+|offline|.*(silent|callback|signin-|oidc).*)\.html?$/i;
-/** The element that a script fills, in the page of a single-page application. */
+/** Matches the empty mount element of a single-page application. */
 const EMPTY_MOUNT = /<(div[^<>]* id=["']?(root|app)["']?(?![\w-])|app-root)[^<>]*>\s*<\//i;
 
 const [folder = "."] = process.argv.slice(2);
@@ -63,7 +67,7 @@ const { PORT = "3000", HOST = "127.0.0.1", DEPLOYMENT = "" } = process.env;
 const root = resolve(folder);
 const isOwnFolder = root === process.cwd();
 const errorPage = fileAt("404.html");
-/** The page that itself decides what the paths mean. */
+/** The page served for unknown paths, so that it can do client-side routing. */
 const fallback =
   namedFallback() ?? (errorPage === undefined && isApplication() ? fileAt("index.html") : undefined);
 
@@ -99,14 +103,14 @@ async function answer(request: IncomingMessage, response: ServerResponse): Promi
   const [path = "/", query] = (request.url ?? "/").split("?", 2);
   const found = find(path);
   if (found === "folder" || found === "page") {
-    // Relative links of a folder's page need the slash, and those of other pages break with it. Several at the beginning would lead to
-    // another host.
+    // Relative links need the trailing slash on a directory's index page, and break with it on other pages. Collapse leading
+    // slashes, which would redirect to another host.
     const plain = path.replace(/^[/\\]+/, "/").replace(/\/+$/, "");
     const target = `${plain}${found === "folder" ? "/" : ""}${query === undefined ? "" : `?${query}`}`;
     response.writeHead(308, { location: target }).end();
     return;
   }
-  // "/users/jane.doe" may be a page. A script or picture that is missing is none.
+  // "/users/jane.doe" may be a page, but a missing script or image is not.
   const isPage = (TYPES[extname(path).toLowerCase()] ?? HTML) === HTML;
   const file = found ?? (isPage ? fallback : undefined);
   if (file !== undefined) await send(request, response, { path: file, status: 200 });
@@ -114,7 +118,10 @@ async function answer(request: IncomingMessage, response: ServerResponse): Promi
   else sendText(response, 404, "There is no such page.\n");
 }
 
-/** The file for a path: itself, the page of a folder, or the page without its ".html". Or what it is, if only its last slash is wrong. */
+/**
+ * Resolves a path to a file: the exact file, a directory's index page, or the path plus ".html". Returns "folder" or "page"
+ * if only the trailing slash is wrong.
+ */
 function find(encoded: string): string | undefined {
   let path: string;
   try {
@@ -139,17 +146,20 @@ function isPublic(part: string, index: number): boolean {
   return index > 0 || !isOwnFolder || !PRIVATE.has(part);
 }
 
-/** Absolute path of a file of the site, if there is one. */
+/** Returns the absolute path of a file in the site, if it exists. */
 function fileAt(path: string): string | undefined {
   const file = join(root, path);
   try {
     return statSync(file, { throwIfNoEntry: false })?.isFile() === true ? file : undefined;
   } catch {
-    return undefined; // The path leads through a file, or is too long.
+    return undefined; // A parent in the path is a file, or the path is too long.
   }
 }
 
-/** As other hosts are told it: by a line for all paths in `_redirects`, or by a `200.html`. */
+/**
+ * Returns the fallback page declared as on other hosting services: with a catch-all line in `_redirects`, or with a
+ * `200.html`.
+ */
 function namedFallback(): string | undefined {
   const [, page = "200.html"] = /^\s*\/\*\s+\/(\S*)\s+200\b/m.exec(textOf("_redirects")) ?? [];
   return page.split("/").every(isPublic) ? fileAt(page === "" ? "index.html" : page) : undefined;
@@ -157,12 +167,12 @@ function namedFallback(): string | undefined {
 
 function isApplication(): boolean {
   const page = textOf("index.html");
-  // The front page of a site leads to its other pages.
+  // The front page of a multi-page site links to its other pages.
   const isOnlyScript = /<script[^<>]* src=/i.test(page) && !/<a\s/i.test(page);
   return EMPTY_MOUNT.test(page) || isOnlyScript || hasOnePage(root);
 }
 
-/** Without zero bytes, the ASCII in UTF-16 reads as well. */
+/** Reads a file as text. Removing zero bytes makes ASCII text in UTF-16 readable too. */
 function textOf(path: string): string {
   const file = fileAt(path);
   return file === undefined ? "" : readFileSync(file, "utf8").replaceAll(/[\0\uFFFD]/g, "");
@@ -224,7 +234,7 @@ async function send(request: IncomingMessage, response: ServerResponse, page: Pa
   else await pipeline(createReadStream(page.path, { start, end }), response);
 }
 
-/** Whether the visitor has the file already, in whatever encoding. */
+/** Returns whether the client already has the file, in any encoding. */
 function isKnown(request: IncomingMessage, etag: string): boolean {
   const known = request.headers["if-none-match"];
   return known !== undefined && (known === "*" || known.includes(`"${etag}`));
@@ -243,7 +253,7 @@ interface Range {
   readonly end: number;
 }
 
-/** Several ranges at once are answered with the whole file, which is allowed. */
+/** Parses the Range header. A request for multiple ranges gets the whole file, which HTTP allows. */
 function rangeOf(request: IncomingMessage, size: number, tag: string): Range | "outside" | undefined {
   const condition = request.headers["if-range"];
   const [, first = "", last = ""] = /^bytes=(\d*)-(\d*)$/.exec(request.headers.range ?? "") ?? [];
@@ -258,7 +268,7 @@ async function readSmall(path: string): Promise<Small> {
   if (known !== undefined) return known;
   const identity = await readFile(path);
   const small = { etag: hashOf(identity), identity, compressed: new Map<string, Promise<Uint8Array>>() };
-  // Compressed copies are never larger than twice the file together.
+  // A file and its compressed copies together never exceed twice the file's size.
   if (keptBytes + 2 * identity.length <= KEPT_BYTES_MAX && !kept.has(path)) {
     keptBytes += 2 * identity.length;
     kept.set(path, small);

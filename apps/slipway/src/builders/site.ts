@@ -1,26 +1,26 @@
-/** Static sites: where their pages are, and what serves them. */
+/** Locates the pages of a static site and provides its start command. */
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 import type { Start } from "./language-plan.ts";
 
-/** Folder of an artifact for what Slipway adds to it. */
+/** The directory in an artifact for files that Slipway adds. */
 export const OWN_FOLDER = ".slipway";
 const SERVER = new URL("site-server.ts", import.meta.url);
-/** Not a `.ts`: that would be CommonJS or not, as the application's package.json says. */
+/** Uses `.mts`, because the application's package.json would decide whether a `.ts` file is CommonJS. */
 const SERVER_PATH = `${OWN_FOLDER}/site-server.mts`;
-/** Where tools put the pages that they make, in this order. The application's own folder is last: it may have the templates. */
+/** Common output directories, in search order. The application's own directory is last, because it may contain the templates. */
 const OUTPUTS = ["dist", "build", "out", "_site", ".output/public", "public", "."];
 
-/** The folder with the pages, relative to the application's. */
+/** Returns the directory that contains the pages, relative to the application's directory. */
 export function findSite(directory: string, folders: readonly string[] = OUTPUTS): string | undefined {
   return folders
     .flatMap((folder) => [folder, ...angularFolders(directory, folder)])
     .find((folder) => existsSync(join(directory, folder, "index.html")));
 }
 
-/** Angular makes `dist/NAME/browser`. */
+/** Angular writes its output to `dist/NAME/browser`. */
 function angularFolders(directory: string, folder: string): readonly string[] {
   if (folder !== "dist" || !existsSync(join(directory, folder))) return [];
   return readdirSync(join(directory, folder), { withFileTypes: true })
@@ -28,13 +28,16 @@ function angularFolders(directory: string, folder: string): readonly string[] {
     .flatMap(({ name }) => [`${folder}/${name}/browser`, `${folder}/${name}`]);
 }
 
-/** The server of sites is part of the artifact: so an old version runs as it did, whatever Slipway's version is. */
+/**
+ * Returns the start command for a site. The server is part of the artifact, so an old deployment behaves the same after
+ * Slipway is upgraded.
+ */
 export function siteStart(folder: string): Start {
   const files = { [SERVER_PATH]: readFileSync(SERVER, "utf8") };
   return { command: `node ${SERVER_PATH} ${quote(folder)}`, files, isSite: true };
 }
 
-/** A text as one word of a shell's command line. */
+/** Quotes a string as a single shell argument. */
 export function quote(text: string): string {
   return /^[\w./@%+=:,-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 }

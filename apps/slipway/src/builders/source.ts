@@ -16,34 +16,35 @@ import { workspaceRoot } from "./workspace.ts";
 
 /** Files and directories that are not part of an application's source, at any depth. */
 const NOT_SOURCE = new Set(".git .hg .svn .DS_Store .slipway .holdfast node_modules __pycache__".split(" "));
-/** Every virtual environment of Python has it, whatever its folder is called. */
+/** Every Python virtual environment contains this file, regardless of its directory name. */
 const PYTHON_ENVIRONMENT = "pyvenv.cfg";
 const ENV_IS_LEFT_OUT = `.env is not uploaded, because .gitignore lists it. To upload it, add "!.env" to .slipwayignore.`;
 
-/** What has to be uploaded to deploy the application of a directory. */
+/** The files to upload in order to deploy the application in a directory. */
 export interface Source {
-  /** What the application calls itself, without the scope of a package's name. */
+  /** The application's own name, without the npm scope. */
   readonly name: string;
   /** The directory to upload: the application's own, or the root of the workspace that it belongs to. */
   readonly root: string;
-  /** The application's folder in it. Undefined: the root. */
+  /** The application's directory relative to `root`. Undefined if it is the root. */
   readonly folder: string | undefined;
   readonly leaveOut: LeaveOut;
-  /** What the user may not expect, in whole sentences. Complete when the files have been packed. */
+  /** Complete sentences about behavior that may surprise the user. Complete only after the files have been packed. */
   readonly notices: readonly string[];
 }
 
 export interface SourceOptions {
-  /** The directory holds the files of a commit, so `.gitignore` and the parent directories do not apply. */
+  /** True if the directory holds the files of a commit, so `.gitignore` and the parent directories do not apply. */
   readonly isCommit?: boolean;
   /** False if the server does not build Dockerfiles. A Dockerfile then adds no files to the source. Default: true. */
   readonly buildsImages?: boolean | undefined;
 }
 
 /**
- * Looks at an application before it is uploaded. `ownData` is Slipway's data directory, which may be inside of it.
+ * Inspects an application before upload. `ownData` is Slipway's data directory, which may be inside the application's
+ * directory.
  *
- * @throws TerminalError that says what is wrong, if it certainly cannot be deployed.
+ * @throws TerminalError with the cause if the application definitely cannot be deployed.
  */
 export function findSource(directory: string, ownData: string, options: SourceOptions = {}): Source {
   const { isCommit = false, buildsImages = true } = options;
@@ -57,7 +58,8 @@ export function findSource(directory: string, ownData: string, options: SourceOp
   const { root, folder } = isCommit ? { root: directory, folder: undefined } : placeInSource(directory);
   const ownRules = new IgnoreRules(root, [], [OWN_IGNORE_FILE]);
   const rules = isCommit ? ownRules : new IgnoreRules(root);
-  // The build warns of what they name and nobody has set. Many a `.gitignore` has `.env*`, which is not meant for them.
+  // The build warns about variables that the example files list but are not set. Upload these files even if `.gitignore` has
+  // `.env*`, which is rarely meant to cover them.
   const examples = EXAMPLES.map((example) => posix.join(folder ?? "", example));
   const own = relative(root, ownData).replaceAll("\\", "/");
   const upload =
@@ -116,7 +118,7 @@ function requireDirectory(directory: string): void {
   if (!status.isDirectory()) throw notFound(`${directory} is a file. Name the directory that it is in.`);
 }
 
-/** Where the application is: the root of its workspace, or its own directory, and its folder in there. */
+/** Returns the source root (the workspace root or the application's own directory) and the application's path within it. */
 export function placeInSource(directory: string): Pick<Source, "root" | "folder"> {
   const root = workspaceRoot(resolve(directory));
   const folder = relative(root, resolve(directory)).replaceAll("\\", "/");
