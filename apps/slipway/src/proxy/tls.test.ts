@@ -18,7 +18,7 @@ function use(...certificates: readonly (readonly [host: string, TestCertificate]
   harness.edge.certificates(certificates.map(([host, { cert, key }]) => ({ host, certificate: cert, key })));
 }
 
-/** The body, and the host names in the certificate. */
+/** Requests a page over TLS. Returns the body and the host names in the certificate. */
 function visit(host: string): Promise<{ readonly body: string; readonly names: string | undefined }> {
   return new Promise((resolve, reject) => {
     const visiting = {
@@ -36,7 +36,7 @@ function visit(host: string): Promise<{ readonly body: string; readonly names: s
   });
 }
 
-describe("the edge with TLS", () => {
+describe("the edge proxy with TLS", () => {
   beforeEach(async () => {
     harness = await EdgeHarness.open({ tlsPort: 0 });
     const say = (incoming: IncomingMessage): string =>
@@ -47,7 +47,7 @@ describe("the edge with TLS", () => {
   });
   afterEach(() => harness[Symbol.asyncDispose]());
 
-  it("visitors get the certificate of their host name, also one that has just come", async () => {
+  it("serves the certificate for the client's host name, including one that was just added", async () => {
     const names = (host: string): readonly [string, TestCertificate] => [
       host,
       makeCertificate({ names: [host], issuer: authority }),
@@ -61,20 +61,20 @@ describe("the edge with TLS", () => {
     await assert.rejects(visit(HOST));
   });
 
-  it("host names with a certificate lead to https", async () => {
+  it("redirects to https if the host name has a certificate", async () => {
     assert.equal((await fetchPage(harness.port, HOST, "/a?b")).body, "http /a?b");
     use([HOST, makeCertificate({ names: [HOST], issuer: authority })]);
     const { status, headers } = await fetchPage(harness.port, HOST, "/a?b");
     assert.equal(status, 308);
     assert.equal(headers["location"], `https://${HOST}:${harness.edge.tlsPort}/a?b`);
     assert.equal((await fetchPage(harness.port, "blog.example")).status, 200);
-    // A proxy in front may end TLS itself, and Slipway looks at a new version before visitors come.
+    // No redirect if an upstream proxy terminated TLS, or if Slipway is checking a new version before it gets traffic.
     const head = `GET /a HTTP/1.1\r\nHost: ${HOST}\r\nConnection: close\r\nX-Forwarded-Proto: https\r\n\r\n`;
     assert.match(await harness.talk(head), /https \/a/);
     assert.equal((await harness.edge.visit(HOST, AbortSignal.timeout(60_000), "shop-1")).status, 200);
   });
 
-  it("visitors may choose HTTP/2, which applications do not notice", async () => {
+  it("lets clients choose HTTP/2, transparently to the application", async () => {
     use([HOST, makeCertificate({ names: [HOST], issuer: authority })]);
     harness.fra.clear();
     const serving = await harness.serve((request, response) => {
@@ -107,13 +107,13 @@ describe("the edge with TLS", () => {
       expected(""),
       expected("boat"),
     ]);
-    // Closing the edge asks for the end of the session, and does not wait for its visitor.
+    // Closing the edge proxy closes the session without waiting for the client.
     const closed = once(session, "close");
     await harness.edge.close();
     await closed;
   });
 
-  it("HTTP/2 has windows for uploads from far away, and its streams end at a switch", async () => {
+  it("gives HTTP/2 uploads large flow-control windows, and ends HTTP/2 streams at a traffic switch", async () => {
     use([HOST, makeCertificate({ names: [HOST], issuer: authority })]);
     harness.fra.clear();
     const events = { "Content-Type": "text/event-stream" };

@@ -2,7 +2,7 @@ import { LATENCY_MS, type HostTraffic } from "../model/interfaces/edge.ts";
 
 const STATUS_ERROR = 500;
 
-/** Counts visits by host name. */
+/** Counts requests by host name. */
 export class Traffic {
   readonly #hosts = new Map<string, { -readonly [Key in keyof HostTraffic]: HostTraffic[Key] }>();
 
@@ -25,7 +25,7 @@ export class Traffic {
     known.latency = known.latency.with(index, (known.latency.at(index) ?? 0) + 1);
   }
 
-  /** Forgets host names that lead nowhere any more. */
+  /** Forgets host names that no longer have a route. */
   keep(hosts: ReadonlySet<string>): void {
     for (const host of this.#hosts.keys()) if (!hosts.has(host)) this.#hosts.delete(host);
   }

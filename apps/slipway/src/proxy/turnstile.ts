@@ -1,6 +1,9 @@
-/** So many of those who have waited go to a deployment at a time. Servers let 128 or more connections wait to be accepted. */
+/** How many held requests may go to a deployment concurrently. Servers have an accept backlog of at least 128 connections. */
 export const PLACES = 100;
-/** A request whose answer has not begun by then gives its place to the next one, ms. So slow ones hold nobody up for long. */
+/**
+ * A request releases its slot if its response has not started after this many milliseconds, so slow requests do not block
+ * the queue.
+ */
 export const PLACE_MS = 250;
 
 interface Waiter {
@@ -9,18 +12,18 @@ interface Waiter {
 }
 
 /**
- * Lets visitors who have waited go on a few at a time, in the order in which they came. All at once, they would open more connections
- * than the system keeps for an instance. It drops the others without a word, and those hang for many seconds or break off.
+ * Releases held requests a few at a time, in arrival order. Releasing them all at once would overflow the instance's accept
+ * backlog. The kernel silently drops the excess connections, which then hang for many seconds or fail.
  */
 export class Turnstile {
-  /** By deployment. A line exists while one of its places is taken. */
+  /** The queue of each deployment. A queue exists while at least one of its slots is in use. */
   readonly #lines = new Map<string, { taken: number; readonly waiting: Waiter[] }>();
 
   /**
-   * Resolves with the function that gives the place back. Calling that again changes nothing.
+   * Waits for a slot and resolves with an idempotent function that releases it.
    *
-   * Held requests wake up in no particular order, so the line is sorted by `arrived`. Otherwise the oldest request could wait for the
-   * whole backlog in addition to the whole hold.
+   * Held requests wake up in no particular order, so the queue is sorted by `arrived`. Otherwise the oldest request could
+   * wait for the whole backlog after already waiting for the whole hold.
    */
   async enter(deployment: string, arrived: number): Promise<() => void> {
     const line = this.#lines.get(deployment) ?? { taken: 0, waiting: [] };

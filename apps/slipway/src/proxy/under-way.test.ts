@@ -1,4 +1,4 @@
-/** What becomes of open connections when visitors are led to another version. */
+/** Tests what happens to open connections when traffic switches to another version. */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -16,7 +16,7 @@ const EVENTS = { "Content-Type": "text/event-stream" };
 const { signal } = new AbortController();
 
 let harness;
-/** Answers of the first version that the test has to end, by path. */
+/** The first version's pending responses, by path. The test must end them. */
 let open;
 
 function ask(path, options = {}) {
@@ -68,7 +68,7 @@ describe("a switch with open connections", () => {
     ["is held", hold],
     ["leads to what has been stopped", () => harness.fra.clear()],
   ]) {
-    it(`ends streams and WebSockets, and no download, when the host name ${what}`, async () => {
+    it(`closes streams and WebSockets, but not downloads, when the host name ${what}`, async () => {
       const [events, socket, download] = await Promise.all([
         answerTo("/events"),
         webSocket(),
@@ -81,7 +81,7 @@ describe("a switch with open connections", () => {
     });
   }
 
-  it("leaves streams and WebSockets alone when something else changes", async () => {
+  it("leaves streams and WebSockets open when an unrelated route changes", async () => {
     const [events, socket] = await Promise.all([answerTo("/events"), webSocket()]);
     harness.edge.route("other.localhost", { deployment: "two", version: 2 });
     await harness.edge.whenDrained("one", signal);
@@ -91,7 +91,7 @@ describe("a switch with open connections", () => {
     assert.equal(await text(events), "data: later\n\n");
   });
 
-  it("ends a stream that begins after the switch at the version before", async () => {
+  it("closes a stream that the previous version starts after the switch", async () => {
     const late = answerTo("/late");
     await until(() => open.has("/late"));
     harness.route("two", 2);
@@ -100,8 +100,8 @@ describe("a switch with open connections", () => {
     assert.equal(await text(await late), "");
   });
 
-  it("lets the next of those who have waited go on as soon as a stream has begun", async (t) => {
-    t.mock.timers.enable({ apis: ["setTimeout"] }); // No place becomes free by itself.
+  it("releases the next held request as soon as a stream has started", async (t) => {
+    t.mock.timers.enable({ apis: ["setTimeout"] }); // Slots never time out.
     hold();
     const answers = Array.from({ length: PLACES + 1 }, () => answerTo("/events"));
     while (harness.edge.traffic()[0]?.requests !== answers.length) await new Promise(setImmediate);
@@ -110,7 +110,7 @@ describe("a switch with open connections", () => {
     t.mock.timers.reset();
   });
 
-  it("takes events that answer a POST for a long answer, because nobody asks for them again", async () => {
+  it("treats events in response to a POST as a long response, because clients do not reconnect to them", async () => {
     const events = await answerTo("/events", { method: "POST" });
     harness.route("two", 2);
     await assert.rejects(harness.edge.whenDrained("one", AbortSignal.timeout(10)));
@@ -118,7 +118,7 @@ describe("a switch with open connections", () => {
     assert.equal(await text(events), "data: all\n\n");
   });
 
-  it("lets the live version serve everybody until its download has ended, and nobody after that", async () => {
+  it("lets the live version serve all requests until its download completes, and none after that", async () => {
     const download = await answerTo("/download");
     const drained = harness.edge.whenDrained("one", signal, { isLive: true });
     for (let visits = 0; visits < 3; visits++)
@@ -133,7 +133,7 @@ describe("a switch with open connections", () => {
     assert.equal((await next).body, "two");
   });
 
-  it("lets a live version that stays open serve on once it is drained", async () => {
+  it("keeps routing to a drained live version if staysOpen is set", async () => {
     await harness.edge.whenDrained("one", signal, { isLive: true, staysOpen: true });
     const page = fetchPage(harness.port, HOST);
     await until(() => harness.edge.traffic()[0]?.requests > 0);
@@ -142,7 +142,7 @@ describe("a switch with open connections", () => {
   });
 
   it("drains a live version whose short requests always overlap", async () => {
-    // Each request is answered when the next one has come, or after a moment.
+    // The server responds to each request when the next one arrives, or after a short delay.
     let last;
     const port = await harness.serve((_, response) => {
       last?.end();
@@ -164,7 +164,7 @@ describe("a switch with open connections", () => {
     await Promise.all(visitors);
   });
 
-  it("cuts what is open at a version that is stopped while visitors wait, and repeats only what may be", async () => {
+  it("aborts requests at a version that is stopped during a hold, and retries only those that are safe to retry", async () => {
     const download = await answerTo("/download");
     const [poll, order] = [answerTo("/poll"), answerTo("/order", { method: "POST" })];
     await until(() => open.size === 3);

@@ -5,26 +5,29 @@ import type { Address } from "../model/interfaces/region.ts";
 import type { CloseStream } from "./relay.ts";
 import type { DeploymentTargets } from "./snapshot.ts";
 
-/** A request is long from this age on, ms. No visitor waits for a long one. */
+/** A request counts as long-running after this many milliseconds. New requests never wait for a long-running one. */
 const LONG_MS = 1_000;
-/** How long a deployment that has been drained gets no request, unless its host names are held before, ms. */
+/** How long a drained deployment receives no requests, in milliseconds. Holding its host names ends this period early. */
 const SEALED_MS = 5_000;
-/** How long a stream that is closed may take for the frame or event that it has begun, ms. While visitors wait, it has `LONG_MS`. */
+/**
+ * How long a closing stream may take to finish its current frame or event, in milliseconds. `LONG_MS` applies instead while
+ * requests are held.
+ */
 const LAST_UNIT_MS = 5_000;
 
-/** A request at an instance. */
+/** A request in flight at an instance. */
 export interface Passage {
   readonly host: string;
   readonly deployment: string;
-  /** By `performance.now()`. */
+  /** The start time, from `performance.now()`. */
   readonly since: number;
-  /** Closes the connection to the instance. Whoever opens that sets it. */
+  /** Closes the connection to the instance. Set by the code that opens the connection. */
   cut: () => void;
-  /** The instance. Undefined for a stream that is being closed. */
+  /** The instance's address. Undefined for a stream that is being closed. */
   readonly address: Address | undefined;
-  /** The request is sent to another instance if this attempt is abandoned. */
+  /** True if the request is sent to another instance when this attempt is abandoned. */
   readonly isRetryable: boolean;
-  /** Fails the attempt as a broken connection, unless the response has begun. Set together with `cut`. */
+  /** Fails the attempt as a broken connection, unless the response has started. Set together with `cut`. */
   abandon: (reason: string) => void;
 }
 
@@ -32,19 +35,22 @@ interface Drain extends DrainOptions {
   readonly tell: () => void;
 }
 
-/** Knows what is open at each deployment, tells when that has ended, and closes what must not outlast a switch. */
+/**
+ * Tracks the in-flight requests and streams of each deployment. Reports when a deployment is drained, and closes connections
+ * that must not outlast a traffic switch.
+ */
 export class UnderWay {
-  /** By deployment, the oldest first. No set is empty. */
+  /** In-flight requests by deployment, oldest first. Empty sets are removed. */
   readonly #requests = new Map<string, Set<Passage>>();
-  /** WebSockets and event streams. They have no end to wait for. */
+  /** WebSockets and event streams. They never complete, so a drain does not wait for them. */
   readonly #streams = new Map<Passage, CloseStream>();
   readonly #drains = new Map<string, Set<Drain>>();
-  /** Until when a deployment gets no request. */
+  /** The time until which each drained deployment receives no requests. */
   readonly #sealed = new Map<string, number>();
   #hosts: ReadonlyMap<string, EdgeRoute> = new Map();
   #running: ReadonlyMap<string, unknown> = new Map();
 
-  /** `running` has the deployments with an instance, healthy or not. */
+  /** Applies new routes. `running` contains the deployments that have an instance, healthy or not. */
   take(hosts: ReadonlyMap<string, EdgeRoute>, running: ReadonlyMap<string, unknown>): void {
     this.#hosts = hosts;
     this.#running = running;
@@ -53,7 +59,8 @@ export class UnderWay {
     for (const stream of this.#streams.keys()) this.#closeIfAstray(stream);
     for (const [deployment, requests] of this.#requests) {
       if (running.has(deployment)) continue;
-      // It has been asked to end. A program that finishes its requests first would keep the next version's visitors waiting.
+      // The deployment was asked to stop. If it finished its requests first, the requests held for the next version would
+      // wait longer.
       for (const { host, cut } of requests) {
         const route = hosts.get(host);
         if (route !== undefined && (route.state === "held" || route.deployment === undefined)) cut();
@@ -61,7 +68,7 @@ export class UnderWay {
     }
   }
 
-  /** Gives up the requests that await a response from an unresponsive instance, and the retryable ones at a stalled instance. */
+  /** Abandons the requests that await a response from an unresponsive instance, and the retryable ones at a stalled instance. */
   abandon(deployment: string, { unresponsive = [], stalled = [] }: DeploymentTargets): void {
     const all = [...unresponsive, ...stalled];
     if (all.length === 0) return;
@@ -90,7 +97,7 @@ export class UnderWay {
     return passage;
   }
 
-  /** Calling it again changes nothing. */
+  /** Marks a request as complete. Idempotent. */
   end(passage: Passage): void {
     const { deployment } = passage;
     const requests = this.#requests.get(deployment);
@@ -99,7 +106,10 @@ export class UnderWay {
     this.#drained(deployment);
   }
 
-  /** The request has become a stream. It stays open until the visitor's connection closes, or its host name leads elsewhere. */
+  /**
+   * Turns a request into a stream, which stays open until the client's connection closes or the route of its host name
+   * changes.
+   */
   keepAsStream(passage: Passage, connection: EventEmitter, close: CloseStream): void {
     this.#streams.set(passage, close);
     connection.once("close", () => this.#streams.delete(passage));
@@ -107,7 +117,7 @@ export class UnderWay {
     this.end(passage);
   }
 
-  /** The edge ends, or leaves its visitors to another one. */
+  /** Closes all streams. Called when the edge proxy shuts down or is replaced. */
   closeStreams(): void {
     for (const stream of this.#streams.keys()) this.#close(stream, LONG_MS);
   }
@@ -129,8 +139,9 @@ export class UnderWay {
   }
 
   /**
-   * Whether a request that arrived at that time has to wait. A busy deployment is never without requests by itself. So while somebody
-   * waits for that and only short ones are under way, new ones wait until those have ended or have turned out to be long.
+   * Returns true if a request that arrived at `arrived` must wait for a drain. A busy deployment never becomes idle on its
+   * own. So while a drain is pending and only short requests are in flight, new requests wait until those complete or become
+   * long-running.
    */
   isPaused(deployment: string, arrived: number): boolean {
     if (this.#drains.size + this.#sealed.size === 0) return false;
@@ -156,13 +167,16 @@ export class UnderWay {
   #closeIfAstray(stream: Passage): void {
     const { host, deployment } = stream;
     const route = this.#hosts.get(host);
-    if (route === undefined) return; // A Slipway that has just started may not have told its routes yet.
+    if (route === undefined) return; // A newly started Slipway may not have sent its routes yet.
     const isOpen = (route.state ?? "open") === "open";
     if (isOpen && route.deployment === deployment && this.#running.has(deployment)) return;
     this.#close(stream, route.state === "held" ? LONG_MS : LAST_UNIT_MS);
   }
 
-  /** It counts as a request until it is closed, so that its version is not stopped in the middle of a frame or an event. */
+  /**
+   * Closes a stream. It counts as a request until then, so that its version is not stopped in the middle of a frame or
+   * event.
+   */
   #close(stream: Passage, withinMs: number): void {
     const closed = this.#streams.get(stream)?.(withinMs);
     this.#streams.delete(stream);

@@ -9,7 +9,7 @@ import { until } from "@holdfast/testkit";
 
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 
-/** Two instances. Requests go to the first, which leaves its responses to the test. */
+/** Starts two instances. Requests go to the first one, whose responses the test controls. */
 async function open(t, protocol) {
   const harness = await EdgeHarness.open();
   t.after(() => harness[Symbol.asyncDispose]());
@@ -44,7 +44,7 @@ const UNRESPONSIVE = { status: "restarting", isUnresponsive: true };
 
 for (const protocol of [undefined, "h2c"])
   describe(`requests in flight at an instance that speaks ${protocol ?? "HTTP/1.1"}`, () => {
-    it("are retried or ended when it stops responding, unless their response has begun", async (t) => {
+    it("are retried or failed when it stops responding, unless their response has started", async (t) => {
       const { pending, report, send } = await open(t, protocol);
       const begun = send("GET");
       (await until(() => pending[0])).write("begun, ");
@@ -59,7 +59,7 @@ for (const protocol of [undefined, "h2c"])
       assert.equal(await text(download), "begun, finished");
     });
 
-    it("are retried but not ended when it may just be busy", async (t) => {
+    it("are retried but never failed when it may just be busy", async (t) => {
       const { pending, report, send } = await open(t, protocol);
       const post = send("POST");
       await until(() => pending.length === 1);
@@ -71,7 +71,7 @@ for (const protocol of [undefined, "h2c"])
       assert.equal(await text(await post), "slow");
     });
 
-    it("continue when it only loses new traffic", async (t) => {
+    it("continue when it only stops receiving new traffic", async (t) => {
       const { pending, report, send } = await open(t, protocol);
       const post = send("POST");
       await until(() => pending.length === 1);

@@ -28,29 +28,35 @@ import type { Snapshot } from "./snapshot.ts";
 import { Traffic } from "./traffic.ts";
 import { UnderWay } from "./under-way.ts";
 
-/** Many servers close connections that were idle for some seconds, without having said so. A request sent then is lost. */
+/**
+ * The idle timeout for connections to instances. Many servers close idle connections after a few seconds without notice, and
+ * a request sent at that moment is lost.
+ */
 const IDLE_MS_MAX = 1_000;
-/** Proxies in front of Slipway keep idle connections for a minute, and have the same trouble with those that are closed earlier. */
+/**
+ * The idle timeout for client connections. Proxies in front of Slipway keep idle connections for a minute, and would hit the
+ * same race with a shorter timeout.
+ */
 const VISITOR_IDLE_MS_MAX = 75_000;
-/** How long the headers of a request may take, ms. The body may take any time, as long as it does not stop. */
+/** The timeout for receiving request headers, in milliseconds. The body may take any time as long as it does not stall. */
 const HEADERS_MS_MAX = 60_000;
-/** After this silence the system asks whether a visitor still exists, ms. */
+/** The idle time before the first TCP keep-alive probe, in milliseconds. */
 const PROBE_MS = 10_000;
-/** How long requests may go on when the edge is closed, ms. */
+/** How long in-flight requests may continue after the edge proxy starts closing, in milliseconds. */
 const CLOSE_MS_MAX = 30_000;
 const SWEEP_MS = 1_000;
-/** How often it is looked whether connections have become idle, ms. */
+/** The interval between checks for idle connections while closing, in milliseconds. */
 const CLOSING_MS = 50;
-/** The port that addresses with https do not name. */
+/** The default port of https URLs. */
 const TLS_PORT = 443;
 const CHALLENGE_PATH = "/.well-known/acme-challenge/";
 
-/** The same address of IPv6, for visitors whose "localhost" is that. */
+/** The IPv6 equivalent of each address, for clients that resolve "localhost" to IPv6. */
 const OTHER_FAMILY: Readonly<Record<string, string>> = { "127.0.0.1": "::1", "0.0.0.0": "::" };
 
-/** A listening port, as an edge tells the one that replaces it. */
+/** Describes a listening port that an edge proxy hands over to its successor. */
 export interface ListeningPort {
-  /** The settings that all ports come from. */
+  /** The host and port settings that produced these ports. */
   readonly wanted: string;
   readonly ports: Ports;
   readonly isSecure: boolean;
@@ -65,7 +71,7 @@ export class VisitorServer implements Front {
   readonly #underWay = new UnderWay();
   readonly #routing = new Routing(this.#traffic, this.#underWay);
   readonly #open = new Set<ServerResponse>();
-  /** Connections that have asked for another protocol. Node's servers no longer know them. */
+  /** Connections that requested a protocol upgrade. Node's servers no longer track them. */
   readonly #upgraded = new Set<Duplex>();
   readonly #http2 = new Http2Front((request, response) => this.#serveRequest(request, response));
   readonly #priorKnowledge = new PriorKnowledge((socket) => this.#http2.take(socket));
@@ -102,18 +108,18 @@ export class VisitorServer implements Front {
   async #listenOn(host: string, wanted: number, isSecure: boolean): Promise<number> {
     const port = await listenNear(this.#serve(isSecure), wanted, host);
     const other = OTHER_FAMILY[host];
-    if (other !== undefined) await listen(this.#serve(isSecure), port, other).catch(() => undefined); // Without IPv6 it has no visitors.
+    if (other !== undefined) await listen(this.#serve(isSecure), port, other).catch(() => undefined); // IPv6 may be unavailable.
     return port;
   }
 
-  /** Goes on with a port of an edge that is replaced. */
+  /** Takes over a port from the edge proxy that is being replaced. */
   adopt({ wanted, ports, isSecure }: ListeningPort, server: NetServer): void {
     this.#wanted = wanted;
     this.#ports = ports;
     this.#serve(isSecure).listen(server, BACKLOG);
   }
 
-  /** The ports, for the edge that replaces this one. */
+  /** Returns the listening ports, for handover to a successor. */
   listening(): readonly { readonly port: ListeningPort; readonly server: NetServer }[] {
     const facts = { wanted: this.#wanted, ports: this.#ports };
     return this.#servers.flatMap((server) =>
@@ -152,8 +158,8 @@ export class VisitorServer implements Front {
   }
 
   /**
-   * Stops listening. Connections are closed after their next answer, and those that are idle after `idleMs`: closed earlier, one
-   * could meet a request. Resolves when all have ended, for which they have 30 s.
+   * Stops listening. Active connections close after their next response. Idle connections close after `idleMs`, because
+   * closing them earlier could race with a request. Resolves when all connections have closed, forcibly after 30 seconds.
    */
   async leave(idleMs: number): Promise<void> {
     this.#isLeaving = true;
@@ -198,7 +204,7 @@ export class VisitorServer implements Front {
       maxHeaderSize: HEADERS_BYTES_MAX,
       keepAlive: true,
       keepAliveInitialDelay: PROBE_MS,
-      // Java's client asks for HTTP/2 in this way, and is content with HTTP/1.1. Its request may have a body.
+      // Java's HTTP client requests an h2c upgrade, possibly with a body, and accepts an HTTP/1.1 response.
       shouldUpgradeCallback: ({ headers }: IncomingMessage) => headers.upgrade?.toLowerCase() !== "h2c",
     };
     const server = isSecure
@@ -208,7 +214,8 @@ export class VisitorServer implements Front {
           SNICallback: (host, done) => done(null, this.#secure.find(host)),
         })
       : createServer(options);
-    // Answer visitors that have closed their sending side. Node has this setting, but its types do not.
+    // Respond to clients that have half-closed the connection. Node supports this setting, but its type declarations omit
+    // it.
     Reflect.set(server, "httpAllowHalfOpen", true);
     const onRequest = (request: IncomingMessage, response: ServerResponse): void =>
       this.#serveRequest(request, response);
@@ -275,7 +282,7 @@ export class VisitorServer implements Front {
 
   #callOf(request: IncomingMessage, isGone: () => boolean): Call {
     const origin: Origin = originOf(request, this.#trusted);
-    // The name in the Host header, without the port and the dot that may end a complete name.
+    // The Host header without its port or the trailing dot of a fully qualified name.
     const asked = (request.headers.host ?? "").replace(/\.?(:\d*)?$/, "").toLowerCase();
     const host = this.#links.hostAt(request.socket.localPort) ?? asked;
     return { request, origin, host, isGone, visit: String(request.headers[VISIT_HEADER] ?? "") };
@@ -287,7 +294,7 @@ export class VisitorServer implements Front {
       : undefined;
   }
 
-  /** Where the same page is with TLS, if the host name has a certificate and the visitor came without. */
+  /** Returns the https URL to redirect to, if the request used plain HTTP and the host name has a certificate. */
   #secureAddress({ host, origin, request, visit }: Call): string | undefined {
     const { tlsPort } = this.#ports;
     if (tlsPort === undefined || origin.protocol !== "http" || visit !== "") return undefined;
@@ -304,8 +311,8 @@ export class VisitorServer implements Front {
   }
 
   /**
-   * A visitor that has ended its side may wait for the answer, or be gone. Only writing tells: with that, the system of one that
-   * is gone resets the connection. Clients ignore a "continue" that they did not ask for.
+   * Detects disconnected clients. A half-closed client may be waiting for the response or may be gone, and only a write
+   * distinguishes the two: a client that is gone resets the connection. Clients ignore an unsolicited 100 Continue.
    */
   #findGone(): void {
     for (const response of this.#open) {
@@ -323,10 +330,10 @@ function answer(request: IncomingMessage, response: ServerResponse, page: EdgePa
   }
   const { type, body } = renderPage(page, request);
   response.writeHead(page.status, pageHeaders(page, type)).end(request.method === "HEAD" ? "" : body);
-  request.resume(); // The rest of a body must not block the next request.
+  request.resume(); // Discard the rest of the body, so that it does not block the next request.
 }
 
-/** Unlike `close` of an HTTP server, leaves idle connections open. */
+/** Stops accepting connections. Unlike an HTTP server's `close`, this leaves idle connections open. */
 function stopListening(server: Server): void {
   if (server.listening) NetServer.prototype.close.call(server);
 }

@@ -1,4 +1,4 @@
-/** What visitors do that browsers do not, and what instances do that they should not. */
+/** Tests unusual client behavior and misbehaving instances. */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -13,7 +13,7 @@ import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 
 let harness: EdgeHarness;
 
-describe("the edge and odd visitors", () => {
+describe("the edge proxy with unusual clients", () => {
   beforeEach(async () => {
     harness = await EdgeHarness.open();
     harness.route("shop-1", 1);
@@ -21,7 +21,7 @@ describe("the edge and odd visitors", () => {
   afterEach(() => harness[Symbol.asyncDispose]());
 
   describe("no request is lost", () => {
-    it("when the instance that got it ends: another one answers", async () => {
+    it("when its instance exits: another instance responds", async () => {
       const ended: string[] = [];
       for (const region of [harness.fra, harness.iad]) {
         const port = await harness.serve((request, response) => {
@@ -36,7 +36,7 @@ describe("the edge and odd visitors", () => {
       assert.match(body, /fra|iad/);
     });
 
-    it("but one that ends instances reaches two of them at most", async () => {
+    it("except one that crashes instances, which reaches at most two of them", async () => {
       let ended = 0;
       const port = await harness.serve(({ socket }) => {
         ended += 1;
@@ -47,7 +47,7 @@ describe("the edge and odd visitors", () => {
       assert.equal(ended, 2);
     });
 
-    it("when it has a body and no instance takes it: it waits, and is sent once", async () => {
+    it("when it has a body and no instance accepts connections: it waits and is sent once", async () => {
       harness.fra.serve("shop-1", await harness.deadPort());
       const orders: string[] = [];
       const port = await harness.serve((request, response) => {
@@ -63,7 +63,7 @@ describe("the edge and odd visitors", () => {
       assert.deepEqual(orders, ["one boat"]);
     });
 
-    it("when an instance closes connections that are idle: they are not used for long", async () => {
+    it("when an instance closes idle connections: the proxy stops reusing them first", async () => {
       const sockets = new Set<Socket>();
       const { server, port } = await harness.server((request, response) => {
         sockets.add(request.socket);
@@ -79,7 +79,7 @@ describe("the edge and odd visitors", () => {
     });
   });
 
-  it("an answer that breaks off does so for the visitor, too, and one that is left is given up", async () => {
+  it("propagates an aborted response to the client, and a client disconnect to the instance", async () => {
     const left = Promise.withResolvers<void>();
     const broken = Promise.withResolvers<Socket>();
     const port = await harness.serve((request, response) => {
@@ -108,7 +108,7 @@ describe("the edge and odd visitors", () => {
     await left.promise;
   });
 
-  it("an event stream keeps no version running, and ends with its visitor", async () => {
+  it("an event stream does not block a drain, and ends when its client disconnects", async () => {
     const left = Promise.withResolvers<void>();
     const port = await harness.serve((_, response) => {
       response.writeHead(200, { "Content-Type": "text/event-stream" }).write("data: ahoy\n\n");
@@ -126,7 +126,7 @@ describe("the edge and odd visitors", () => {
     await left.promise;
   });
 
-  it("visits, errors and times are counted by host name", async () => {
+  it("requests, errors and latencies are counted by host name", async () => {
     harness.fra.serve(
       "shop-1",
       await harness.serve(({ url }, response) => response.writeHead(url === "/" ? 200 : 500).end()),
@@ -144,7 +144,7 @@ describe("the edge and odd visitors", () => {
     );
   });
 
-  describe("a visitor of several instances", () => {
+  describe("a client of a deployment with several instances", () => {
     beforeEach(async () => {
       for (const region of [harness.fra, harness.iad]) {
         region.serve("shop-1", await harness.serve((_, response) => response.end(region.name)));
@@ -164,7 +164,7 @@ describe("the edge and odd visitors", () => {
           .end();
       });
 
-    it("stays with the one of its cookie, and else with one for its address", async () => {
+    it("stays on the instance in its cookie, or else on one derived from its address", async () => {
       const regions = new Set<unknown>();
       for (let address = 0; address < 12; address++) {
         const from = { "x-forwarded-for": `203.0.113.${address}` };
@@ -184,19 +184,19 @@ describe("the edge and odd visitors", () => {
       assert.equal(regions.size, 2);
     });
 
-    it("gets no cookie when there is only one", async () => {
+    it("gets no cookie when there is only one instance", async () => {
       harness.iad.clear();
       assert.equal((await visit({})).headers["set-cookie"], undefined);
     });
   });
 
-  describe("a visitor that is no browser", () => {
-    it("may end its side before the answer comes", async () => {
+  describe("a client that is not a browser", () => {
+    it("may half-close the connection before the response arrives", async () => {
       const reached = Promise.withResolvers<ServerResponse>();
       harness.fra.serve("shop-1", await harness.serve((_, response) => reached.resolve(response)));
       const socket = connect({ port: harness.port, host: "127.0.0.1", allowHalfOpen: true });
       socket.setEncoding("utf8").end(`GET / HTTP/1.1\r\nHost: ${HOST}\r\n\r\n`);
-      // The edge probes a half-closed connection with "100 Continue".
+      // The edge proxy probes a half-closed connection with "100 Continue".
       await once(socket, "readable");
       (await reached.promise).end("patience");
       assert.match((await socket.toArray()).join(""), /^HTTP\/1\.1 100 [^]*HTTP\/1\.1 200 [^]*patience/);
@@ -215,7 +215,7 @@ describe("the edge and odd visitors", () => {
       assert.doesNotMatch(answer, /chunked/i);
     });
 
-    it("may ask for the head alone", async () => {
+    it("may send a HEAD request", async () => {
       harness.fra.serve(
         "shop-1",
         await harness.serve((_, response) => response.setHeader("Content-Length", 5).end("whole")),
@@ -224,7 +224,7 @@ describe("the edge and odd visitors", () => {
       assert.match(answer, /Content-Length: 5\r\n[^]*\r\n\r\n$/);
     });
 
-    it("may send and get trailers", async () => {
+    it("may send and receive trailers", async () => {
       const port = await harness.serve((request, response) => {
         response.writeHead(200, { Trailer: "Sum" });
         request.resume().once("end", () => {
@@ -239,7 +239,7 @@ describe("the edge and odd visitors", () => {
       assert.match(answer, /\r\n0\r\nSum: of 1\r\n\r\n$/);
     });
 
-    it("may ask whether to send the body, which the instance decides", async () => {
+    it("may send Expect: 100-continue, and the instance decides whether to accept the body", async () => {
       const { server, port } = await harness.server((_, response) => response.end("never"));
       server.on("checkContinue", (request: IncomingMessage, response) => {
         if (request.url === "/large") return void response.writeHead(413).end();
@@ -273,7 +273,7 @@ describe("the edge and odd visitors", () => {
       assert.deepEqual(await ask("/large"), [413, false]);
     });
 
-    it("may ask for HTTP/2 in passing, as Java does, or name the host in the first line", async () => {
+    it("may request an h2c upgrade, as Java does, or put the host in the request line", async () => {
       const port = await harness.serve((request, response) => {
         request
           .setEncoding("utf8")
@@ -285,7 +285,7 @@ describe("the edge and odd visitors", () => {
       assert.match(await harness.talk(`${head}\r\n\r\nboat`), /^HTTP\/1\.1 200 [^]*\/order\?a got boat/);
     });
 
-    it("gets the answer of an instance that does not want the rest of its upload", async () => {
+    it("receives the response of an instance that declines the rest of the upload", async () => {
       const port = await harness.serve((_, response) =>
         response.writeHead(413, { Connection: "close" }).end("too large"),
       );

@@ -8,23 +8,23 @@ const CLOSE = 0x08;
 const MASKED = 0x80;
 const LENGTH = 0x7f;
 const MASK_BYTES = 4;
-/** Lengths in a frame's second byte that say how many bytes the real one has. */
+/** Maps the special lengths in a frame's second byte to the size of the extended length field, in bytes. */
 const LENGTH_BYTES: Readonly<Record<number, number>> = { 126: 2, 127: 8 };
 const BYTE_VALUES = 256;
 
-/** "Service restart": the client may connect again. */
+/** Close code "Service Restart": the client may reconnect. */
 export const RESTART = 1012;
-/** "Going away", which is what a server hears from a browser that leaves the page. */
+/** Close code "Going Away", which a browser sends when it leaves the page. */
 export const GOING_AWAY = 1001;
 
-/** The frames of one direction of a WebSocket. Only their heads are read. */
+/** Tracks frame boundaries in one direction of a WebSocket. Parses only the frame headers. */
 export class Frames implements Units {
-  /** Whether a closing frame has begun. No frame may follow that. */
+  /** Whether a close frame has started. No frame may follow it. */
   hasClosed = false;
   #next: "opcode" | "length" | "rest" = "opcode";
   #lengthBytes = 0;
   #maskBytes = 0;
-  /** Bytes of mask and payload that are still to come, once the length is whole. */
+  /** The remaining bytes of mask and payload. Valid once the length has been fully read. */
   #left = 0;
 
   get isBetween(): boolean {
@@ -64,7 +64,7 @@ export class Frames implements Units {
   }
 }
 
-/** A frame that closes a WebSocket. Servers take only masked frames, and clients only others. */
+/** Builds a WebSocket close frame. Servers accept only masked frames, and clients accept only unmasked ones. */
 export function closingFrame(code: number, reader: "client" | "server"): Uint8Array {
   const payload = [Math.floor(code / BYTE_VALUES), code % BYTE_VALUES];
   if (reader === "client") return Uint8Array.of(FINAL | CLOSE, payload.length, ...payload);

@@ -1,8 +1,9 @@
-// What the edge adds to a request, measured by hand on an idle machine:
+// Measures the latency that the edge proxy adds to a request. Run it manually on an idle machine:
 //
 //   node --conditions=@holdfast/source apps/slipway/src/proxy/testing/latency.ts
 //
-// One visitor after another asks a small server directly, and through the edge's process, in turns. All three are processes.
+// A client sends sequential requests to a small server, alternating between a direct connection and the edge proxy. The
+// client, the proxy and the server are separate processes.
 
 import { Agent, request } from "node:http";
 
@@ -39,7 +40,7 @@ for (let round = 0; round <= ROUNDS; round++) {
     for (let count = 0; count < REQUESTS; count++) {
       const begin = performance.now();
       await visit(port);
-      if (round > 0) measured.push(performance.now() - begin); // The first round warms up.
+      if (round > 0) measured.push(performance.now() - begin); // The first round is a warm-up.
     }
   }
 }

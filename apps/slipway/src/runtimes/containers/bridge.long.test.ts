@@ -1,4 +1,4 @@
-// A bridge changes the network that it is made in. So this file runs itself again, in a network namespace of its own.
+// Creating a bridge modifies the current network namespace, so this file reruns itself in a new one.
 
 import assert from "node:assert/strict";
 import { execFile, execFileSync, spawnSync } from "node:child_process";
@@ -22,7 +22,7 @@ if (outside === undefined) {
     existsSync("/usr/lib/cni/bridge") &&
     spawnSync("unshare", ["--net", "iptables", "-t", "nat", "-L"], { env: { PATH } }).status === 0;
   it(
-    "containers in a network of their own",
+    "containers on a bridge network",
     { skip: skip || (!canBridge && "no bridge can be made here") },
     async () => {
       const { NODE_TEST_CONTEXT: _, ...others } = process.env;
@@ -34,10 +34,10 @@ if (outside === undefined) {
     },
   );
 } else {
-  it("listen on one fixed port side by side, and reach other projects", async (t) => {
+  it("listen on the same fixed port concurrently, and reach other projects", async (t) => {
     assert.notEqual(readlinkSync("/proc/self/ns/net"), outside);
     execFileSync("ip", ["link", "set", "lo", "up"]);
-    // Where the bridge's programs and podman note addresses and namespaces.
+    // The CNI plugins and podman record addresses and namespaces in these directories.
     for (const folder of ["/var/lib/cni", "/run/netns"])
       execFileSync("mount", ["--mkdir", "-t", "tmpfs", "tmpfs", folder]);
     const podman = await startPodman({ bridge: true });

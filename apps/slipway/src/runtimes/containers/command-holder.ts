@@ -1,9 +1,10 @@
-// The process between Slipway and a one-off command in a container. It has the command's input, outputs and exit code as its own.
+// The process between Slipway and a one-off command in a container. It passes through the command's stdin, stdout, stderr
+// and exit code.
 //
 //   node command-holder.ts GRACE_MS 3<pipe
 //
-// What to run comes over descriptor 3, because it holds secrets. When that closes, because Slipway lets go or is killed, the container
-// is ended.
+// The run definition contains secrets, so it arrives on file descriptor 3. The container is stopped when that descriptor
+// closes, either because Slipway closes it or because Slipway is killed.
 
 import { Socket } from "node:net";
 
@@ -13,12 +14,12 @@ import type { ContainerRun } from "./container-run.ts";
 
 export const COMMAND_HOLDER = import.meta.filename;
 
-/** As shells report a command that they cannot run. */
+/** The exit code that shells use for a command that cannot be executed. */
 const NOT_RUN = 126;
 
 if (process.argv[1] === COMMAND_HOLDER) {
   const line = new Socket({ fd: 3 }).on("error", () => undefined); // "close" follows.
-  for (const output of [process.stdout, process.stderr]) output.on("error", () => undefined); // Nobody reads any more.
+  for (const output of [process.stdout, process.stderr]) output.on("error", () => undefined); // The reader has gone away.
   onJson(line, (run) => void hold(run as ContainerRun, line));
 }
 

@@ -1,4 +1,4 @@
-/** Docker's API at a socket of this machine. podman speaks it too. */
+/** A client for the Docker API on a local socket. podman implements the same API. */
 
 import { request, type ClientRequest, type IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
@@ -11,12 +11,12 @@ const SILENCE_MS = 120_000;
 const STATUS_ERROR = 400;
 const STATUS_NOT_FOUND = 404;
 
-/** The engine does not answer. Nothing is known about its containers then. */
+/** The engine did not respond, so the state of its containers is unknown. */
 export class EngineGone extends Error {
   override readonly name = "EngineGone";
 }
 
-/** The engine has answered that it cannot do something. */
+/** The engine responded with an error. */
 export class EngineRefusal extends Error {
   override readonly name = "EngineRefusal";
   readonly status: number;
@@ -35,12 +35,15 @@ export interface EngineRequest {
   /** Sent as JSON. */
   readonly body?: unknown;
   readonly headers?: Readonly<Record<string, string>>;
-  /** How long the engine may say nothing, ms. 0: for ever. Default: two minutes. */
+  /** The idle timeout in milliseconds, or 0 for none. Defaults to two minutes. */
   readonly silenceMs?: number;
   readonly signal?: AbortSignal;
 }
 
-/** Paths have no version: recent engines refuse old ones, and old engines recent ones. What is used here is the same in all. */
+/**
+ * Paths omit the API version, because recent engines reject old versions and old engines reject recent ones. The endpoints
+ * used here are the same in all versions.
+ */
 export class ContainerEngine {
   readonly socket: string;
 
@@ -48,18 +51,18 @@ export class ContainerEngine {
     this.socket = socket;
   }
 
-  /** The JSON of the answer, if it has any. @throws EngineGone, EngineRefusal */
+  /** Returns the parsed JSON response, or undefined if the body is empty. @throws EngineGone, EngineRefusal */
   async call<Answer>(method: string, path: string, options: EngineRequest = {}): Promise<Answer> {
     const answer = await this.read(method, path, options);
     return (answer === "" ? undefined : JSON.parse(answer)) as Answer;
   }
 
-  /** The whole answer. @throws EngineGone, EngineRefusal */
+  /** Returns the whole response body. @throws EngineGone, EngineRefusal */
   async read(method: string, path: string, options: EngineRequest = {}): Promise<string> {
     return this.#bodyOf(await this.open(method, path, options));
   }
 
-  /** A successful response, whose body the caller must read or destroy. @throws EngineGone, EngineRefusal */
+  /** Returns a successful response, whose body the caller must read or destroy. @throws EngineGone, EngineRefusal */
   open(method: string, path: string, options: EngineRequest = {}): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
       this.#send(method, path, options, reject).once("response", (response) => {
@@ -74,7 +77,7 @@ export class ContainerEngine {
     return (await this.open("GET", "/_ping")).resume().headers["libpod-api-version"] !== undefined;
   }
 
-  /** A connection to the input and the outputs of a container. It ends with the container, or with the engine. */
+  /** Attaches to a container's stdin, stdout and stderr. The connection closes when the container or the engine exits. */
   attach(container: string, hasInput: boolean): Promise<Duplex> {
     const path = `/containers/${container}/attach?stream=1&stdout=1&stderr=1&stdin=${Number(hasInput)}`;
     return new Promise((resolve, reject) => {
@@ -90,10 +93,10 @@ export class ContainerEngine {
     });
   }
 
-  /** Kills a container and deletes it, if there is one. */
+  /** Kills and deletes a container, if it exists. */
   async remove(container: string): Promise<void> {
     const path = `/containers/${container}`;
-    // podman's "force" gives a running container time.
+    // Kill it first, because podman's "force" gives a running container a grace period.
     await this.call("POST", `${path}/kill`).catch((error: unknown) => {
       if (error instanceof EngineGone) throw error;
     });

@@ -10,11 +10,14 @@ import { findAllWithin } from "../../processes/leftovers.ts";
 import { EngineGone, type ContainerEngine } from "./container-engine.ts";
 import { outputsIn } from "./output-frames.ts";
 
-/** A file in an instance's folder: the present container has passed once. A Slipway that takes it over does not wait again. */
+/**
+ * A marker file in an instance's directory: the current container has passed its check once. After a takeover, Slipway does
+ * not wait for the check again.
+ */
 export const PASSED_FILE = "healthcheck-passed";
 
 const OUTPUT_CHARACTERS = 200;
-/** As shells and container runtimes report a program that the image lacks. */
+/** Matches the messages of shells and container runtimes about a program that is missing from the image. */
 const MISSING_PROGRAM =
   /(sh|\d): \S+: (command )?not found$|executable file not found|OCI runtime .*(no such file|not found)/m;
 const LOOPBACK = /localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1?\]/;
@@ -25,7 +28,7 @@ export interface CheckResult {
   readonly reason: string;
 }
 
-/** Why the HEALTHCHECK of an image is not used. Undefined if it is used, or if there is none. */
+/** Returns the reason an image's HEALTHCHECK is skipped, or undefined if the check runs or the image has none. */
 export function healthcheckWarning(
   { imageConfig, health, port }: Pick<InstanceSpec, "imageConfig" | "health" | "port">,
   network: string,
@@ -65,10 +68,10 @@ export class ContainerHealthcheck {
   }
 
   async notePassed(): Promise<void> {
-    await writeFile(join(this.#home, PASSED_FILE), "").catch(() => undefined); // The next Slipway then checks again.
+    await writeFile(join(this.#home, PASSED_FILE), "").catch(() => undefined); // At worst, the check runs again after Slipway restarts.
   }
 
-  /** Never rejects. */
+  /** Runs the check once. Never rejects. */
   async run(ended: AbortSignal): Promise<CheckResult> {
     try {
       return await this.#execute(ended);

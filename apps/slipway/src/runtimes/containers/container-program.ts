@@ -15,26 +15,26 @@ import { LinkRelays } from "./link-relays.ts";
 import { outputsIn } from "./output-frames.ts";
 import { UNSAVED_FILE, unsavedFilesOf } from "./unsaved-files.ts";
 
-/** Between attempts to reach the engine, ms. */
+/** The delay between attempts to reach the engine, in milliseconds. */
 const PAUSE_MS = 500;
-/** How long to wait for the last output of an instance that has ended, ms. */
+/** How long to wait for an instance's remaining output after it exits, in milliseconds. */
 const LAST_WORDS_MS = 2_000;
 /** The default of `ContainerRun.engineWaitMs`. */
 const ENGINE_WAIT_MS = 60_000;
-/** A wait for the container's exit is renewed this often, so that an engine that hangs is noticed, ms. */
+/** How often the wait for the container's exit is reissued to detect a hung engine, in milliseconds. */
 const RENEW_MS = 30_000;
 const MEGABYTE = 1024 * 1024;
 const SIGKILL = 9;
 const KILLED = 137;
-/** As Docker and podman call a container that has never run. */
+/** The Docker and podman statuses of a container that has never run. */
 const NOT_STARTED = ["created", "configured", "initialized"];
-/** podman without catatonit. */
+/** Matches podman's error when catatonit is not installed. */
 const NO_INIT = /container-init binary not found|lookup init binary/;
 
 export interface ContainerListener {
-  /** The container waits while a returned promise does. */
+  /** Receives output. A returned promise applies backpressure to the container. */
   readonly onOutput: (output: CommandOutput) => void | Promise<void>;
-  /** Something that is not the program's own words. */
+  /** Receives messages from Slipway, as opposed to the program's own output. */
   readonly onNote: (text: string) => void;
   readonly input?: Readable;
 }
@@ -50,28 +50,32 @@ interface Inspected {
 }
 
 /**
- * One life of a container, as `Program` is one of a process. It counts as running until its end is certain, because the next version
- * gets its files then. While the engine does not answer, its processes are looked for on this machine, by their environment.
+ * One run of a container, the counterpart of `Program` for a process. The container counts as running until its exit is
+ * certain, because the next version then takes over its files. While the engine is unreachable, the container's processes
+ * are found on the host by their environment variables.
  */
 export class ContainerProgram {
-  /** It has no process group on this machine. */
+  /** A container has no process group on the host. */
   readonly pid = undefined;
-  /** Resolves when it has ended and its output has arrived. */
+  /** Resolves when the container has exited and all its output has been received. */
   readonly exited: Promise<ProgramEnd>;
   readonly #run: ContainerRun;
   readonly #listener: ContainerListener;
   readonly #engine: ContainerEngine;
   readonly #relays: LinkRelays | undefined;
-  /** Each kills it. */
+  /** Timers that each kill the container when they fire. */
   readonly #overdue: NodeJS.Timeout[] = [];
-  /** What it has been asked last. */
+  /** The most recent termination request. */
   #signal: "stop" | "kill" | undefined = undefined;
   #graceMs = 0;
   #hasInit = true;
   #isCutOff = false;
   #id: string | undefined = undefined;
   #isRunning = false;
-  /** Whether its processes have been seen. They cannot be where the engine runs in a virtual machine. */
+  /**
+   * Whether the container's processes have been seen on the host. They are invisible if the engine runs in a virtual
+   * machine.
+   */
   #isVisible = false;
   #connection: Duplex | undefined = undefined;
   #reading: Promise<void> = Promise.resolve();
@@ -84,7 +88,7 @@ export class ContainerProgram {
     this.exited = this.#live();
   }
 
-  /** Asks it to end, and kills it when it has not within `graceMs`. Doing it again can only shorten that time. */
+  /** Asks the container to stop, and kills it after `graceMs`. Further calls can only shorten the grace period. */
   end(graceMs: number): void {
     if (this.#overdue.length === 0) {
       this.#graceMs = graceMs;
@@ -97,7 +101,7 @@ export class ContainerProgram {
     try {
       await this.#start();
       const end = await this.#untilEnded();
-      // A command's reader may be slow, and has to get everything.
+      // A command's output must be delivered in full, even to a slow reader.
       await (this.#listener.input === undefined ? within(LAST_WORDS_MS, this.#reading) : this.#reading);
       if (this.#signal === undefined && !this.#isCutOff) await this.#reportUnsavedFiles();
       return end;
@@ -107,7 +111,7 @@ export class ContainerProgram {
       this.#isRunning = false;
       this.#relays?.close();
       this.#connection?.destroy();
-      // Otherwise its next life removes it, or Slipway does when its folder is gone.
+      // If this is skipped, the next run removes the container, or Slipway does once the instance's directory is gone.
       if (this.#id !== undefined && !this.#isCutOff)
         await this.#engine.remove(this.#id).catch(() => undefined);
       for (const timer of this.#overdue) clearTimeout(timer);
@@ -124,13 +128,14 @@ export class ContainerProgram {
       const path = `/containers/create?name=${this.#run.name}`;
       this.#id = (await this.#engine.call<{ readonly Id: string }>("POST", path, { body })).Id;
     };
-    // Process 1 ignores every signal that it does not handle. With an init before it, a program ends as it does elsewhere.
+    // PID 1 ignores signals that it has no handler for. With an init process as PID 1, the program reacts to signals as
+    // usual.
     await create(true).catch((error: Error) =>
       NO_INIT.test(error.message) ? create(false) : Promise.reject(error),
     );
     await this.#attach();
     if (this.#signal !== undefined) throw new Error("it was asked to end");
-    // Without an answer it may run all the same.
+    // The container may have started even if the engine did not respond.
     await this.#engine.call("POST", `/containers/${this.#id}/start`).catch((error: unknown) => {
       if (!(error instanceof EngineGone)) throw error;
     });
@@ -196,11 +201,12 @@ export class ContainerProgram {
     if (paths.length === 0) return;
     this.#listener.onNote(`the program ${unsavedFilesText(paths)}`);
     const file = join(dirname(this.#run.home), UNSAVED_FILE);
-    await writeFile(file, JSON.stringify(paths)).catch(() => undefined); // The log has the warning.
+    await writeFile(file, JSON.stringify(paths)).catch(() => undefined); // The warning is already in the log.
   }
 
   #endOf({ Status: status, ExitCode: code, OOMKilled: hadNoMemory }: Inspected["State"]): ProgramEnd {
-    // An engine that was killed in the start has not noted it, and gives 0 as the code of whatever has happened.
+    // An engine that was killed while starting the container has not recorded the start, and reports exit code 0 regardless
+    // of the outcome.
     if (code === 0 && NOT_STARTED.includes(status))
       return {
         code: undefined,
@@ -210,7 +216,7 @@ export class ContainerProgram {
     if (limit === undefined || code === 0) return endOf(code, null);
     const advice = `its limit is ${Math.round(limit / MEGABYTE)} MB, which "memory" in slipway.json sets`;
     if (hadNoMemory) return { code, reason: `it was killed for memory: ${advice}` };
-    // Not every engine hears of it in time.
+    // Some engines do not register the OOM kill in time.
     const isLikely = code === KILLED && this.#signal === undefined;
     return isLikely
       ? { code, reason: `it was killed, most likely for memory: ${advice}` }
@@ -224,17 +230,17 @@ export class ContainerProgram {
     const signal = request === "kill" ? SIGKILL : Number(definition.StopSignal ?? SIGTERM);
     if (request === "stop" && this.#hasInit && (await stopGracefully(home, signal, this.#graceMs))) return;
     const path = `/containers/${this.#id}/kill?signal=${signal}`;
-    // An engine that hangs keeps nothing alive.
+    // Also kill the processes directly, in case the engine hangs.
     if (request === "kill") killLeftovers(home);
     try {
       await this.#engine.call("POST", path);
     } catch (error) {
-      if (error instanceof EngineRefusal) return; // It has ended.
+      if (error instanceof EngineRefusal) return; // The container has already exited.
       for (const pid of this.#processes()) {
         try {
           process.kill(pid, signal);
         } catch {
-          // ESRCH: it has ended meanwhile.
+          // ESRCH: the process has already exited.
         }
       }
     }

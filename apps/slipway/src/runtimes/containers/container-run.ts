@@ -1,18 +1,24 @@
-/** What Slipway tells the process that holds a container. That may be the supervisor of an earlier Slipway. */
+/**
+ * The definition that Slipway sends to the process that manages a container. That process may be a supervisor from an
+ * earlier Slipway.
+ */
 export interface ContainerRun {
-  /** Of the engine. */
+  /** The container engine's socket. */
   readonly socket: string;
-  /** The same for every life of an instance, so that the engine refuses a second one. */
+  /** The container name. It is the same for every run of an instance, so the engine rejects a duplicate. */
   readonly name: string;
-  /** The instance's folder. Its processes name it in their environment. */
+  /** The instance's directory. The container's processes have this path in their environment. */
   readonly home: string;
-  /** Where it reaches this machine, if it has a network of its own. */
+  /** The address at which the container reaches the host. Undefined on the host network. */
   readonly gateway: string | undefined;
-  /** Its exit code decides something. If it ends while the engine is gone, the engine is waited for, which alone knows the code. */
+  /**
+   * True if the exit code matters. Only the engine knows the code, so if the container exits while the engine is down, wait
+   * for the engine.
+   */
   readonly needsCode?: boolean;
-  /** The limit of that wait, ms. */
+  /** The timeout for that wait, in milliseconds. */
   readonly engineWaitMs?: number;
-  /** As the engine takes it to create the container. */
+  /** The body of the engine's request to create the container. */
   readonly definition: {
     readonly Env: readonly string[];
     /** A signal number. Default: SIGTERM. */
@@ -22,5 +28,5 @@ export interface ContainerRun {
   };
 }
 
-/** Finds an `EngineGone` in a reason, which may have come from a supervisor as text. */
+/** Matches an `EngineGone` error by its message, because a supervisor reports errors as strings. */
 export const ENGINE_GONE = /the container engine at .+ does not /;

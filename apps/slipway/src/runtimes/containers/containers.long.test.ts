@@ -38,7 +38,7 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
   regionContract((t, options) => openContainerHarness(t, { podman, image }, options));
   imageContract(() => ({ engine: podman, images: testImages }));
 
-  it("runs the image's own command without rights, and holds it to its limits", async (t) => {
+  it("runs the image's default command without privileges, and enforces its limits", async (t) => {
     const { region, appOf } = await openContainerHarness(t, { podman, image });
     const spec = { ...(await appOf("shop-1", "")), memoryBytes: 64 * MEGABYTE, cpus: 0.2 };
     region.apply({ generation: 1, instances: [spec] });
@@ -53,7 +53,7 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
     await region.whenHealthy("shop-1", signal);
   });
 
-  it("keeps what is in a VOLUME for the next version, which has another user", async (t) => {
+  it("keeps the files in a VOLUME for a next version that has a different user", async (t) => {
     const first = await stepImage(podman, "localhost/first", ["VOLUME /var/db"]);
     const second = await stepImage(podman, "localhost/second", ["VOLUME /var/db/", "USER shop"]);
     const { root, region, appOf } = await openContainerHarness(t, { podman, image });
@@ -74,7 +74,7 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
     assert.equal(readFileSync(join(root, "files/shop/volumes/%2Fvar%2Fdb/rows"), "utf8"), "xx");
   });
 
-  it("takes its files back at a restart, from a release command with another user", async (t) => {
+  it("reclaims its files on restart from a release command that ran as a different user", async (t) => {
     const { root, region, appOf } = await openContainerHarness(t, { podman, image });
     const spec = { ...(await appOf("shop-1", "append=/slipway/data/rows serve")), files: "shop" };
     region.apply({ generation: 1, instances: [spec] });
@@ -85,7 +85,7 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
     await until(() => readFileSync(join(root, "files/shop/data/rows"), "utf8") === "xx", "its next write");
   });
 
-  it("says why a command cannot be started in an image without a shell", async (t) => {
+  it("explains why a command cannot start in an image without a shell", async (t) => {
     const { region, appOf } = await openContainerHarness(t, { podman, image });
     region.apply({ generation: 1, instances: [] });
     await assert.rejects(region.runOnce(await appOf("shop-1", ""), "/app a && /app b", signal), {
@@ -94,7 +94,7 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
     });
   });
 
-  it("leaves no container whose supervisor was killed, and shows no variable in a list of processes", async (t) => {
+  it("removes a container whose supervisor was killed, and exposes no variables in the process list", async (t) => {
     const { root, region, openRegion, appOf, untilNothingRuns } = await openContainerHarness(t, {
       podman,
       image,
@@ -115,7 +115,7 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
   });
 
   it(
-    "pulls with credentials, and needs no registry for what it has",
+    "pulls with credentials, and needs no registry for an image that is already pulled",
     { skip: registryMissing() },
     async (t) => {
       await using registry = await startRegistry("basic");
@@ -144,7 +144,7 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
     },
   );
 
-  it("keeps what runs while the engine is gone, and brings back what ends meanwhile", async (t) => {
+  it("keeps containers running while the engine is down, and restarts those that exit in the meantime", async (t) => {
     const own = await startPodman();
     const harness = await openContainerHarness(t, {
       podman: own,

@@ -1,4 +1,4 @@
-/** Answers that a running podman does not give, from an engine that only answers. */
+/** Uses a stub engine to test responses that a real podman does not produce. */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -38,7 +38,7 @@ async function open(t, answers, pullOf = async (reference) => ({ reference })) {
 }
 
 describe("containers", { skip: process.platform === "win32" }, () => {
-  it("find the gateway of a Docker that was just installed, and tell it their time to end", async (t) => {
+  it("find the gateway of a freshly installed Docker, and pass it their grace period", async (t) => {
     const Config = [{ Subnet: "fd00::/80", Gateway: "fd00::1" }, { Subnet: "172.17.0.0/16" }];
     const { root, containers } = await open(t, { ...HAS_IT, "/networks/bridge": { IPAM: { Config } } });
     const spec = { deployment: "api-1", image: IMAGE };
@@ -46,7 +46,7 @@ describe("containers", { skip: process.platform === "win32" }, () => {
     assert.deepEqual([run.gateway, run.definition.StopTimeout], ["172.17.0.1", 91]);
   });
 
-  it("read why a pull has failed from its details", async (t) => {
+  it("read the reason for a failed pull from errorDetail", async (t) => {
     const { containers } = await open(t, {
       "/images/create": { errorDetail: { message: "manifest unknown" } },
     });
@@ -56,7 +56,7 @@ describe("containers", { skip: process.platform === "win32" }, () => {
     });
   });
 
-  it("take the exit code 0 only from a container that has run", async (t) => {
+  it("accept exit code 0 only from a container that has run", async (t) => {
     for (const [Status, code] of [
       ["exited", 0],
       ["created", undefined],
@@ -118,7 +118,7 @@ describe("containers", { skip: process.platform === "win32" }, () => {
     assert.match((await containers.warningsOf(version)).join(), /port 80 .*port 8081\. Set "port"/);
   });
 
-  it("need no login for an image that the engine has", async (t) => {
+  it("need no registry login for an image that the engine already has", async (t) => {
     const { containers } = await open(t, HAS_IT, () => Promise.reject(new Error("the helper has failed")));
     await containers.pull(IMAGE);
   });

@@ -28,19 +28,19 @@ import { DATA_DIR, VolumeLayout } from "./volume-layout.ts";
 import { mountVolumes, type VolumeRequest } from "./volume-mounts.ts";
 import { hiddenImageFilesWarnings } from "./volume-seeds.ts";
 
-/** A file in the folder of an instance that has had a container. */
+/** A marker file in the directory of an instance that has had a container. */
 const CONTAINER_MARK = "container";
-/** The processor's time is shared out in periods of this length, µs. */
+/** The period of the CPU quota, in microseconds. */
 const PERIOD_US = 100_000;
-/** Most processes and threads in a container. */
+/** The maximum number of processes and threads in a container. */
 const PIDS_MAX = 4_096;
-/** Between attempts to remove what is left, while the engine is gone, ms. */
+/** The delay between attempts to remove leftover containers while the engine is down, in milliseconds. */
 const SWEEP_AGAIN_MS = 2_000;
 
 export interface ContainerSettings {
-  /** Of the engine. */
+  /** The container engine's socket. */
   readonly socket: string;
-  /** Name of a network of the engine, or "host". */
+  /** The name of one of the engine's networks, or "host". */
   readonly network: string;
 }
 
@@ -49,15 +49,15 @@ export interface ContainersOptions extends ContainerSettings {
   readonly dataDirectory: string;
 }
 
-/** A program of a deployment with an image. */
+/** A program to run from a deployment's image. */
 export interface ContainerWish {
   readonly spec: InstanceSpec;
   readonly commandLine: string;
-  /** Its own folder, in that of its deployment. */
+  /** The program's own directory, inside its deployment's directory. */
   readonly home: string;
-  /** The folder of this machine that is its DATA_DIR. */
+  /** The host directory that is mounted as DATA_DIR. */
   readonly data: string | undefined;
-  /** Where it is reached on the loopback of this machine. */
+  /** The port at which the program is reachable on the host's loopback interface. */
   readonly port: number;
   readonly variables: Readonly<Record<string, string>>;
   readonly hasInput: boolean;
@@ -73,16 +73,19 @@ interface EngineInfo {
   readonly CpuCfsQuota: boolean;
 }
 
-/** The container engine of this machine, as regions use it: it makes of an instance what its supervisor has the engine run. */
+/**
+ * The regions' interface to the local container engine. Turns an instance into the container definition that its supervisor
+ * runs.
+ */
 export class Containers {
   /** The module that runs a one-off command. */
   readonly commandHolder = COMMAND_HOLDER;
   readonly #options: ContainersOptions;
   readonly #engine: ContainerEngine;
   readonly #images: PulledImages;
-  /** By the image's id. */
+  /** Accounts by image id. */
   readonly #accounts = new Map<string, ImageAccount>();
-  /** The last work on the volumes of each environment. */
+  /** The most recent volume operation of each environment. */
   readonly #mounting = new Map<string, Promise<unknown>>();
   #sweepAgain: NodeJS.Timeout | undefined = undefined;
 
@@ -127,7 +130,7 @@ export class Containers {
   /** See `Region.unsavedFiles`. */
   async unsavedFiles(deployment: string): Promise<readonly string[]> {
     const folder = this.#folderOf(deployment);
-    // One container of each program is enough.
+    // One container per program is enough.
     const isFirst = ({ home }: { readonly home: string }): boolean =>
       dirname(home) === folder && basename(home).endsWith(".0");
     const found = await findContainers(this.#engine, this.#options.dataDirectory, isFirst).catch(() => []);
@@ -136,7 +139,10 @@ export class Containers {
     return [...new Set([...running.flat(), ...(exited ?? [])])];
   }
 
-  /** Undefined if the instance has none. An image's check is written for its server, so workers have none. */
+  /**
+   * Returns the instance's health check, if it has one. Workers have none, because an image's check is written for its
+   * server.
+   */
   healthcheckOf(spec: InstanceSpec, home: string): ContainerHealthcheck | undefined {
     const settings = spec.worker === undefined ? spec.imageConfig?.healthcheck : undefined;
     if (settings === undefined || healthcheckWarning(spec, this.#options.network) !== undefined)
@@ -147,7 +153,10 @@ export class Containers {
     });
   }
 
-  /** Gets its image and makes its volumes. Also returns the port that it has to listen on. */
+  /**
+   * Pulls the image, prepares the volumes and returns the container's definition, along with the port that it must listen
+   * on.
+   */
   async define(wish: ContainerWish): Promise<{ readonly run: ContainerRun; readonly port: number }> {
     const { socket, network, dataDirectory } = this.#options;
     const { spec, commandLine, home, data, hasInput, needsCode = false, engineWaitMs, withoutBackup } = wish;
@@ -182,15 +191,15 @@ export class Containers {
       Labels: { ...labelsOf(dataDirectory, home), ...((hasInput || needsCode) && { [COMMAND_LABEL]: "1" }) },
       OpenStdin: hasInput,
       StdinOnce: hasInput,
-      // For an engine that shuts down, in seconds. Otherwise Slipway sends the signals.
+      // In seconds. It applies only when the engine shuts down. In all other cases, Slipway sends the signals.
       StopTimeout: Math.ceil(wish.graceMs / 1_000),
       StopSignal: String(spec.imageConfig?.stopSignal ?? SIGTERM),
-      // Slipway runs the check itself, because podman needs systemd for it.
+      // Slipway runs the check itself, because podman needs systemd to run it.
       Healthcheck: { Test: ["NONE"] },
       ...(gateway && { ExposedPorts: { [`${port}/tcp`]: {} } }),
       HostConfig: {
         NetworkMode: network,
-        // So that it can listen on port 80 without a capability.
+        // The sysctl lets the program listen on port 80 without a capability.
         ...(gateway && { PortBindings: published, Sysctls: { "net.ipv4.ip_unprivileged_port_start": "0" } }),
         Mounts:
           data === undefined
@@ -203,7 +212,7 @@ export class Containers {
         CapDrop: ["ALL"],
         SecurityOpt: ["no-new-privileges"],
         PidsLimit: PIDS_MAX,
-        // Its supervisor writes its log.
+        // The supervisor writes the log.
         LogConfig: { Type: "none" },
         ...(await this.#limitsOf(spec)),
       },
@@ -215,12 +224,18 @@ export class Containers {
     };
   }
 
-  /** An instance has ended for good, and its folder is about to go. A process waits for no engine. */
+  /**
+   * Removes the container of a permanently stopped instance before its directory is deleted. A plain process never waits for
+   * the engine.
+   */
   async release(home: string): Promise<void> {
     if (existsSync(join(home, CONTAINER_MARK))) await this.sweep(home);
   }
 
-  /** Removes the containers of instances whose folders are gone. Never fails: while the engine is gone, it goes on trying. */
+  /**
+   * Removes the containers of instances whose directories no longer exist. Never rejects, and keeps retrying while the
+   * engine is down.
+   */
   async sweep(leaving?: string): Promise<void> {
     try {
       const isStray = (home: string): boolean => home === leaving || !existsSync(home);
@@ -239,7 +254,10 @@ export class Containers {
     return new ImageContents(this.#engine, Id, labelsOf(this.#options.dataDirectory, home));
   }
 
-  /** Only root can give files to another user and still back them up. Otherwise containers run as Slipway's own user. */
+  /**
+   * Resolves the container's user. Only root can assign files to another user and still back them up, so without root,
+   * containers run as Slipway's own user.
+   */
   async #accountOf(
     { Id, Config: { User = "" } }: PulledImage,
     contents: ImageContents,
@@ -264,7 +282,7 @@ export class Containers {
     };
   }
 
-  /** The instances of a deployment start concurrently, and share their volumes. */
+  /** Serializes volume preparation, because the instances of a deployment start concurrently and share their volumes. */
   #mount(wanted: Omit<VolumeRequest, "vacate">, graceMs: number): Promise<readonly object[]> {
     const vacate = (folder: string) =>
       vacateVolume(this.#engine, this.#options.dataDirectory, folder, graceMs);
@@ -285,7 +303,7 @@ export class Containers {
       .call<Network>("GET", `/networks/${encodeURIComponent(network)}`)
       .catch((error: unknown) => (isMissing(error) ? undefined : Promise.reject(error)));
     const { Subnet = "", Gateway } = found?.IPAM.Config?.find((range) => range.Subnet?.includes(".")) ?? {};
-    // Docker names no gateway until it has been started for the second time. It has taken the first address.
+    // Docker reports no gateway until its first restart. It uses the first address of the subnet.
     const gateway = Gateway || Subnet.replace(/(\d+)\/\d+$/, (_, last: string) => String(Number(last) + 1));
     if (gateway !== "") return gateway;
     throw new Error(
@@ -293,7 +311,10 @@ export class Containers {
     );
   }
 
-  /** An engine that cannot set a limit would run the container without it. */
+  /**
+   * Returns the resource limits. Throws if the engine cannot enforce one, because it would run the container without that
+   * limit.
+   */
   async #limitsOf({ memoryBytes, cpus }: InstanceSpec): Promise<{ readonly Memory?: number }> {
     if (memoryBytes === undefined && cpus === undefined) return {};
     const can = await this.#engine.call<EngineInfo>("GET", "/info");
@@ -318,7 +339,7 @@ function noShell(): TerminalError {
   });
 }
 
-/** The same for every container of an instance. */
+/** Returns a name that is the same for every container of an instance. */
 function containerName(deployment: string, home: string): string {
   return `slipway-${deployment}-${createHash("sha256").update(home).digest("hex").slice(0, 12)}`;
 }

@@ -1,4 +1,7 @@
-/** The path of the socket that "docker", "podman" or "unix:///…" means. An engine on another machine could not mount files of this one. */
+/**
+ * Resolves "docker", "podman" or "unix:///…" to a socket path. Remote engines are unsupported because they cannot mount
+ * local files.
+ */
 export function containerSocket(
   address: string,
   environment: Readonly<Record<string, string | undefined>>,
