@@ -1,11 +1,13 @@
 /**
- * Stops the processes of a container from the host, so it needs no program in the image. Linux only.
+ * Stops a container's processes from the host, so it needs no helper program in the image. Linux only.
  *
- * An engine signals only the main process, and the kernel kills all others when the container's init exits after it. A shell or npm
- * exits without waiting for its program. This module therefore suspends init, signals the main process, and then signals each
- * process that loses its parent. A master process that waits for its children remains their parent, so it alone signals them.
+ * An engine signals only the main process. When that process exits, the container's init exits too, and the kernel kills all
+ * remaining processes. A shell or npm exits without waiting for its child. This module therefore suspends init, signals the
+ * main process, and then signals each process that loses its parent. A master process that waits for its children remains
+ * their parent, so only the master signals them.
  *
- * A suspended init reaps nothing, so the ids of its children cannot be reused. SIGKILL still ends it, and with it the container.
+ * A suspended init does not reap its children, so their pids cannot be reused. SIGKILL still kills init, and the container
+ * with it.
  */
 
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
@@ -14,10 +16,13 @@ import { setTimeout as delay } from "node:timers/promises";
 import { findAllWithin } from "../../processes/leftovers.ts";
 
 const POLL_MS = 20;
-/** Init processes that forward a signal to the whole process group. */
+/** Matches init programs that forward signals to the whole process group. */
 const SIGNALS_GROUP = /^[^\0]*(dumb-init[^\0/]*\0(?!-c\0|--single-child\0)|tini[^\0/]*\0(-\w+\0)*-\w*g)/;
 
-/** Resolves when no process is left. Resolves with false, having sent no stop signal, if the processes cannot be reached. */
+/**
+ * Resolves with true when no process is left. Resolves with false, without sending a stop signal, if the processes are
+ * inaccessible.
+ */
 export async function stopGracefully(home: string, signal: number, graceMs: number): Promise<boolean> {
   const init = findAllWithin(home).find(isInit);
   if (init === undefined || !send(init, "SIGSTOP")) return false;
@@ -32,9 +37,10 @@ export async function stopGracefully(home: string, signal: number, graceMs: numb
       for (const pid of live.filter((each) => !signalled.has(each))) {
         // The main process may need a daemon while it shuts down.
         if (daemons.includes(pid) && live.includes(main)) continue;
-        // In `app | tee`, the program would die of SIGPIPE at its next output.
+        // In `app | tee`, stopping the reader first would kill the program with SIGPIPE on its next write.
         if (live.some((other) => other !== pid && isPiped(other, pid))) continue;
-        // Many programs abort at a second signal. A process that has not run since the first one was sent has not received it.
+        // Many programs abort on a second signal. A process that has not run since the first signal was sent cannot have
+        // received it.
         const mayHaveSignal = forwarded.has(pid) && forwarded.get(pid) !== activityOf(pid);
         if (mayHaveSignal && performance.now() < halfTime) continue;
         signalled.add(pid);
@@ -51,11 +57,11 @@ async function liveChildrenOf(init: number): Promise<number[]> {
   await delay(POLL_MS);
   const live = (): number[] => childrenOf(init).filter(isAlive);
   const found = live();
-  // A process that exited during the first listing has handed over its children by the second.
+  // If a process exits during the first listing, its children have been reparented by the second.
   return found.length > 0 ? found : live();
 }
 
-/** The descendants to which an ancestor may forward the signal. */
+/** Returns the descendants to which an ancestor may forward the signal. */
 function forwardingTargetsOf(pid: number, signal: number, isInGroup = false): readonly number[] {
   const hasHandler = ((BigInt(`0x0${fieldOf(pid, "SigCgt")}`) >> BigInt(signal - 1)) & 1n) === 1n;
   const signalsGroup = isInGroup || SIGNALS_GROUP.test(read(`/proc/${pid}/cmdline`));
@@ -74,13 +80,13 @@ function isPiped(writer: number, reader: number): boolean {
   }
 }
 
-/** Changes whenever the process's main thread has run. */
+/** Returns a value that changes whenever the process's main thread has run. */
 function activityOf(pid: number): string {
   const isRunning = fieldOf(pid, "State").startsWith("R");
   return isRunning ? String(performance.now()) : fieldOf(pid, "voluntary_ctxt_switches");
 }
 
-/** Process 1 of a namespace below this process's own. */
+/** Returns true if the process is PID 1 of a nested PID namespace. */
 function isInit(pid: number): boolean {
   return fieldOf(pid, "NSpid").endsWith("\t1");
 }

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 import { header, padding } from "../../storage/tar-header.ts";
 import { ImageContents } from "./image-contents.ts";
 
-/** An image whose engine returns an archive with these entries for each path. */
+/** Creates an image whose stub engine returns an archive with the given entries for each path. */
 function imageWith(archives) {
   const blocksOf = ({ text = "", ...entry }) => [
     ...header({ type: "0", mode: 0o644, size: text.length, target: "", ...entry }),

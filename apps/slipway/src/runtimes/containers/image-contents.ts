@@ -18,7 +18,10 @@ const ACCOUNT_BYTES_MAX = 1024 * 1024;
 const LINKS_MAX = 4;
 const EXECUTABLE = 0o100;
 
-/** The files of an image that the engine has. They can be read only through a container, which is created when needed and never started. */
+/**
+ * Reads the files of a pulled image. The engine exposes them only through a container, which is created on demand and never
+ * started.
+ */
 export class ImageContents implements AsyncDisposable {
   readonly #engine: ContainerEngine;
   readonly #image: string;
@@ -39,13 +42,16 @@ export class ImageContents implements AsyncDisposable {
     return { passwd: await this.#text("/etc/passwd"), group: await this.#text("/etc/group") };
   }
 
-  /** Copies a folder's contents with their owners and modes into the empty folder `target`. Does nothing if the image lacks the folder. */
+  /**
+   * Copies a directory's contents, with owners and modes, into the empty directory `target`. Does nothing if the image lacks
+   * the directory.
+   */
   async copy(path: string, target: string): Promise<void> {
     const mounted = await this.#mountedFolder(path);
     if (mounted !== undefined) return void (await promisify(execFile)("cp", ["-a", `${mounted}/.`, target]));
     const archive = await this.#archive("GET", `${path}/.`);
     if (archive === undefined) return;
-    // The engine writes this archive from a real folder, so no entry lies behind a link.
+    // The engine builds this archive from a real directory, so no entry's path passes through a symlink.
     const tar = spawn("tar", ["-x", "-p", "--numeric-owner", "-f", "-", "-C", target], {
       stdio: ["pipe", "ignore", "pipe"],
     });
@@ -60,7 +66,10 @@ export class ImageContents implements AsyncDisposable {
     }
   }
 
-  /** A digest of each file and link within a folder, by its path in the image. Empty placeholders, such as `.keep`, are omitted. */
+  /**
+   * Returns a digest of each file and link in a directory, keyed by its path in the image. Omits empty placeholders such as
+   * `.keep`.
+   */
   async digestsOf(path: string): Promise<ReadonlyMap<string, string>> {
     const digests = new Map<string, string>();
     const archive: Readable | undefined = await this.#archive("GET", `${path}/.`);
@@ -84,11 +93,14 @@ export class ImageContents implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const id = await this.#container?.catch(() => undefined); // The caller has received this error.
+    const id = await this.#container?.catch(() => undefined); // The caller has already received this error.
     if (id !== undefined) await this.#engine.remove(id);
   }
 
-  /** podman's archives lose the owners of files. Root can read them from the container's file system, which is unmounted on removal. */
+  /**
+   * podman's archives lose file ownership. Root can instead read from the container's mounted file system, which is
+   * unmounted on removal.
+   */
   async #mountedFolder(path: string): Promise<string | undefined> {
     if (process.getuid?.() !== 0 || !(await this.#engine.isPodman())) return undefined;
     const stat = (await this.#archive("HEAD", path))?.resume().headers["x-docker-container-path-stat"];
@@ -103,7 +115,7 @@ export class ImageContents implements AsyncDisposable {
 
   async #create(): Promise<string> {
     const [image, labels, entrypoint, user] = [this.#image, this.#labels, ["/none"], "0:0"];
-    // Docker fills an image's volumes when it creates a container. podman would show them as empty folders.
+    // Docker populates an image's volumes when it creates a container. podman would show them as empty directories.
     const [path, body] = (await this.#engine.isPodman())
       ? [
           `${LIBPOD}/containers/create`,
@@ -122,7 +134,7 @@ export class ImageContents implements AsyncDisposable {
     return (await this.#engine.call<{ readonly Id: string }>("POST", path, { body })).Id;
   }
 
-  /** Empty if there is no such file. */
+  /** Returns a file's content, or an empty string if the file does not exist. */
   async #text(path: string, links = 0): Promise<string> {
     const archive: Readable | undefined = await this.#archive("GET", path);
     if (archive === undefined) return "";

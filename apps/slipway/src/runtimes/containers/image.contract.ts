@@ -1,4 +1,7 @@
-/** The effect of each field of an image's configuration, on every container engine. containers.md has the table. */
+/**
+ * Contract tests for the effect of each image configuration field, run on every container engine. See the table in
+ * containers.md.
+ */
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -14,7 +17,7 @@ import { openContainerHarness } from "./testing/container-harness.ts";
 import type { TestImage, TestImages } from "./testing/test-images.ts";
 
 const { signal } = new AbortController();
-/** Notes each signal in DATA_DIR, and notes "done" half a second after the first. */
+/** A command that records each signal in DATA_DIR, and records "done" half a second after the first. */
 const PATIENT = "/app patient=/slipway/data/signals say=ready serve";
 
 type Setup = () => { readonly engine: Docker; readonly images: TestImages };
@@ -45,7 +48,7 @@ async function openFixture(t: TestContext, { engine, images }: ReturnType<Setup>
   };
   const apply = (...instances: readonly InstanceSpec[]): void =>
     region.apply({ generation: (generation += 1), instances });
-  /** Replaces the running version. Resolves with a function that has the new one take a step. */
+  /** Replaces the running version. Resolves with a function that makes the new version execute a step. */
   const start = async (spec: InstanceSpec) => {
     apply(spec);
     const address = await region.whenHealthy(spec.deployment, signal);
@@ -86,7 +89,7 @@ function signalTests(open: Open): void {
     });
   }
 
-  it("delivers STOPSIGNAL to a worker, a release command and a one-off command behind a shell", async (t) => {
+  it("delivers STOPSIGNAL to a worker, a release command and a one-off command that run under a shell", async (t) => {
     const { specOf, start, apply, region, log, signals } = await open(t);
     const spec = await specOf({ hasShell: true, config: { StopSignal: "SIGHUP" } });
     const line = `${PATIENT}; :`;
@@ -109,7 +112,7 @@ function signalTests(open: Open): void {
 }
 
 function commandTests(open: Open): void {
-  it("applies ENTRYPOINT, CMD, ENV and WORKDIR, also to a release command", async (t) => {
+  it("applies ENTRYPOINT, CMD, ENV and WORKDIR, including to a release command", async (t) => {
     const { specOf, start, region, log } = await open(t);
     const files = { "srv/enter": '#!/bin/sh\nexport WRAPPED=yes\nexec "$@"\n', "srv/note": "here" };
     const config = {
@@ -210,7 +213,7 @@ function volumeTests(open: Open): void {
     );
   });
 
-  it("keeps a file at its path when VOLUME moves up, moves down or is respelled, and warns when it is removed", async (t) => {
+  it("keeps a file's path when VOLUME moves up, moves down or is spelled differently, and warns when it is removed", async (t) => {
     const { specOf, start, region } = await open(t);
     const versions = [["/shop/data"], ["/shop"], ["/shop/data/", "/shop"], ["/shop/data"]];
     for (const [index, paths] of versions.entries()) {
@@ -227,7 +230,7 @@ function volumeTests(open: Open): void {
     );
   });
 
-  it("leaves the live version its files when a release command moves VOLUME down and fails", async (t) => {
+  it("keeps the live version's files when a release command moves VOLUME down and fails", async (t) => {
     const { specOf, start, region } = await open(t);
     const live = await specOf({ files: { "shop/data/orders": "7" }, config: { Volumes: { "/shop": {} } } });
     await start(live);
@@ -287,7 +290,7 @@ function healthcheckTests(open: Open): void {
     assert.equal(region.list()[0]?.status, "healthy");
   });
 
-  it("adds the start period to the time of a caller that waits before the region has its instances", async (t) => {
+  it("extends the timeout by the start period for a caller that starts waiting before the instances are applied", async (t) => {
     const { specOf, openRegion } = await open(t, { healthTimeoutMs: 1 });
     const Healthcheck = { Test: ["CMD", "/app", "exit=0"], StartPeriod: 120e9 };
     const spec = await specOf({ config: { Healthcheck } });

@@ -5,8 +5,9 @@ import { pipeline } from "node:stream";
 const LINK = /^(\w+_URL)=http:\/\/127\.0\.0\.1:(\d+)$/;
 
 /**
- * Lets a container with a network of its own reach other projects. Their links lead to the loopback of this machine, which it cannot
- * see. So each link gets a port at the container's gateway, for this container alone.
+ * Lets a container on its own network reach other projects. Links point to the host's loopback interface, which the
+ * container cannot reach. Each link therefore gets a relay port on the container's gateway, which accepts only this
+ * container.
  */
 export class LinkRelays {
   readonly #gateway: string;
@@ -18,7 +19,7 @@ export class LinkRelays {
     this.#gateway = gateway;
   }
 
-  /** Takes variables as "NAME=value", and returns them as the container has to have them. */
+  /** Opens the relays. Takes variables as "NAME=value" and returns them with the link URLs rewritten for the container. */
   open(variables: readonly string[]): Promise<readonly string[]> {
     return Promise.all(
       variables.map(async (variable) => {
@@ -29,7 +30,7 @@ export class LinkRelays {
     );
   }
 
-  /** Its addresses are known only when it has started. Connections wait until then. */
+  /** Sets the container's addresses, which are known only after it starts. Connections wait until this is called. */
   admit(addresses: readonly string[]): void {
     this.#addresses.resolve(addresses);
   }
@@ -41,16 +42,16 @@ export class LinkRelays {
 
   async #listen(port: number): Promise<number> {
     const server = createServer({ allowHalfOpen: true, noDelay: true }, (guest) => {
-      void this.#relay(guest, port); // It handles its errors.
+      void this.#relay(guest, port); // `#relay` handles its own errors.
     });
     this.#servers.push(server);
     try {
       await once(server.listen(0, this.#gateway), "listening");
     } catch {
-      // podman makes its bridge only when the first container starts.
+      // podman creates its bridge only when the first container starts.
       await once(server.listen(0, "0.0.0.0"), "listening");
     }
-    server.on("error", () => undefined); // Too many open files, for example. The guest notices.
+    server.on("error", () => undefined); // For example, too many open files. The client sees the failure.
     return (server.address() as AddressInfo).port;
   }
 
@@ -62,6 +63,6 @@ export class LinkRelays {
       return;
     }
     const link = connect({ host: "127.0.0.1", port, allowHalfOpen: true, noDelay: true });
-    pipeline(guest, link, guest, () => undefined); // An error on one side has closed the other.
+    pipeline(guest, link, guest, () => undefined); // An error on either side closes both.
   }
 }

@@ -2,12 +2,15 @@ import type { Readable } from "node:stream";
 
 import type { CommandOutput } from "../../model/interfaces/region.ts";
 
-/** One byte for the output, three of nothing, four for the length. */
+/** One byte for the stream type, three bytes of padding and four bytes for the length. */
 const HEADER_BYTES = 8;
 const LENGTH_AT = 4;
 const STDERR = 2;
 
-/** Both outputs of a container, which the engine sends in frames over one connection. Ends when that does, in whatever way. */
+/**
+ * Yields a container's stdout and stderr, which the engine multiplexes over one connection. Ends when the connection closes
+ * or fails.
+ */
 export async function* outputsIn(connection: Readable): AsyncGenerator<CommandOutput> {
   let rest = Buffer.alloc(0);
   try {
@@ -21,6 +24,6 @@ export async function* outputsIn(connection: Readable): AsyncGenerator<CommandOu
       }
     }
   } catch {
-    // The engine has gone. Whoever waits for the container's end hears of it.
+    // The engine is unreachable. The code that waits for the container's exit handles that.
   }
 }

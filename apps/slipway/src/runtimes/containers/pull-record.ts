@@ -3,16 +3,16 @@ import { join } from "node:path";
 import { jsonIn } from "../../images/manifests.ts";
 import { readIfThere, replaceFile } from "../local/version-folder.ts";
 
-/** The images that this data directory has pulled into the engine. Only these are ever pruned. */
+/** Records the images that Slipway has pulled for this data directory. Only these images are ever pruned. */
 export class PullRecord {
   readonly #file: string;
-  /** The image as plans name it, by the reference under which the engine has it. */
+  /** Maps the engine's reference for each image to the name used in plans. */
   readonly #images: Map<string, string>;
   #saved: Promise<unknown> = Promise.resolve();
 
   constructor(dataDirectory: string) {
     this.#file = join(dataDirectory, "pulled-images.json");
-    // A damaged file counts as empty, which only leaves images in the engine.
+    // A corrupt file counts as empty. At worst, some images are never pruned.
     const stored = jsonIn(Buffer.from(readIfThere(this.#file) ?? "")) as Record<string, string> | undefined;
     this.#images = new Map(Object.entries(stored ?? {}));
   }

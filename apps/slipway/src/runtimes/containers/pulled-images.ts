@@ -5,7 +5,7 @@ import type { Images, Pull } from "../../model/interfaces/images.ts";
 import { EngineRefusal, isMissing, LIBPOD, type ContainerEngine } from "./container-engine.ts";
 import { PullRecord } from "./pull-record.ts";
 
-/** A layer may take long, and podman says nothing meanwhile, ms. */
+/** The idle timeout for a pull, in milliseconds. A layer can take a long time, and podman reports no progress during it. */
 const PULL_SILENCE_MS = 600_000;
 const REFUSED = /unauthorized|authentication required|denied|invalid username|no basic auth/i;
 const UNKNOWN = /manifest unknown|name unknown|not found|no matching manifest|no image found/i;
@@ -13,7 +13,7 @@ const NO_TLS = /HTTP response to HTTPS client/;
 const NO_ROOM = /no space left on device/;
 const STATUS_CONFLICT = 409;
 
-/** What an image says about how it runs. */
+/** An image's runtime configuration. */
 interface EngineImageConfig {
   readonly User?: string;
   readonly Env?: readonly string[] | null;
@@ -27,14 +27,14 @@ export interface PulledImage {
   readonly Config: EngineImageConfig;
 }
 
-/** The images that the engine has, and gets. */
+/** Pulls images into the engine and prunes them. */
 export class PulledImages {
   readonly #engine: ContainerEngine;
   readonly #images: Images;
-  /** Under way, by image. */
+  /** In-flight pulls, by image. */
   readonly #pulls = new Map<string, Promise<PulledImage>>();
   readonly #record: PullRecord;
-  /** Images that were requested since `prune` last read what is needed. Its list may lack them. */
+  /** Images requested since `prune` last called `needed`, whose result may not include them. */
   #requested = new Set<string>();
   #removal: Promise<unknown> = Promise.resolve();
 
@@ -45,9 +45,9 @@ export class PulledImages {
   }
 
   /**
-   * Pulls an image unless the engine has it: a digest never means anything else.
+   * Pulls an image unless the engine already has it. The content behind a digest never changes.
    *
-   * @throws TerminalError "image_pull_failed" or "disk_full" where another try would not help.
+   * @throws TerminalError "image_pull_failed" or "disk_full" if a retry would not help.
    */
   get(image: string): Promise<PulledImage> {
     this.#requested.add(image);
@@ -57,8 +57,8 @@ export class PulledImages {
   }
 
   /**
-   * Removes the images that this Slipway has pulled and that `needed` does not list. An image that has a tag or a container stays.
-   * A failure leaves the image in the record, so the next call retries it.
+   * Removes the images that Slipway has pulled and that `needed` does not list. Images with a tag or a container are kept.
+   * After a failure, the image stays in the record, so the next call retries it.
    */
   async prune(needed: () => Promise<ReadonlySet<string>>): Promise<void> {
     if (this.#record.entries().length === 0) return;
@@ -89,14 +89,14 @@ export class PulledImages {
   async #get(image: string): Promise<PulledImage> {
     await this.#removal;
     const { registry } = storedImageName(image);
-    // Before its login is asked for, which may fail while what is live has to be started again.
+    // Check before requesting credentials. A failed login must not prevent the live version from restarting.
     const known = registry === undefined ? undefined : await this.#find(image);
     if (known !== undefined) return known;
     const pull = await this.#images.pullOf(image);
     const { reference } = pull;
     const there = reference === image ? undefined : await this.#find(reference);
     if (there !== undefined) return there;
-    // Before the pull, which the engine may complete after this process has died.
+    // Record the image first, because the engine may complete the pull after this process has died.
     await this.#record.add(reference, image);
     const reason = await this.#pull(pull, registry === undefined || isLoopback(registry));
     const pulled = reason === undefined ? await this.#find(reference) : undefined;
@@ -105,10 +105,10 @@ export class PulledImages {
     throw pullFailure(reference, reason ?? "the engine does not have it after the pull");
   }
 
-  /** Resolves with the reason if it has failed. `isHere`: its registry is on this machine. */
+  /** Resolves with the failure reason, or undefined on success. `isHere` is true if the registry is on this machine. */
   async #pull({ reference, credentials }: Pull, isHere: boolean): Promise<string | undefined> {
     const login = JSON.stringify({ ...credentials, serveraddress: reference.split("/")[0] });
-    // Docker wants the alphabet for URLs, with padding.
+    // Docker expects the URL-safe base64 alphabet, with padding.
     const auth = Buffer.from(login).toString("base64").replaceAll("+", "-").replaceAll("/", "_");
     const headers = credentials === undefined ? {} : { "x-registry-auth": auth };
     const ask = (path: string, query: Record<string, string>): Promise<string | undefined> =>
@@ -123,7 +123,7 @@ export class PulledImages {
     const [fromImage = "", tag = ""] = reference.split("@");
     const reason = await ask("/images/create", { fromImage, tag });
     if (!isHere || !NO_TLS.test(reason ?? "")) return reason;
-    // Unlike Docker, podman wants TLS even on loopback. Only its own API can do without.
+    // Unlike Docker, podman requires TLS even on loopback. Only its native API can turn that off.
     if (!(await this.#engine.isPodman())) return reason;
     return ask(`${LIBPOD}/images/pull`, { reference, tlsVerify: "false" });
   }
@@ -138,7 +138,10 @@ export class PulledImages {
   }
 }
 
-/** A pull that has begun answers 200, and tells of its failure in one of its lines. Docker is giving up "error", and podman has only that. */
+/**
+ * Extracts the error from a pull's progress lines, since a started pull always responds with 200. Docker has deprecated
+ * "error" in favor of "errorDetail", but podman sends only "error".
+ */
 function errorIn(progress: string): string | undefined {
   const line = progress.split("\n").findLast((each) => /"error(Detail)?":/.test(each));
   type Line = { readonly error?: string; readonly errorDetail?: { readonly message?: string } };

@@ -1,8 +1,11 @@
-/** Finds the containers of a data directory by their labels. A supervisor removes its own, unless it was killed or the engine was gone. */
+/**
+ * Finds a data directory's containers by their labels. A supervisor removes its own container, unless it was killed or the
+ * engine was down.
+ */
 
 import type { ContainerEngine } from "./container-engine.ts";
 
-/** A file in the data directory with the socket of the engine that has run its containers, for commands that have no settings. */
+/** A file in the data directory that stores the container engine's socket path, for commands that run without settings. */
 export const ENGINE_FILE = "container-engine";
 
 const LIST_MS = 30_000;
@@ -17,14 +20,14 @@ export function labelsOf(dataDirectory: string, home: string): Readonly<Record<s
 
 interface ListedContainer {
   readonly Id: string;
-  /** The folder of its instance. */
+  /** The directory of the container's instance. */
   readonly home: string;
   readonly State: string;
   readonly Labels: Readonly<Record<string, string>>;
   readonly Mounts?: readonly { readonly Source: string }[] | null;
 }
 
-/** A data directory's containers that match. */
+/** Returns the data directory's containers that satisfy `matches`. */
 export async function findContainers(
   engine: ContainerEngine,
   dataDirectory: string,
@@ -41,7 +44,7 @@ export async function findContainers(
     .filter((each) => matches(each));
 }
 
-/** `isStray` gets the folder of each container's instance. The caller holds the lock on the data directory. */
+/** Removes the containers whose instance directory satisfies `isStray`. The caller must hold the lock on the data directory. */
 export async function removeStrays(
   engine: ContainerEngine,
   dataDirectory: string,

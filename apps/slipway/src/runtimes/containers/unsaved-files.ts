@@ -4,10 +4,13 @@ import { posix } from "node:path";
 
 import type { ContainerEngine } from "./container-engine.ts";
 
-/** A file in the folder of a deployment: the unsaved files of its last container that exited with some, as JSON. */
+/** A JSON file in a deployment's directory. It lists the unsaved files of the most recent container that exited with any. */
 export const UNSAVED_FILE = "unsaved-files";
 
-/** The engine compares the whole file system, which can be slow for a large image, ms. */
+/**
+ * The timeout for listing changes, in milliseconds. The engine compares the whole file system, which can be slow for a large
+ * image.
+ */
 const COMPARE_MS = 5_000;
 const PATHS_MAX = 20;
 const DELETED = 2;
@@ -15,7 +18,7 @@ const SYSTEM = /^\/(dev|proc|sys|etc|run|var\/(run|lock|lib\/nginx)|(usr\/)?sbin
 const DISPOSABLE =
   /\/(\.?te?mp|\.?cache|logs?|__pycache__|\.npm|\.gunicorn|\w+_temp)(\/|$)|\.(pid|sock|lock|log|pyc)$/;
 
-/** Resolves with none if the engine does not respond. */
+/** Returns a container's unsaved files, or an empty list if the engine does not respond. */
 export async function unsavedFilesOf(engine: ContainerEngine, container: string): Promise<readonly string[]> {
   type Inspected = { Config: { WorkingDir?: string }; Mounts?: readonly { Destination: string }[] | null };
   type Change = { readonly Path: string; readonly Kind: number };

@@ -1,6 +1,7 @@
 /**
- * Decides which of an environment's stored volumes an image gets. Each volume is a folder in `volumes/`, named by its path in the
- * container. A file keeps its path in the container when a VOLUME moves to a parent or a child folder.
+ * Decides which of an environment's stored volumes are mounted for an image. Each volume is a directory in `volumes/`, named
+ * after its path in the container. A file keeps its path in the container when a VOLUME moves to a parent or child
+ * directory.
  */
 
 import { lstat, realpath } from "node:fs/promises";
@@ -10,14 +11,14 @@ import { unescape } from "node:querystring";
 import { entriesOf } from "../local/created-files.ts";
 import { hasFile } from "../local/files-within.ts";
 
-/** DATA_DIR in a container. No image has anything there. */
+/** The path of DATA_DIR in a container, chosen so that it does not collide with an image's files. */
 export const DATA_DIR = "/slipway/data";
 
 export class VolumeLayout {
   readonly #folder: string;
   readonly #declared: readonly string[];
 
-  /** `files` is the environment's folder. `declared` has the image's volumes in any spelling. */
+  /** `files` is the environment's directory. `declared` lists the image's volume paths, which need not be normalized. */
   constructor(files: string, declared: readonly string[]) {
     this.#folder = join(files, "volumes");
     this.#declared = [...new Set(declared.map((path) => posix.resolve("/", path)))].filter(
@@ -29,32 +30,35 @@ export class VolumeLayout {
     return join(this.#folder, encodeURIComponent(path));
   }
 
-  /** The paths to mount, children first: the declared volumes, and stored ones within them that would hide no file. */
+  /**
+   * Returns the paths to mount, children first: the declared volumes, plus any stored volumes inside them that would not
+   * hide a file.
+   */
   async mounts(): Promise<readonly string[]> {
     const paths = [...this.#declared];
     for (const path of (await this.#stored()).toReversed()) {
       const parent = parentAmong(paths, path);
       if (paths.includes(path) || parent === undefined) continue;
       const folder = this.folderOf(path);
-      // After a crash, all its files may still be waiting to move in.
+      // After a crash, all of the volume's files may still be in `incoming/`.
       if (!(await hasFile(folder)) && !(await hasFile(placesOf(folder).incoming))) continue;
       if ((await this.#filesAt(parent, path)) === undefined) paths.push(path);
     }
     return paths.toSorted(childrenFirst);
   }
 
-  /** The path of the closest stored volume that contains this path. */
+  /** Returns the path of the closest stored volume that contains `path`. */
   async parentOf(path: string): Promise<string | undefined> {
     return parentAmong(await this.#stored(), path);
   }
 
-  /** The folder in a stored parent volume that has files at this path, if there is one. */
+  /** Returns the directory in a stored parent volume that holds files for `path`, if there is one. */
   async filesInParent(path: string): Promise<string | undefined> {
     const parent = await this.parentOf(path);
     return parent === undefined ? undefined : this.#filesAt(parent, path);
   }
 
-  /** One warning for each folder with files that the image will not see. */
+  /** Returns one warning for each directory with files that the image will not see. */
   async warnings(): Promise<readonly string[]> {
     const mounts = await this.mounts();
     const warnings: string[] = [];
@@ -73,15 +77,15 @@ export class VolumeLayout {
     return warnings;
   }
 
-  /** Children first. */
+  /** Returns the paths of the stored volumes, children first. */
   async #stored(): Promise<readonly string[]> {
     const names = (await entriesOf(this.#folder)).map(({ name }) => name);
-    // An administrator may have put other folders there.
+    // An administrator may have added other directories.
     const paths = names.flatMap((name) => (name.startsWith("%2F") ? [unescape(name)] : []));
     return paths.toSorted(childrenFirst);
   }
 
-  /** Containers control the contents of a volume, so a path with a link in it does not count. */
+  /** Containers control a volume's contents, so a path that passes through a symlink is ignored. */
   async #filesAt(parent: string, path: string): Promise<string | undefined> {
     const root = await realpath(this.folderOf(parent)).catch(() => undefined);
     if (root === undefined) return undefined;
@@ -90,13 +94,13 @@ export class VolumeLayout {
   }
 }
 
-/** The paths that belong to the folder of a volume. `volume-mounts.ts` describes them. */
+/** Returns the auxiliary paths of a volume's directory. See `volume-mounts.ts` for their purpose. */
 export function placesOf(folder: string): Readonly<Record<"incoming" | "userFile" | "seedFile", string>> {
   const place = (kind: string): string => join(dirname(dirname(folder)), kind, basename(folder));
   return { incoming: place("incoming"), userFile: place("volume-users"), seedFile: place("volume-seeds") };
 }
 
-/** Whether the absolute path is a folder and has no link in it. */
+/** Returns true if the absolute path is a directory and none of its components is a symlink. */
 export async function isRealFolder(path: string): Promise<boolean> {
   return (await realpath(path).catch(() => undefined)) === path && (await lstat(path)).isDirectory();
 }
@@ -113,7 +117,10 @@ function parentAmong(paths: readonly string[], path: string): string | undefined
   return paths.toSorted(childrenFirst).find((each) => isWithin(each, path));
 }
 
-/** `folder` holds what a container saw at `path`. Files at the paths of `mounts` move there, and do not count. */
+/**
+ * `folder` holds the files that a container saw at `path`. Files under `mounts` are ignored, because they move into those
+ * volumes.
+ */
 async function hasFileOutside(folder: string, path: string, mounts: readonly string[]): Promise<boolean> {
   if (mounts.includes(path)) return false;
   if (!mounts.some((mount) => isWithin(path, mount))) return hasFile(folder);

@@ -1,15 +1,15 @@
 /**
- * Prepares an environment's volumes for a container. In the environment's folder:
+ * Prepares an environment's volumes for a container. The environment's directory contains:
  *
  *   volumes/NAME        the volume
  *   incoming/NAME.part  an incomplete copy of the image's files. The next attempt deletes it.
- *   incoming/NAME       the complete initial contents, which move into the volume entry by entry. The next attempt resumes that.
- *   volume-seeds/NAME   the image's files with which the volume was filled (`volume-seeds.ts`)
- *   volume-users/NAME   the user for whom the owners in the volume are right
+ *   incoming/NAME       the complete initial contents, moved into the volume entry by entry. The next attempt resumes the move.
+ *   volume-seeds/NAME   a record of the image files that populated the volume (`volume-seeds.ts`)
+ *   volume-users/NAME   the user for whom the volume's file ownership is set up
  *
- * No container starts while `incoming/` has an entry for one of its volumes, so none sees a partly filled volume after a crash. The
- * volume's folder is never replaced, because a running container may have it mounted. A backup includes `incoming/`, and no user's
- * file moves while it runs.
+ * A container does not start while `incoming/` has an entry for one of its volumes, so it never sees a partly populated
+ * volume after a crash. The volume's directory is never replaced, because a running container may have it mounted. Backups
+ * include `incoming/`, and user files are never moved during a backup.
  */
 
 import { execFile } from "node:child_process";
@@ -32,20 +32,23 @@ const DELETE = { recursive: true, force: true };
 const run = promisify(execFile);
 
 export interface VolumeRequest {
-  /** The folder on this machine that becomes DATA_DIR. */
+  /** The host directory that is mounted as DATA_DIR. */
   readonly data: string;
-  /** The folder of the deployment. */
+  /** The deployment's directory. */
   readonly version: string;
   readonly declared: readonly string[];
   readonly account: Pick<ImageAccount, "uid" | "gid">;
   readonly contents: Pick<ImageContents, "copy" | "digestsOf">;
-  /** Stops the containers that have this folder mounted. */
+  /** Stops the containers that have this directory mounted. */
   readonly vacate: (folder: string) => Promise<void>;
-  /** Runs `move` while no backup reads the environment's files. */
+  /** Runs `move` while no backup is reading the environment's files. */
   readonly withoutBackup: (move: () => Promise<void>) => Promise<void>;
 }
 
-/** Returns the mounts in the engine's format. The caller allows one call at a time for each environment. */
+/**
+ * Prepares the volumes and returns their mounts in the engine's format. The caller must serialize calls for each
+ * environment.
+ */
 export async function mountVolumes(request: VolumeRequest): Promise<readonly object[]> {
   const { data, version, declared, account } = request;
   const user = `${account.uid}:${account.gid}`;
@@ -60,14 +63,15 @@ export async function mountVolumes(request: VolumeRequest): Promise<readonly obj
     if (!existsSync(incoming) && !(await hasFile(`${folder}/.`))) {
       const inParent = await layout.filesInParent(path);
       if (inParent !== undefined) {
-        // The live version would lose the files while it runs. Its restart waits for this call, and then mounts the new volume too.
+        // Stop the live version, which would otherwise lose the files while running. Its restart waits for this call and
+        // then mounts the new volume too.
         await request.vacate(layout.folderOf((await layout.parentOf(path)) ?? path));
         await request.withoutBackup(() => takeFromParent(inParent, folder));
       } else if (isFirstStart && (await entriesOf(folder)).length === 0)
         await copyFromImage(request, path, folder, paths);
     }
     if (existsSync(incoming)) await request.withoutBackup(() => moveIn(incoming, folder));
-    // Another version may have had another user, and a backup keeps no owners.
+    // Another version may have run as a different user, and backups do not preserve ownership.
     if (readIfThere(userFile) === user && (await stat(folder)).uid === account.uid) continue;
     await rm(userFile, DELETE);
     await chown("-fhR", user, folder);
@@ -98,7 +102,7 @@ async function copyFromImage(
   }
   if (await hasFile(part)) await run("sync", ["-f", part]).catch(() => run("sync"));
   const user = `${account.uid}:${account.gid}`;
-  // The image's owners are kept, unless the program replaces root, which could write everywhere.
+  // Keep the image's file ownership, unless the program runs as a substitute for root, which could write everywhere.
   if (account.uid === SUBSTITUTE_ID) await rm(userFile, DELETE);
   else {
     await chown("-fh", user, folder);
@@ -107,7 +111,7 @@ async function copyFromImage(
   await rename(part, incoming);
 }
 
-/** Renames through an open folder, so that a running container cannot redirect the move with a link. */
+/** Renames through an open directory handle, so that a running container cannot redirect the move with a symlink. */
 async function takeFromParent(source: string, folder: string): Promise<void> {
   const { incoming, userFile, seedFile } = placesOf(folder);
   for (const file of [userFile, seedFile]) await rm(file, DELETE);
@@ -124,7 +128,7 @@ async function moveIn(incoming: string, folder: string): Promise<void> {
   if (stats.isDirectory()) {
     for (const { name } of await entriesOf(incoming)) {
       const target = join(folder, name);
-      // Folders are not merged, because a running container could redirect that with a link.
+      // Directories are not merged, because a running container could redirect the merge with a symlink.
       if (await lstat(target).catch(() => undefined))
         await rename(target, `${incoming}.replaced-${randomUUID()}`);
       await rename(join(incoming, name), target);
@@ -134,8 +138,11 @@ async function moveIn(incoming: string, folder: string): Promise<void> {
   await rm(incoming, DELETE);
 }
 
-/** Unlike a walk by paths, chown cannot be redirected by links that a running container creates. "/." follows an administrator's link. */
+/**
+ * Uses chown(1) because, unlike a path-based walk, a running container cannot redirect it with symlinks. The "/." suffix
+ * follows an administrator's symlink.
+ */
 async function chown(options: string, user: string, folder: string): Promise<void> {
   if (process.getuid?.() !== 0) return;
-  await run("chown", [options, user, `${folder}/.`]).catch(() => undefined); // A running version has deleted a file.
+  await run("chown", [options, user, `${folder}/.`]).catch(() => undefined); // A running version may delete a file concurrently.
 }

@@ -1,8 +1,8 @@
 /**
- * Records the image's files with which a volume was filled, and warns when a later image has other files there.
+ * Records which image files populated a volume, and warns when a later image has different files there.
  *
- * The stored files are never updated. Code cannot be told from data, and replacing only the unmodified files would corrupt a database
- * that the image has initialized.
+ * The stored files are never updated. Slipway cannot distinguish code from data, and replacing only the unmodified files
+ * would corrupt a database that the image initialized.
  */
 
 import { readFile, writeFile } from "node:fs/promises";
@@ -13,14 +13,14 @@ import { entriesOf } from "../local/created-files.ts";
 import type { ImageContents } from "./image-contents.ts";
 import { isWithin, placesOf, type VolumeLayout } from "./volume-layout.ts";
 
-/** By the file's path in the container. */
+/** Digests keyed by the file's path in the container. */
 type Digests = ReadonlyMap<string, string>;
 
 export function writeSeed(file: string, digests: Digests): Promise<void> {
   return writeFile(file, JSON.stringify([...digests]));
 }
 
-/** The files of the volume at `path`, without those of the volumes within it. */
+/** Returns the files of the volume at `path`, excluding those of nested volumes. */
 export function ownFiles(digests: Digests, path: string, mounts: readonly string[]): Digests {
   const nested = mounts.filter((mount) => isWithin(path, mount));
   return new Map(
@@ -28,7 +28,7 @@ export function ownFiles(digests: Digests, path: string, mounts: readonly string
   );
 }
 
-/** One warning for each volume in which the image has added, changed or deleted files since the volume was filled. */
+/** Returns one warning for each volume in which the image has added, changed or deleted files since the volume was populated. */
 export async function hiddenImageFilesWarnings(
   layout: VolumeLayout,
   contents: Pick<ImageContents, "digestsOf">,
@@ -58,7 +58,10 @@ export async function hiddenImageFilesWarnings(
   return warnings;
 }
 
-/** A volume that took its files from a parent volume has no record of its own. Neither has one that an earlier release created empty. */
+/**
+ * Falls back to the parent volume's seed. A volume has no seed of its own if it took its files from a parent, or if an
+ * earlier release created it empty.
+ */
 async function seedOf(layout: VolumeLayout, path: string | undefined): Promise<Digests> {
   if (path === undefined) return new Map();
   try {

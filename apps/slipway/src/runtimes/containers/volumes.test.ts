@@ -33,7 +33,7 @@ function open(stored = {}, withoutBackup = (move) => move()) {
   return {
     files,
     warnings: async (...declared) => (await new VolumeLayout(files, declared).warnings()).join("\n"),
-    /** Starts a new version. Resolves with the folders of its volumes, by path. */
+    /** Starts a new version. Resolves with the directories of its volumes, by path. */
     async mount(declared, copy = async () => {}, image = {}) {
       const version = new TemporaryDirectory().path;
       const mounts = await mountVolumes({
@@ -51,7 +51,7 @@ function open(stored = {}, withoutBackup = (move) => move()) {
 }
 
 describe("volumes", { skip: process.platform === "win32" }, () => {
-  it("show nothing of a copy from the image that was interrupted", async () => {
+  it("contain nothing from an interrupted copy of the image's files", async () => {
     const { mount } = open();
     const interrupted = async (_, target) => {
       write(target, { half: "" });
@@ -67,7 +67,7 @@ describe("volumes", { skip: process.platform === "win32" }, () => {
     assert.deepEqual(readdirSync((await mount(["/db"]))["/db"]), ["first", "second"]);
   });
 
-  it("move only while no backup runs, and a backup between the moves has their files", async () => {
+  it("move files only while no backup is running, and a backup between moves includes those files", async () => {
     const backups = [];
     const { files, mount } = open({ "volumes/%2Fshop/data/orders": "7" }, async (move) => {
       await backUp();
@@ -89,7 +89,7 @@ describe("volumes", { skip: process.platform === "win32" }, () => {
     ]);
   });
 
-  it("count as the environment's files while they wait to move in", async () => {
+  it("count as the environment's files while they are still in incoming/", async () => {
     const parent = new TemporaryDirectory().path;
     write(parent, { "shop/incoming/%2Fdb/orders": "7" });
     assert.equal(await new EnvironmentFiles(parent, "shop").hasAny(), true);
@@ -126,7 +126,7 @@ describe("volumes", { skip: process.platform === "win32" }, () => {
     assert.match(await warnings("/shop", "/shop/data"), /remain in \S+%2Fshop\/data /);
   });
 
-  it("warn about exactly the files that the image has changed, also after VOLUME has moved", async () => {
+  it("warn about exactly the files that the image has changed, even after VOLUME has moved", async () => {
     const { files, mount } = open();
     const first = { "/shop/main.js": "1", "/shop/data/orders": "0" };
     const changes = async (declared, image) => {
@@ -154,7 +154,7 @@ describe("volumes", { skip: process.platform === "win32" }, () => {
     assert.match(warnings.join(), /could not check whether the volume \/long .*timeout.*"\/b\/new"/);
   });
 
-  it("follow no link in a parent volume", async () => {
+  it("do not follow symlinks in a parent volume", async () => {
     const { files, mount } = open({ "volumes/%2Fshop/notes": "", "outside/data/file": "" });
     symlinkSync(join(files, "outside"), join(files, "volumes/%2Fshop/link"));
     assert.deepEqual(readdirSync((await mount(["/shop/link/data"]))["/shop/link/data"]), []);

@@ -30,7 +30,7 @@ users:
 }
 
 describe("a kubeconfig", () => {
-  it("gives the token that its file has now, and a client's certificate", async () => {
+  it("provides the current content of its token file, and a client certificate", async () => {
     const { source, write } = sourceOf(
       `{ tokenFile: token, client-certificate: cert, client-key-data: ${btoa("KEY")} }`,
     );
@@ -44,7 +44,7 @@ describe("a kubeconfig", () => {
     assert.equal((await source.get()).token, "second");
   });
 
-  it("may come from Windows, with a client's certificate and a bundle of authorities beside it", async (t) => {
+  it("may come from Windows, with a client certificate and a CA bundle next to it", async (t) => {
     const [own, client] = ["127.0.0.1", "slipway"].map((name) => makeCertificate({ names: [name] }));
     const tls = { cert: own.cert, key: own.key, ca: client.cert, requestCert: true };
     const server = createServer(tls, ({ socket, headers }, response) =>
@@ -71,7 +71,7 @@ users:
     assert.deepEqual(await new ClusterApi(source, t.signal).call("/version"), ["slipway", "Bearer rye"]);
   });
 
-  it("may be named from the home folder", () => {
+  it("may be given as a path relative to the home directory", () => {
     const [{ kubeconfig }] = readClusters(
       { eu: { namespace: "apps", kubeconfig: "~/.kube/config" } },
       "/etc",
@@ -80,7 +80,7 @@ users:
   });
 
   it(
-    "asks its plugin again only when the credentials end, or were refused",
+    "reruns its plugin only when the credentials expire or are rejected",
     { skip: process.platform === "win32" },
     async (t) => {
       t.mock.timers.enable({ apis: ["Date"], now: Date.parse("2030-01-01T00:00:00Z") });
@@ -105,7 +105,7 @@ users:
     },
   );
 
-  it("is refused with the way out, and nothing of its content", async () => {
+  it("is rejected with a suggested fix, without quoting its content", async () => {
     for (const [{ source }, message] of [
       [sourceOf("{ token: hunter2 }", ""), /"context" has to be one of those in \S+: one, two, three$/],
       [sourceOf("{ token: hunter2"), /^\S+ is no kubeconfig with clusters and contexts$/],

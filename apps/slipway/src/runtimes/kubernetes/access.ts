@@ -1,4 +1,4 @@
-/** The address of an API server and the credentials for it: from a kubeconfig, or from the service account of Slipway's own pod. */
+/** Loads the API server's address and credentials from a kubeconfig, or from the service account of Slipway's own pod. */
 
 import { readFile } from "node:fs/promises";
 import { isIPv6 } from "node:net";
@@ -19,11 +19,14 @@ type Settings = Pick<ClusterSettings, "kubeconfig" | "context">;
 export interface Access extends Route {
   readonly server: URL;
   readonly token: string | undefined;
-  /** For basic authentication and impersonation. A token overrides their `authorization`. */
+  /** Headers for basic authentication and impersonation. A token overrides the `authorization` header. */
   readonly headers: Readonly<Record<string, string | string[]>>;
 }
 
-/** Reads its files for each request, so a replaced token takes effect immediately. Errors never quote their content. */
+/**
+ * Rereads the credential files for each request, so a rotated token takes effect immediately. Errors never quote file
+ * contents.
+ */
 export class AccessSource {
   readonly #settings: Settings;
   readonly #environment: Environment;

@@ -36,7 +36,7 @@ function reasonOf(live, next, message = CONFLICT) {
   return reason;
 }
 
-describe("a pod that an anti-affinity keeps off every node", () => {
+describe("a pod that an anti-affinity rule excludes from every node", () => {
   for (const role of ["web", "release"])
     it(`names the live version's rule and how to stop that version first (${role})`, () => {
       assert.match(

@@ -1,4 +1,4 @@
-/** Anti-affinity rules that are meant for replicas, but also match the pods of other versions and of commands. */
+/** Handles anti-affinity rules that are meant for replicas but also match the pods of other versions and of commands. */
 
 import { fieldsAt, itemsOf, without } from "../../model/cluster-patch.ts";
 import { annotationOf, conditionOf, labelOf, LABELS, type ClusterObject, type Fields } from "./kinds.ts";
@@ -16,8 +16,8 @@ const STOP_FIRST =
   'For a rollback or a promotion, run "slipway stop PROJECT" first, which takes the application offline until that version is live';
 
 /**
- * Names the rule that keeps a pod away from the pods of another version, and the remedy. Undefined unless the scheduler reports such a
- * conflict.
+ * Describes the rule that keeps a pod away from another version's pods, and how to fix it. Returns undefined unless the
+ * scheduler reports such a conflict.
  */
 export function antiAffinityAdvice(pod: ClusterObject, namespace: Namespace): string | undefined {
   const { status, message = "" } = conditionOf(pod, "PodScheduled") ?? {};
@@ -65,7 +65,10 @@ export function repelsOtherVersions({ metadata: { labels = {} }, spec = {} }: Cl
   );
 }
 
-/** Removes the required rules that select the pod's own labels. With one replica on each node, they would leave no node for a command. */
+/**
+ * Removes the required rules that select the pod's own labels. With a replica on every node, they would leave no node for a
+ * command.
+ */
 export function withoutSelfRepulsion(pod: Fields, labels: Fields): Fields {
   const affinity = fieldsAt(pod, "affinity");
   const rules = fieldsAt(affinity, "podAntiAffinity");

@@ -5,10 +5,16 @@ import type { Namespace } from "./namespace.ts";
 import type { Program } from "./objects.ts";
 import type { RolloutTerms } from "./rollout-terms.ts";
 
-/** How long a reservation outlasts the switch, ms. Until then, an autoscaler's metrics may describe idle pods. */
+/**
+ * How long a reservation lasts after the traffic switch, in milliseconds. Until then, an autoscaler's metrics may still
+ * reflect idle pods.
+ */
 const RESERVED_AFTER_SWITCH_MS = 60_000;
 
-/** The last observed size of a process of a live version. It outlasts the process, which may stop before its successor starts. */
+/**
+ * The last observed size of a live version's process. It is kept after the process stops, which may happen before its
+ * successor starts.
+ */
 export interface LiveSize {
   readonly environment: string;
   readonly deployment: string;
@@ -20,29 +26,29 @@ export interface LiveSize {
   readonly running: number;
 }
 
-/** Pods that a program keeps until it has traffic. It exists only if that is more than the program's minimum. */
+/** Pods reserved for a program until it receives traffic. A reservation exists only if it exceeds the program's minimum. */
 export interface Reservation {
   readonly replicas: number;
-  /** The switch waits for this many. */
+  /** The number of ready pods that the traffic switch waits for. */
   readonly required: number;
-  /** When the program was first seen live, ms since the Unix epoch. */
+  /** When the program was first seen live, in epoch milliseconds. */
   readonly liveSince?: number;
 }
 
 export interface CapacityMemory {
-  /** By environment and process. */
+  /** Live sizes by environment and process. */
   readonly sizes: Readonly<Record<string, LiveSize>>;
-  /** By program name. */
+  /** Reservations by program name. */
   readonly reservations: Readonly<Record<string, Reservation>>;
 }
 
-/** What the reconciler applies for a program. */
+/** The size that the reconciler applies to a program. */
 export interface Size {
-  /** For a Deployment that does not exist yet. */
+  /** The replica count for a Deployment that does not exist yet. */
   readonly replicas: number;
-  /** The autoscaler must not go below `replicas`. */
+  /** True if the autoscaler must not go below `replicas`. */
   readonly isReserved: boolean;
-  /** An existing Deployment with fewer replicas is scaled up. */
+  /** True if an existing Deployment with fewer replicas must be scaled up. */
   readonly isScaledUp: boolean;
 }
 
@@ -106,7 +112,7 @@ export class Capacity {
     return replicasIn(this.#namespace.get("Deployment", program.name)) ?? this.sizeOf(program).replicas;
   }
 
-  /** How many pods must be ready for the program to count as healthy. */
+  /** Returns how many pods must be ready for the program to count as healthy. */
   requiredOf(program: Program): number {
     const { required = minimumOf(this.#termsOf(program)) } = this.#reservations.get(program.name) ?? {};
     return this.sizeOf(program).isScaledUp
@@ -114,7 +120,10 @@ export class Capacity {
       : Math.min(required, Math.max(1, this.replicasOf(program)));
   }
 
-  /** Whether a running version must scale up before a switch. Without the API server it cannot, and the switch must not wait. */
+  /**
+   * Returns true if a running version must scale up before a switch. Returns false while the API server is unavailable,
+   * because scaling is impossible and the switch must not wait.
+   */
   isShort(program: Program, serving: number): boolean {
     if (this.isLive(program) || this.#namespace.failure !== undefined) return false;
     return serving < (this.#reserve(program)?.required ?? 0);
@@ -172,7 +181,10 @@ export function reservationFor(terms: RolloutTerms, live: LiveSize | undefined):
   return { replicas, required: Math.min(replicas, bounded(inherited?.running ?? 0)) };
 }
 
-/** A changed `instances` or a removed autoscaler states a size explicitly. Only an autoscaler can override that statement. */
+/**
+ * Returns true if the new version inherits the live size. Changing `instances` or removing the autoscaler sets the size
+ * explicitly, and only an autoscaler overrides that.
+ */
 function isInherited({ count, autoscaler }: RolloutTerms, live: LiveSize): boolean {
   if (autoscaler === undefined) return count === live.count && !live.isAutoscaled;
   return !live.isAutoscaled || live.replicas > live.count;

@@ -10,12 +10,12 @@ import { HOST, openHarness } from "../../local/testing/region-harness.ts";
 import { Containers } from "../containers.ts";
 
 export const goMissing = spawnSync("go", ["version"]).status !== 0 && "go is not installed";
-/** Why tests with podman cannot run here, or false. */
+/** The reason podman tests cannot run on this machine, or false if they can. */
 export const skip = podmanMissing() ?? goMissing;
 
 const AS_NAMED: Images = { pullOf: (reference) => Promise.resolve({ reference }) };
 
-/** A region whose deployments have this image of `step-app`. */
+/** Opens a region whose deployments use the given `step-app` image. */
 export async function openContainerHarness(
   t: TestContext,
   {

@@ -1,4 +1,4 @@
-/** A registry on loopback with images that are assembled from local files, so that any engine can pull them. Needs root and Go. */
+/** A loopback registry that serves images assembled from local files, so that any engine can pull them. Requires root and Go. */
 
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
@@ -23,7 +23,7 @@ const ACCOUNTS = {
 export interface TestImage {
   /** Fields of the image's configuration. */
   readonly config?: object;
-  /** By path. A string is an executable file of root. */
+  /** Files by path. A string value creates an executable file owned by root. */
   readonly files?: Readonly<
     Record<string, string | { readonly text: string; readonly mode: number; readonly uid: number }>
   >;
@@ -33,7 +33,7 @@ export interface TestImage {
 
 export type TestImages = Awaited<ReturnType<typeof openTestImages>>;
 
-/** Every image has `step-app` as /app and as its CMD, and the users "shop" and "toor". */
+/** Starts the registry. Every image has `step-app` as /app and as its CMD, and has the users "shop" and "toor". */
 export async function openTestImages() {
   const scratch = new TemporaryDirectory().path;
   const blobs = new Map<string, Buffer>();
@@ -63,7 +63,7 @@ export async function openTestImages() {
   };
   return {
     close: (): void => server.close().closeAllConnections(),
-    /** Resolves with the fields of an instance's spec that follow from the image. */
+    /** Publishes an image. Resolves with the instance spec fields that are derived from it. */
     async publish({ config, files, hasShell }: TestImage = {}): Promise<{
       image: string;
       imageConfig: HowToRun["imageConfig"];
