@@ -1,4 +1,4 @@
-/** Every experiment, in the order in which they are run and shown. */
+/** Lists all experiments, in the order in which they are run and reported. */
 import type { Experiment } from "./experiment.ts";
 import { bitFlips } from "./experiments/bit-flips.ts";
 import { clockJumps } from "./experiments/clock-jumps.ts";

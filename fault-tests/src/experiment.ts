@@ -1,19 +1,22 @@
-/** What an experiment is, and what it found. */
+/** Defines an experiment and its findings. */
 import { type EngineOptions, EngineProcess, type TemporaryDirectory } from "@holdfast/testkit";
 
 import type { Need } from "./tools.ts";
 import type { Random } from "./workload/random.ts";
 import type { Violation } from "./workload/violation.ts";
 
-/** "short" takes seconds and runs inside `npm run test:long`; "long" takes minutes and is what is published. */
+/**
+ * A "short" run takes seconds and is part of `npm run test:long`. A "long" run takes minutes and produces the published
+ * results.
+ */
 export type Length = "short" | "long";
 
 export type Scope = {
   readonly length: Length;
-  /** How often it is to be tried, instead of what the length says. Only some experiments can choose. */
+  /** Overrides the number of rounds implied by `length`. Only some experiments support this. */
   readonly rounds?: number | undefined;
   readonly random: Random;
-  /** Gone afterwards, with everything in it. */
+  /** A temporary directory that is deleted after the experiment. */
   readonly directory: TemporaryDirectory;
   /** Reports progress to the user. */
   readonly say: (text: string) => void;
@@ -21,33 +24,33 @@ export type Scope = {
 
 export type Experiment = {
   readonly name: string;
-  /** What is tried, as the report says it. */
+  /** The description of the experiment in the report. */
   readonly tries: string;
-  /** Of the long form. */
+  /** The approximate duration of a long run. */
   readonly minutes: number;
   readonly needs: readonly Need[];
   readonly run: (scope: Scope) => Promise<Finding>;
 };
 
 export type Finding = {
-  /** How often it was tried. */
+  /** The number of rounds that were run. */
   readonly rounds: number;
-  /** Faults that happened while something was at stake. */
+  /** The number of faults that occurred while they could affect work in progress. */
   readonly faults: number;
-  /** Acknowledgements that were found kept afterwards. */
+  /** The number of acknowledgements that were verified afterward. */
   readonly verified: number;
   readonly violations: readonly Violation[];
-  /** How often what happened. */
+  /** Event counts, keyed by description. */
   readonly counts?: Readonly<Record<string, number>>;
-  /** Largest values, each by what it is: "s until …". */
+  /** Maximum values, keyed by description, such as "s until …". */
   readonly largest?: Readonly<Record<string, number>>;
-  /** What else is worth knowing: figures, and the limits of what was tried. */
+  /** Additional notes, such as measurements and the limitations of the experiment. */
   readonly notes: readonly string[];
-  /** Reasons why this run proves less than it claims: too little load, too few faults. Each makes it fail. */
+  /** Reasons why this run is inconclusive, such as too little load or too few faults. Any reason makes the run fail. */
   readonly vacuous: readonly string[];
 };
 
-/** Chooses by the length of the run. */
+/** Returns the value for the length of the run. */
 export function byLength<Value>(
   scope: Scope,
   values: { readonly short: Value; readonly long: Value },
@@ -55,7 +58,10 @@ export function byLength<Value>(
   return values[scope.length];
 }
 
-/** Starts an engine for as long as `work` takes. It is killed afterwards, as everything here is. */
+/**
+ * Starts an engine, runs `work` and then kills the engine. These tests always kill processes instead of stopping them
+ * cleanly.
+ */
 export async function withEngine<Result>(
   options: EngineOptions,
   work: (engine: EngineProcess) => Promise<Result>,
@@ -68,7 +74,7 @@ export async function withEngine<Result>(
   }
 }
 
-/** The gate against runs that prove nothing: `[is it fulfilled, what is missing]`. */
+/** Guards against inconclusive runs. Takes pairs of `[condition, message]` and returns the messages of the unmet conditions. */
 export function vacuous(...gates: ReadonlyArray<readonly [isFulfilled: boolean, missing: string]>): string[] {
   return gates.filter(([isFulfilled]) => !isFulfilled).map(([, missing]) => missing);
 }

@@ -1,4 +1,4 @@
-/** One invocation of very many steps. Does a step cost more the more there were before it? */
+/** Runs one invocation with a large number of steps, to check whether steps get slower as the journal grows. */
 import { setTimeout as wait } from "node:timers/promises";
 
 import { until } from "@holdfast/testkit";
@@ -9,11 +9,11 @@ import type { Measurement } from "./measurement.ts";
 import { post } from "./post.ts";
 
 const STEPS = 10_000;
-/** In the quick run peers do fewer: they need minutes for all. */
+/** Peers run fewer steps in a quick run, because they would need minutes for the full number. */
 const QUICK_PEER_STEPS = 1_000;
 const RUN_MS_MAX = 600_000;
 const REPLAY_MS_MAX = 120_000;
-/** The handler is suspended after a second of silence. */
+/** The handler is suspended after one second of inactivity. */
 const SUSPENDED_AFTER_MS = 3_000;
 
 export const longJournalCells: readonly Cell[] = [

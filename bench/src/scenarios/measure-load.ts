@@ -1,4 +1,4 @@
-/** Runs a load plan against a contender and reads its meters at the edges of the measured part. */
+/** Runs a load plan against a contender, and samples its resource usage at the start and end of the measurement phase. */
 import type { RunningContender } from "../contenders/contender.ts";
 import type { RequestShape } from "../http/request-template.ts";
 import { Histogram } from "../load/histogram.ts";
@@ -15,7 +15,7 @@ export interface LoadOptions {
   readonly connections: number;
   readonly keysMax?: number;
   readonly pace?: ClosedLoop | OpenLoop;
-  /** Instead of the contender that runs all the time. */
+  /** The instance to use instead of the contender's long-lived one. */
   readonly running?: RunningContender;
 }
 
@@ -46,7 +46,8 @@ export async function measureLoad(stage: Stage, options: LoadOptions): Promise<M
     ...(options.keysMax === undefined ? {} : { keysMax: options.keysMax }),
   };
   const meter = new Meter(running);
-  // Includes the warm-up. Its operations are counted as well, and cost as many bytes as the measured ones.
+  // The byte count includes the warm-up. Warm-up operations write as much as measured ones, so they are included in the
+  // divisor.
   const bytesBefore = deviceBytes(stage.directory);
   const result = await stage.load.run(plan, {
     onMeasuring: () => meter.start(),
@@ -84,7 +85,7 @@ export function latencyOf({ latency }: LoadResult): Latency {
   };
 }
 
-/** What server and handlers used between two moments. */
+/** Measures the resources that the server and the handlers use between `start` and `stop`. */
 export class Meter {
   readonly #running: RunningContender;
   #before: { readonly server: Usage; readonly handlers: Usage } | undefined;
@@ -106,7 +107,7 @@ export class Meter {
     const before = this.#before;
     const after = this.#after;
     if (before === undefined || after === undefined || operations === 0) return {};
-    // The processes of a database that was running before are not known, so neither is its cost.
+    // The process ids of an externally started database are unknown, so its cost cannot be measured.
     if (this.#running.pids("server").length === 0) return {};
     const cpu = (role: "server" | "handlers"): number =>
       (after[role].cpuMicros - before[role].cpuMicros) / operations;

@@ -1,14 +1,14 @@
-/** What one contender was measured with in one round. */
+/** The result of measuring one contender in one round. */
 export interface Measurement {
   readonly value: number;
   readonly operations?: number;
   readonly latency?: Latency;
-  /** Processor time per operation, µs. */
+  /** CPU time per operation, in microseconds. */
   readonly cpuMicrosPerOp?: { readonly server: number; readonly handlers: number };
   readonly residentBytes?: { readonly server: number; readonly handlers: number };
   readonly bytesPerOp?: number;
   readonly generatorCpuMicrosPerOp?: number;
-  /** What is particular to a scenario, by name. */
+  /** Scenario-specific values, keyed by name. */
   readonly extra?: Readonly<Record<string, number>>;
 }
 

@@ -1,4 +1,4 @@
-/** Latency when requests come at half of what the contender can do, whether it is ready for them or not. */
+/** Measures latency under open-loop load at half of the contender's peak throughput. */
 import type { RequestShape } from "../http/request-template.ts";
 import type { Cell, Stage } from "./cell.ts";
 import { measureLoad } from "./measure-load.ts";
@@ -14,7 +14,7 @@ const WARMUP_MS = 1_000;
 interface OpenLoopScenario {
   readonly name: string;
   readonly title: string;
-  /** The scenario whose peak is halved. */
+  /** The scenario that provides the peak throughput. */
   readonly peakOf: string;
   readonly request: RequestShape;
   readonly expect: string;
@@ -63,7 +63,7 @@ async function measureOpenLoop(stage: Stage, scenario: OpenLoopScenario): Promis
   return { ...measurement, value: measurement.latency?.p99 ?? 0, extra: { perSecond } };
 }
 
-/** As measured before, or measured now when only this scenario was asked for. */
+/** Returns the peak throughput from an earlier cell, or measures it now if that cell was not run. */
 async function peakOf(stage: Stage, scenario: OpenLoopScenario): Promise<number> {
   const known = PEAK_CONNECTIONS.map(
     (connections) => stage.figuresOf(scenario.peakOf, connections)?.median ?? 0,

@@ -6,7 +6,7 @@ import { ordersJson } from "./orders.ts";
 
 const BYTES = 64 * 1024;
 
-test("a document has its length, comes back from a parser as it was, and compresses four to six times", () => {
+test("a document has the requested length, survives a JSON round trip and compresses by a factor of 4 to 6", () => {
   for (let seed = 0; seed < 8; seed++) {
     const text = ordersJson(BYTES, seed);
     assert.equal(Buffer.byteLength(text), BYTES);
@@ -18,7 +18,7 @@ test("a document has its length, comes back from a parser as it was, and compres
   }
 });
 
-test("the same seed gives the same document, another one another", () => {
+test("the same seed produces the same document, and different seeds produce different ones", () => {
   assert.equal(ordersJson(BYTES, 1), ordersJson(BYTES, 1));
   assert.notEqual(ordersJson(BYTES, 1), ordersJson(BYTES, 2));
 });

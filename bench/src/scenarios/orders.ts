@@ -1,4 +1,7 @@
-/** A document such as services exchange: a list of orders. It compresses four to six times, as such documents do. */
+/**
+ * Generates a realistic payload: a list of orders. It compresses by a factor of four to six, which is typical of such
+ * documents.
+ */
 import { seededRandom } from "@holdfast/testkit";
 
 const PRODUCTS = 400;
@@ -22,7 +25,10 @@ const REMARKS = words(
   "after again at bell call customer deliver door every fragile garden gift has in is it leave neighbour new not of old on only or package please price ring second side size the their to until wants with working year",
 );
 
-/** ASCII of exactly `bytes`, at least some hundred. `JSON.stringify` makes the same text of what it stands for. */
+/**
+ * Returns ASCII JSON of exactly `bytes` bytes, which must be at least a few hundred. The text survives a round trip through
+ * `JSON.parse` and `JSON.stringify`.
+ */
 export function ordersJson(bytes: number, seed: number): string {
   const random = seededRandom(seed);
   const below = (limit: number): number => Math.floor(random() * limit);

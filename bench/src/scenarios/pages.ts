@@ -1,4 +1,7 @@
-/** Do the overview and the plots slow calls down, with very many invocations stored and open? And what does the watch over incidents cost? */
+/**
+ * Measures how much the console's overview and plots slow down calls when many invocations are stored or in flight. Also
+ * measures the cost of incident detection.
+ */
 import { setTimeout as wait } from "node:timers/promises";
 
 import type { RunningContender } from "../contenders/contender.ts";
@@ -14,16 +17,16 @@ const CONNECTIONS = 50;
 const OPEN_SHARE = 0.1;
 const TURNS = 4;
 const WARM_UP_MS = 2_000;
-/** More often than the console asks. */
+/** A shorter polling interval than the console uses. */
 const ASK_MS = 1_000;
-/** The last checkpoint comes within the first time. The second has several looks for incidents. */
+/** `SETTLE_MS` is long enough for the last checkpoint to finish. `IDLE_MS` covers several incident checks. */
 const SETTLE_MS = 15_000;
 const IDLE_MS = 120_000;
 const QUICK_MS = 1_000;
 
 const call = { request: { method: "POST", path: "/bench/empty" }, expect: '"ok"' } as const;
 
-/** By the name of its figure: the request, and in which of the rounds of a second it is sent. The overview counts every ten seconds. */
+/** Maps each figure name to a request path and its interval in seconds. The overview refreshes its counts every ten seconds. */
 const PAGES: Readonly<Record<string, readonly [path: string, every: number]>> = {
   incidents: ["/incidents", 1],
   counts: [
@@ -54,7 +57,7 @@ async function measurePages(stage: Stage, stored: number): Promise<Measurement> 
   await fill(stage, running.dataDirectory, stored);
   await running.restartServer();
   const open = 2 * Math.ceil((stored * OPEN_SHARE) / 2);
-  // The same keys twice.
+  // Both rounds use the same keys.
   for (let round = 0; round < 2; round++) await sendTroubled(stage, running, open / 2);
   await wait(stage.quick ? QUICK_MS : SETTLE_MS);
   const idleMs = stage.quick ? QUICK_MS : IDLE_MS;

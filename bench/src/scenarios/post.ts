@@ -1,6 +1,6 @@
 import type { RunningContender } from "../contenders/contender.ts";
 
-/** One request outside of any measured load. Fails unless it succeeds. */
+/** Sends a single request that is not part of a measured load. Throws on an error response. */
 export async function post(
   { ingress }: Pick<RunningContender, "ingress">,
   path: string,

@@ -1,4 +1,4 @@
-/** One-way sends: how fast they are accepted, and how fast all of them have run. */
+/** Measures how fast one-way sends are accepted, and how fast they are executed. */
 import { until } from "@holdfast/testkit";
 
 import type { Cell, Stage } from "./cell.ts";
@@ -29,7 +29,7 @@ async function measureSends(stage: Stage): Promise<Measurement> {
     request: { method: "POST", path: "/bench/note/send" },
     connections: CONNECTIONS,
   });
-  // Everything since the first send counts, warm-up as well: a backlog cannot be told apart by age.
+  // Count all sends, including the warm-up, because the backlog does not distinguish them from measured sends.
   const wanted = before + result.operationsInAll;
   const enough = async (): Promise<number | undefined> => {
     const now = await executed();

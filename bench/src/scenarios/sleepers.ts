@@ -1,4 +1,4 @@
-/** Very many invocations that sleep. What they cost, whether a crash forgets any, whether all wake. */
+/** Measures the cost of a large number of sleeping invocations, and checks that all of them survive a crash and wake up. */
 import { setTimeout as wait } from "node:timers/promises";
 
 import { until } from "@holdfast/testkit";
@@ -11,26 +11,26 @@ import { measureLoad } from "./measure-load.ts";
 import type { Measurement } from "./measurement.ts";
 import { post } from "./post.ts";
 
-/** How many sleep, in the full and in the quick run. */
+/** The number of sleeping invocations in a full run and in a quick run. */
 const SLEEPERS = { holdfast: 1_000_000, holdfastQuick: 20_000, peer: 50_000, peerQuick: 1_000 };
-/** Lower than any measured rate. All sleepers must have been created, and the server killed, before the first one wakes. */
+/** A lower bound on the creation rate. All sleepers must be created, and the server killed, before the first one wakes. */
 const CREATED_PER_SECOND_MIN = { holdfast: 2_500, peer: 300 };
 const SLEEP_MS_MIN = 6_000;
 const MS_PER_SECOND = 1_000;
 const CONNECTIONS = 50;
-/** Handlers that sleep are given up in the background, and checkpoints are taken every ten seconds. */
+/** Allows time for sleeping handlers to be suspended in the background, and for a checkpoint, which runs every ten seconds. */
 const SETTLE_MS = 15_000;
 const QUICK_SETTLE_MS = 2_000;
 const WAKE_MS_MAX = 900_000;
-/** All are due and none woke for so long: the others will not. */
+/** If all sleepers are due and none has woken for this long, the rest are assumed never to wake. */
 const STALLED_MS = 120_000;
 const KIB = 1024;
 const MIB = KIB * KIB;
 
 interface Woken {
-  /** How often a sleeper woke. */
+  /** The total number of wake-ups. */
   readonly times: number;
-  /** How many different ones did. */
+  /** The number of distinct sleepers that woke. */
   readonly sleepers: number;
 }
 
@@ -61,7 +61,7 @@ async function measureSleepers(stage: Stage): Promise<Measurement> {
   const sleepMs = SLEEP_MS_MIN + settleMs + Math.ceil(sleepers / perSecond) * MS_PER_SECOND;
   const residentBefore = memoryOf(running);
   const bytesBefore = directoryBytes(running.dataDirectory);
-  // Short keys, because they are part of what is kept: no other measurement uses this server.
+  // Use short keys because they count toward the stored size. No other measurement uses this server, so no prefix is needed.
   const { measurement } = await measureLoad(
     { ...stage, tag: "" },
     {
@@ -90,12 +90,12 @@ async function measureSleepers(stage: Stage): Promise<Measurement> {
   const answersAfterMs = performance.now() - killedAt;
   const residentAfterRestart = memoryOf(running);
 
-  // Handlers that died with the engine begin to count anew.
+  // If the handlers were killed along with the engine, their counters restart from zero.
   const lost = running.forceReplay === undefined ? 0 : early.sleepers;
   const woken = await wokenInTheEnd(running, sleepers - lost, allDueAt, settleMs);
   return {
     ...measurement,
-    // Contenders have different numbers of sleepers, so their totals cannot be compared.
+    // Report memory per sleeper. Contenders run different numbers of sleepers, so totals are not comparable.
     value: resident / KIB / sleepers,
     extra: {
       sleepers,
@@ -108,13 +108,14 @@ async function measureSleepers(stage: Stage): Promise<Measurement> {
       afterRestartMiB: residentAfterRestart / MIB,
       wokenBeforeKill: early.times,
       woken: lost + woken.times,
-      // Which ones woke in handlers that died is not known, so neither is whether they woke again.
+      // If the counters were lost, we cannot tell which sleepers had woken, so missing and duplicate wake-ups cannot be
+      // counted.
       ...(lost > 0 ? {} : { missing: sleepers - woken.sleepers, doubles: woken.times - woken.sleepers }),
     },
   };
 }
 
-/** What keeps sleepers is the server; DBOS keeps them in the process of the handlers. */
+/** Returns the memory of the processes that hold the sleepers. That is the server, plus the handler process for DBOS. */
 function memoryOf(running: RunningContender): number {
   const server = usageOf(running.pids("server")).residentBytes;
   return running.forceReplay === undefined
@@ -122,7 +123,10 @@ function memoryOf(running: RunningContender): number {
     : server + usageOf(running.pids("handlers")).residentBytes;
 }
 
-/** Waits until so many different ones have woken, or no further one does, and then for those that wake twice. */
+/**
+ * Waits until `wanted` distinct sleepers have woken or progress stalls, then waits a little longer to catch duplicate
+ * wake-ups.
+ */
 async function wokenInTheEnd(
   running: RunningContender,
   wanted: number,

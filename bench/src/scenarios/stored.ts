@@ -1,6 +1,6 @@
 /**
- * Does a store with very many completed invocations slow down? Small calls on it and on an empty one, in turns, and lists
- * over the admin API while calls run.
+ * Checks whether a store with many completed invocations is slower. Alternates small calls between a full store and an empty
+ * one, and times admin API list queries under load.
  */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -36,7 +36,7 @@ interface ListPage {
   readonly nextCursor?: string;
 }
 
-/** By the name of its figure, what is asked for. */
+/** Maps each figure name to the query string of a list request. */
 const LISTS: Readonly<Record<string, string>> = {
   newest: "",
   longest: "sort=duration",
@@ -45,7 +45,7 @@ const LISTS: Readonly<Record<string, string>> = {
   byResult: "result=failure",
 };
 
-/** Likewise the questions by a tag, which has no index. The customer "c0" has a hundred orders, of which some or all have failed. */
+/** The queries by tag, which are not indexed. Customer "c0" has 100 orders, some or all of which have failed. */
 const BY_TAG: Readonly<Record<string, (running: RunningContender) => Promise<number>>> = {
   byTag: (running) => timeOfList(running, "tags=customer=c0"),
   countOfTag: (running) => timeOfGroups(running, "count?tags=customer=c0"),
@@ -147,7 +147,7 @@ interface Answers {
   readonly callsP99Ms: number;
 }
 
-/** The median time of each question, and the longest of all, while calls come at this rate. */
+/** Runs the queries while calls arrive at the given rate. Returns the median time of each query and the overall maximum. */
 async function measureAnswers(
   stage: Stage,
   { running, perSecond, tag }: Beside,
@@ -180,7 +180,7 @@ async function measureAnswers(
   };
 }
 
-/** Until there are as many as wanted: a page may be shorter, and still have a next one. */
+/** Times fetching `PAGE` invocations. This may take several requests, because a short page can still have a next page. */
 async function timeOfList(running: RunningContender, query: string): Promise<number> {
   const startedAt = performance.now();
   let found = 0;

@@ -3,7 +3,7 @@ import type { LoadGenerator } from "../load/load-generator.ts";
 
 const CONNECTIONS = 50;
 
-/** Workflows of ten steps: they pass through nearly everything that is measured later. */
+/** Warms up a contender with ten-step workflows, which exercise nearly all of the code that is measured later. */
 export async function warmUp(
   running: RunningContender,
   load: LoadGenerator,

@@ -1,4 +1,5 @@
-// What visitors notice when Slipway switches to a new version while connections are open. docs/slipway/edge.md has the method.
+// Measures the impact on clients when Slipway switches to a new version while connections are open. docs/slipway/edge.md
+// describes the method.
 //
 //   node bench/src/slipway/switch.ts [--only without-files|with-files|slow-migration] [--switches 3] [--download 120]
 
@@ -16,20 +17,20 @@ import { describeMachine } from "../machine/machine.ts";
 import { Visitors } from "./visitors.ts";
 
 const SLIPWAY = fileURLToPath(new URL("../../../apps/slipway/src/main.ts", import.meta.url));
-/** Those of `slipway demo month`. */
+/** The sample applications of `slipway demo month`. */
 const PROGRAMS = new URL("../../../apps/slipway/demos/month/programs", import.meta.url);
 const PER_SECOND = 500;
-/** One of so many requests is a POST, which the edge could not repeat. */
+/** One in this many requests is a POST, which the edge proxy cannot retry. */
 const POST_EVERY = 10;
-/** Before and after each deployment. */
+/** The pause before and after each deployment. */
 const PAUSE_MS = 2_000;
-/** The slow request takes this share of the download's time. */
+/** The duration of the slow request, as a fraction of the download's duration. */
 const SLOW_SHARE = 0.25;
 const STREAMS = ["/events", "/socket"] as const;
 
 interface Application {
   readonly post: string;
-  /** For `slipway.json`. */
+  /** The contents of `slipway.json`. */
   readonly settings: object;
   readonly flaw?: string;
 }

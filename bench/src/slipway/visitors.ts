@@ -5,19 +5,19 @@ import { buffer } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
 const MS_PER_SECOND = 1_000;
-/** Longer than the edge lets anybody wait. */
+/** Longer than the edge proxy ever holds a request. */
 const SILENCE_MS = 90_000;
 const RECONNECT_MS = 100;
 const DIGEST_LENGTH = 64;
-/** A WebSocket frame with the text "?". The application answers with its version. */
+/** A WebSocket frame with the text "?". The application responds with its version. */
 const QUESTION = Uint8Array.of(0x81, 0x81, 0, 0, 0, 0, 0x3f);
 
-/** The visitors of one application of Slipway. None of them repeats a request. */
+/** Simulates the clients of one Slipway application. The clients never retry a request. */
 export class Visitors {
-  /** Of the requests at a fixed rate: ms from when each was due until its answer was whole. */
+  /** The latencies of the fixed-rate requests, in milliseconds from the due time to the end of the response. */
   readonly waits: number[] = [];
   readonly failures: string[] = [];
-  /** The version that each stream has last heard of. */
+  /** The latest version that each stream has received. */
   readonly #heard = new Map<string, number>();
   readonly #url: URL;
   readonly #agent = new Agent({ keepAlive: true, timeout: SILENCE_MS });
@@ -28,7 +28,7 @@ export class Visitors {
     this.#url = new URL(url);
   }
 
-  /** Sends requests at fixed times, however slow the answers are. One that finds no free connection opens another. */
+  /** Sends requests at a fixed rate, however slow the responses are. Opens a new connection if none is free. */
   comeSteadily(perSecond: number, whatOf: (count: number) => string): void {
     const from = performance.now();
     let count = 0;
@@ -46,7 +46,10 @@ export class Visitors {
     this.#leaving.signal.addEventListener("abort", () => clearInterval(timer));
   }
 
-  /** Resolves when it has ended, well or not. The version that is live now has to answer it. */
+  /**
+   * Sends a long-running request, which must be served by `version`, the currently live version. Resolves when the request
+   * succeeds or fails.
+   */
   long(what: string, version: number): Promise<void> {
     return this.#begin(what, async () => {
       const body = await this.#fetch(what);
@@ -57,7 +60,7 @@ export class Visitors {
     });
   }
 
-  /** Connects again whenever it is closed. */
+  /** Keeps a stream open, reconnecting whenever it closes. */
   async keepOpen(path: "/events" | "/socket"): Promise<void> {
     const { signal } = this.#leaving;
     const key = randomBytes(16).toString("base64");
@@ -83,7 +86,7 @@ export class Visitors {
     }
   }
 
-  /** It is a failure if the stream does not come to that version. */
+  /** Waits for the stream to report `version`, and records a failure on timeout. */
   async expectVersion(path: string, version: number): Promise<void> {
     for (
       const end = performance.now() + SILENCE_MS;
@@ -94,7 +97,7 @@ export class Visitors {
         return void this.failures.push(`${path} has not reached version ${version}`);
   }
 
-  /** Resolves when the last answer has come. */
+  /** Stops all clients. Resolves when the last response has arrived. */
   async leave(): Promise<void> {
     this.#leaving.abort();
     await Promise.all(this.#open);

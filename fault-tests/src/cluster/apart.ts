@@ -1,6 +1,6 @@
 /**
- * Runs a program with a network, mounts and process ids of its own. When it ends, or whoever has started it, the kernel ends all that it
- * has started and removes its network.
+ * Runs a program in its own network, mount and PID namespaces. When the program or its parent exits, the kernel kills all of
+ * the program's descendants and removes its network.
  */
 import { spawnSync } from "node:child_process";
 import { chmodSync } from "node:fs";
@@ -11,13 +11,16 @@ const UNSHARE = ["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount
 
 type Message<Result> = { readonly say: string } | { readonly result: Result };
 
-/** Whether this machine and this user can do that. */
+/** Returns true if the current user can create these namespaces on this machine. */
 export function canRunApart(): boolean {
   const { status } = spawnSync("unshare", [...UNSHARE, "ip", "link", "add", "try", "type", "bridge"]);
   return status === 0;
 }
 
-/** `input`: what `apart` gets in the program. Resolves with what it returns there. `directory`: for its temporary files. */
+/**
+ * Runs `program` in new namespaces and resolves with its result. `input` is passed to the program's `apart` callback.
+ * `directory` holds the program's temporary files.
+ */
 export async function runApart<Result>(options: {
   readonly program: string;
   readonly input: object;
@@ -25,7 +28,7 @@ export async function runApart<Result>(options: {
   readonly say: (text: string) => void;
 }): Promise<Result> {
   const { program, input, directory, say } = options;
-  // PostgreSQL refuses to run as root, and its user has to find its files.
+  // PostgreSQL cannot run as root, so its user needs access to this directory.
   chmodSync(directory, 0o755);
   await using child = new Child({
     command: "unshare",
@@ -43,12 +46,12 @@ export async function runApart<Result>(options: {
   return await promise;
 }
 
-/** The other side of `runApart`. */
+/** The counterpart of `runApart`, called by the isolated program. */
 export async function apart<Input, Result>(
   work: (input: Input, say: (text: string) => void) => Promise<Result>,
 ): Promise<void> {
   const tell = (message: Message<Result>): void => void process.send?.(message);
-  // Whoever waits for the result has died.
+  // The parent process has died.
   process.once("disconnect", () => process.exit(1));
   const input = JSON.parse(process.argv[2] ?? "") as Input;
   tell({ result: await work(input, (text) => tell({ say: text })) });

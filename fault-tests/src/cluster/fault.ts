@@ -1,8 +1,8 @@
-/** Something that goes wrong for a while. */
+/** A temporary fault. */
 export type Fault = {
-  /** As the report counts it: "a server was killed". */
+  /** The label in the report, such as "a server was killed". */
   readonly name: string;
   readonly begin: () => Promise<void>;
-  /** Everything is as before. Returns whether the fault was observed. */
+  /** Reverts the fault. Returns true if the fault had an observable effect. */
   readonly end: () => Promise<boolean>;
 };

@@ -1,4 +1,4 @@
-/** The systems that keep the shared log, each on machines of its own, and what can happen to them. */
+/** Starts the systems that store the shared log, each on its own simulated machines, and defines their faults. */
 import { setTimeout as wait } from "node:timers/promises";
 
 import { NatsServers, PostgresServer, type PostgresOptions } from "@holdfast/testkit";
@@ -13,7 +13,7 @@ export type LogSystem = {
   readonly chooseFault: (random: Random) => Fault;
 };
 
-/** The names that experiments use. */
+/** The log systems, keyed by the names that experiments use. */
 export const LOG_SYSTEMS = { postgres: startPostgres, nats: startNats };
 
 const PORT = 5432;
@@ -24,7 +24,7 @@ const SETTINGS = [
   "max_wal_size=128MB",
 ];
 
-/** A server with a standby that has everything which was acknowledged. */
+/** Starts a primary and a synchronous standby, which holds every acknowledged write. */
 async function startPostgres(network: Network): Promise<LogSystem> {
   const start = async (
     name: string,
@@ -51,13 +51,16 @@ async function startPostgres(network: Network): Promise<LogSystem> {
       await primary.server.kill();
       promote();
     },
-    // From here on there is a second copy again, without which nothing is acknowledged.
+    // Restore the standby. No write is acknowledged without it.
     end: async () => {
       await standby.server.copy(primary.server);
       return true;
     },
   };
-  /** The database then shows entries that only it has, and is lost with them. */
+  /**
+   * Interrupts the waits for the standby, which makes unreplicated entries visible on the primary. The failover then loses
+   * those entries.
+   */
   const failOverBehind = (how: Interruption): Fault => {
     const waits = interrupted(primary.server, how, "wait_event = 'SyncRep'");
     return {
@@ -101,7 +104,7 @@ const INTERRUPTIONS = { cancelled: "pg_cancel_backend", ended: "pg_terminate_bac
 type Interruption = keyof typeof INTERRUPTIONS;
 const INTERRUPT_MS = 200;
 
-/** An administrator does this again and again to those of the servers' sessions that meet the condition. */
+/** Simulates an administrator who repeatedly cancels or terminates the Holdfast sessions that match `condition`. */
 function interrupted(server: PostgresServer, how: Interruption, condition: string): Fault {
   const sessions = `pg_stat_activity WHERE application_name = 'holdfast' AND ${condition}`;
   let count = 0;
@@ -117,14 +120,14 @@ function interrupted(server: PostgresServer, how: Interruption, condition: strin
     end: async () => {
       clearInterval(timer);
       interrupt();
-      // The servers get the time to act on what they see now.
+      // Give the servers time to react to the last interruption.
       await wait(INTERRUPT_MS);
       return count > 0;
     },
   };
 }
 
-/** Three servers, each with a copy. Two of them are enough. */
+/** Starts three NATS servers, each with a replica. Two form a quorum. */
 async function startNats(network: Network): Promise<LogSystem> {
   const machines = ["n1", "n2", "n3"].map((name) => network.machine(name, ["log"]));
   const places = machines.map((machine) => ({ host: machine.addressOn("log"), wrapper: machine.wrapper }));

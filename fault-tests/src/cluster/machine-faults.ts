@@ -1,7 +1,7 @@
 import type { Fault } from "./fault.ts";
 import type { Machine, Wire } from "./network.ts";
 
-/** The machine runs on, without these networks. */
+/** Disconnects a machine from the given networks while it keeps running. */
 export function cutOff(name: string, machine: Machine, wires: readonly Wire[]): Fault {
   const sent = (): number => wires.reduce((sum, wire) => sum + machine.packetsSentTo(wire), 0);
   let before = 0;
@@ -12,7 +12,7 @@ export function cutOff(name: string, machine: Machine, wires: readonly Wire[]): 
       before = sent();
     },
     end: async () => {
-      // What it has sent meanwhile has reached nobody.
+      // Any packets sent while the machine was disconnected were lost.
       const isObserved = sent() > before;
       for (const wire of wires) machine.plug(wire);
       return isObserved;

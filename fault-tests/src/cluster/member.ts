@@ -1,4 +1,4 @@
-/** A server of the cluster on a machine of its own, with callers who know only this one. */
+/** A cluster server on its own simulated machine, with clients that connect only to this server. */
 import { rmSync } from "node:fs";
 import { setTimeout as wait } from "node:timers/promises";
 
@@ -13,29 +13,29 @@ import { cutOff } from "./machine-faults.ts";
 import type { Machine } from "./network.ts";
 
 const CLIENTS = 3;
-/** Without a pause, so much would be acknowledged that verifying it takes longer than the faults. */
+/** Without a pause, so many requests would be acknowledged that verifying them would take longer than the faults. */
 const PAUSE_MS_MAX = 100;
 const SETTINGS = {
   "admin.open": "on",
-  // The shortest that is allowed: more happens in the same time.
+  // The minimum allowed value, so that more failovers occur in the same time.
   "cluster.takeOverAfter": "1s",
   "checkpoint.interval": 500,
   "checkpoint.dirtyRows": 500,
 };
-/** Until everybody has an answer who waits while nothing is wrong, ms. */
+/** The time within which every waiting caller must get a response when no fault is active. */
 const ANSWER_MS_MAX = 180_000;
 const STOP_MS_MAX = 120_000;
-/** Enough for another server to take over, and to finish what the frozen one had begun, ms. */
+/** Long enough for another server to take over and finish the frozen server's work. */
 const LONG_MS = 4_000;
 const BUSY_TRIES = 200;
 
 export type MemberOptions = {
   readonly machine: Machine;
   readonly trial: Trial;
-  /** Directory of its data. */
+  /** The server's data directory. */
   readonly data: string;
   readonly logUrl: string;
-  /** Refusals, as the report counts them. */
+  /** Called for each rejected request, so that the report can count it. */
   readonly onRefused: (answer: Answer) => void;
 };
 
@@ -45,7 +45,7 @@ export class ClusterMember {
   readonly #outputs: string[] = [];
   #engine: EngineProcess | undefined;
   #load: Load | undefined;
-  /** Who waits at a server that ends gets no answer. */
+  /** True while the server is being killed or stopped. Callers are not expected to get a response during that time. */
   #isEnding = false;
 
   constructor(options: MemberOptions) {
@@ -58,7 +58,7 @@ export class ClusterMember {
     return this.#engine;
   }
 
-  /** What its processes have said, one after the other. */
+  /** The output of each of this member's processes, in order. */
   get outputs(): readonly string[] {
     return [...this.#outputs, this.#engine?.output ?? ""];
   }
@@ -87,7 +87,7 @@ export class ClusterMember {
     this.#load = trial.load(this.engine, { clients: CLIENTS, pauseMsMax: PAUSE_MS_MAX, onFailure });
   }
 
-  /** Everybody who waits gets an answer first. */
+  /** Stops the load after every waiting caller has received a response. */
   async endLoad(): Promise<void> {
     const load = this.#load;
     if (load === undefined) return;
@@ -99,7 +99,7 @@ export class ClusterMember {
       });
   }
 
-  /** Resolves when one more caller of this server has been answered. */
+  /** Resolves when the next request to this server succeeds. */
   async answers(): Promise<void> {
     const load = this.#load;
     const before = load?.succeeded ?? 0;
@@ -155,7 +155,7 @@ export class ClusterMember {
     };
   }
 
-  /** Waits for a moment in which somebody waits for this server. */
+  /** Waits briefly for a request to be in flight on this server. Returns false if there is none. */
   async #isBusy(): Promise<boolean> {
     for (let tries = 0; tries < BUSY_TRIES; tries++) {
       if ((this.#load?.inFlight ?? 0) > 0) return true;

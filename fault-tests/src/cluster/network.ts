@@ -1,11 +1,11 @@
 /**
- * Machines with cables to switches, made of network namespaces, bridges and pairs of virtual devices. Only for a process that `runApart`
- * has started: nothing of it can be seen or reached from outside, and all of it is gone when that process ends.
+ * Simulates machines, cables and switches with network namespaces, veth pairs and bridges. Use this only in a process
+ * started by `runApart`. The network is then isolated from the host and disappears when that process exits.
  */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 
-/** What a machine can be cut off from. Each is a network of its own. */
+/** The separate networks from which a machine can be disconnected. */
 const WIRES = { clients: 1, servers: 2, log: 3 } as const;
 export type Wire = keyof typeof WIRES;
 
@@ -17,19 +17,20 @@ export class Network {
   #machines = 0;
 
   constructor() {
-    // `ip netns` keeps its names there.
+    // `ip netns` stores its namespace names under /run.
     mountMemory("/run");
     mkdirSync("/run/netns");
     ip("link set lo up");
     for (const wire of Object.keys(WIRES) as Wire[]) {
-      // With an address of its own: a bridge would take that of a machine, and change it when the machine is unplugged.
+      // Set a fixed MAC address. Otherwise the bridge would adopt a machine's address, and change it when that machine is
+      // unplugged.
       ip(`link add ${wire} address 02:00:00:00:00:0${WIRES[wire]} type bridge forward_delay 0`);
       ip(`address add ${addressOn(wire, OWN_NUMBER)}/24 dev ${wire}`);
       ip(`link set ${wire} up`);
     }
   }
 
-  /** Address of this process. */
+  /** Returns this process's address on the given network. */
   addressOn(wire: Wire): string {
     return addressOn(wire, OWN_NUMBER);
   }
@@ -42,7 +43,7 @@ export class Network {
 
 export class Machine {
   readonly name: string;
-  /** Runs the command behind it on this machine. */
+  /** A command prefix that runs a command on this machine. */
   readonly wrapper: readonly string[];
   readonly wires: readonly Wire[];
   readonly #number: number;
@@ -71,12 +72,12 @@ export class Machine {
     ip(`link set ${this.#cable(wire)} master ${wire}`);
   }
 
-  /** Without a word to either side: what they send gets lost. */
+  /** Disconnects the machine silently. Packets in both directions are dropped. */
   unplug(wire: Wire): void {
     ip(`link set ${this.#cable(wire)} nomaster`);
   }
 
-  /** Packets that this machine has sent into the cable, whether or not it was plugged in. */
+  /** Returns the number of packets this machine has sent on the network, whether or not it was plugged in. */
   packetsSentTo(wire: Wire): number {
     const prefix = `${this.#cable(wire)}:`;
     const line = readFileSync("/proc/self/net/dev", "utf8")
@@ -95,7 +96,7 @@ function addressOn(wire: Wire, number: number): string {
   return `${NETWORK}.${WIRES[wire]}.${number}`;
 }
 
-/** Files below this path are in memory, until this process ends. */
+/** Mounts a tmpfs at `path`. The mount lasts until this process exits. */
 export function mountMemory(path: string): void {
   execFileSync("mount", ["-t", "tmpfs", "fault-tests", path]);
 }

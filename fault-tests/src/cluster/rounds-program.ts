@@ -1,4 +1,4 @@
-/** What `runApart` starts for the experiments with several servers. */
+/** The program that `runApart` starts for the cluster experiments. */
 import { apart } from "./apart.ts";
 import { runRounds } from "./rounds.ts";
 

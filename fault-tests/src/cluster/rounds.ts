@@ -1,4 +1,4 @@
-/** Three servers that share a log, and rounds of faults under load. */
+/** Runs rounds of faults under load against three servers that share a log. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -20,23 +20,23 @@ export type RoundsInput = {
   readonly system: keyof typeof LOG_SYSTEMS;
   readonly rounds: number;
   readonly seed: number;
-  /** Where the servers' outputs go if a promise was broken. */
+  /** The directory in which the servers' output is saved if a guarantee is violated. */
   readonly outputs: string;
 };
 
 const MEMBERS = 3;
 const FAULT_MS_MIN = 50;
 const FAULT_MS_MAX = 3_000;
-/** Everything is brought to its end after so many rounds, and at the end. */
+/** All invocations are run to completion after this many rounds, and after the last round. */
 const SETTLE_EVERY = 10;
 const ASK_MS_MAX = 500;
 const START_MS_MAX = 180_000;
 
 export async function runRounds(input: RoundsInput, say: (text: string) => void): Promise<Finding> {
   const random = seededRandom(input.seed);
-  // Of their own, so that the same seed has the same faults, however many requests there are.
+  // Faults use a separate generator, so that a seed produces the same faults regardless of the number of requests.
   const randomOfFaults = seededRandom(input.seed + 1);
-  // No power is cut here, so disks would only make the rounds longer.
+  // This experiment simulates no power failures, so a real disk would only slow it down.
   mountMemory(tmpdir());
   using directory = new TemporaryDirectory();
   const network = new Network();
@@ -69,7 +69,7 @@ class Cluster {
   readonly #random: Random;
   readonly #log: LogSystem;
   readonly #members: readonly ClusterMember[];
-  /** Observed faults, and refusals. */
+  /** Counts of observed faults and rejected requests. */
   readonly #counts = new Map<string, number>();
   #rounds = 0;
   #faults = 0;
@@ -103,7 +103,7 @@ class Cluster {
 
   async start(): Promise<void> {
     await Promise.all(this.#members.map((member) => member.start()));
-    // On a busy machine another server may just take over. Registering twice changes nothing.
+    // On a busy machine a failover may be in progress, so retry. Registration is idempotent.
     const register = (): Promise<boolean> =>
       this.#trial.register(this.#anyMember().engine).then(
         () => true,
@@ -113,7 +113,7 @@ class Cluster {
     for (const member of this.#members) member.beginLoad();
   }
 
-  /** One fault, or two at a time, until all servers answer again. */
+  /** Injects one fault, or two concurrently, then waits until all servers respond again. */
   async round(): Promise<void> {
     await this.#everybodyAnswers();
     const faults = [await this.#chooseFault()];
@@ -123,7 +123,7 @@ class Cluster {
     }
     this.#rounds += 1;
     await Promise.all(faults.map(({ fault }) => fault.begin()));
-    // Squared: most of what is interesting happens soon.
+    // Squaring favors short faults, because most interesting events happen early.
     await wait(FAULT_MS_MIN + this.#random() ** 2 * (FAULT_MS_MAX - FAULT_MS_MIN));
     const observed = await Promise.all(faults.map(({ fault }) => fault.end()));
     for (const [index, { fault }] of faults.entries())
@@ -137,7 +137,7 @@ class Cluster {
     await this.#trial.verifier.look(this.#anyMember().engine.ingressUrl);
   }
 
-  /** Nobody calls for a while, and everything has to end. */
+  /** Pauses the load and waits for all invocations to complete. */
   async settle(): Promise<void> {
     await Promise.all(this.#members.map((member) => member.endLoad()));
     await this.#trial.verifier.settle(this.#anyMember().engine.ingressUrl);
@@ -199,7 +199,7 @@ class Cluster {
       const name = servers.find(({ role }) => role === "leading")?.name ?? "";
       return this.#members.find((member) => name.startsWith(`${member.name}-`));
     } catch {
-      return undefined; // It is just changing.
+      return undefined; // The leader is changing.
     }
   }
 

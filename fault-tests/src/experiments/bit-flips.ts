@@ -1,6 +1,6 @@
 /**
- * One bit is flipped in one file of a directory that a killed server left. Either the server notices and stops with a report,
- * or the bit did not matter. It never serves something else than what it had promised.
+ * Flips one bit in one file of a killed server's data directory. Either the server must detect the corruption and exit with
+ * an error, or the bit must be irrelevant. The server must never serve data that differs from what it acknowledged.
  */
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -14,11 +14,14 @@ import { Trial } from "../workload/trial.ts";
 import type { Violation } from "../workload/violation.ts";
 
 const SEGMENTS = { "log.segmentBytes": 131_072 };
-/** The store is written all the time, and most of what happened is in it. */
+/** Checkpoints are frequent, so most of the data is in the store. */
 const STORE_HEAVY = { ...SEGMENTS, "checkpoint.interval": 100, "checkpoint.dirtyRows": 50 };
-/** The store stays as it was, and everything is in segments. */
+/** No checkpoint is taken, so all new data is in log segments. */
 const LOG_HEAVY = { ...SEGMENTS, "checkpoint.interval": "1h", "checkpoint.dirtyRows": 1_000_000 };
-/** docs/cli.md: a setting (the key file) cannot be used, damaged, of an unknown format, cannot go on. */
+/**
+ * The exit codes in docs/cli.md for an unusable setting (the key file), corrupt data, an unknown format and an engine
+ * failure.
+ */
 const CLEAR_EXITS: readonly (number | null)[] = [2, 12, 13, 70];
 const WIDTH = 16;
 const INTERNAL_ERROR = 500;
@@ -96,7 +99,7 @@ async function makeTemplate(scope: Scope, trial: Trial, kind: "store" | "log"): 
   return { path, outcomes: new Map(trial.verifier.outcomes) };
 }
 
-/** In files of every kind in turn, however large they are; in them mostly where something is written. */
+/** Flips a bit. Cycles through the kinds of file regardless of their size, and prefers nonzero bytes within a file. */
 function flipIn(
   data: string,
   turn: number,

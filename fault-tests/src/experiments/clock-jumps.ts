@@ -1,7 +1,7 @@
 /**
- * The machine's wall clock is another one after each `kill -9`: engine and handlers are started again with timers and retries
- * pending. In a third part it is set while the engine runs. No timer may fire before its time has passed, and all must fire
- * once it has.
+ * Changes the wall clock after each `kill -9`, then restarts the engine and handlers with timers and retries pending. A
+ * third phase changes the clock while the engine is running. No timer may fire early, and every timer must fire once it is
+ * due.
  */
 import { renameSync, writeFileSync } from "node:fs";
 import { setTimeout as wait } from "node:timers/promises";
@@ -13,24 +13,24 @@ import { faketimeLibrary } from "../tools.ts";
 import { checkNapsInJournal } from "../workload/naps-in-journal.ts";
 import { Trial } from "../workload/trial.ts";
 
-/** In seconds, as libfaketime takes offsets. */
+/** In seconds, the unit of libfaketime offsets. */
 const HOUR = 3_600;
 const DAY = 24 * HOUR;
 const YEAR = 365 * DAY;
-/** Nothing is forgotten, however far the clock goes: it would look lost. */
+/** A retention period longer than any clock jump. Expired data would otherwise be reported as lost. */
 const FOR_EVER = `${90 * 365}d`;
 const SETTINGS = {
   "retention.journal": FOR_EVER,
   "retention.idempotency": FOR_EVER,
   "retention.workflow": FOR_EVER,
-  // Often enough that its own clock is in the store, not only in the log.
+  // Frequent enough that the engine's clock reaches the store, not only the log.
   "checkpoint.interval": 200,
 };
 const ZONES = ["UTC", "Pacific/Kiritimati", "America/New_York"] as const;
 const LOAD_MS = 500;
-/** Between two settings of a running engine's clock, ms. */
+/** The interval between clock changes while the engine is running. */
 const RUNNING_MS = 700;
-/** Back last: what was set under the later clock has to end all the same. */
+/** The backward jumps come last, because timers set under the later clock must still fire. */
 const RUNNING_JUMPS = [HOUR, -HOUR, DAY, 10 * YEAR, YEAR, -DAY] as const;
 
 export const clockJumps: Experiment = {
@@ -43,7 +43,8 @@ export const clockJumps: Experiment = {
 };
 
 async function run(scope: Scope): Promise<Finding> {
-  // The last life has an earlier clock than those before: what they left has to end all the same.
+  // In the backward phase, the last process has an earlier clock than its predecessors. Their invocations must still
+  // complete.
   const forward = await jump(
     scope,
     "forward",
@@ -73,7 +74,7 @@ async function run(scope: Scope): Promise<Finding> {
   };
 }
 
-/** Preloads libfaketime. The monotonic clock stays the machine's, as it does when an operator sets the wall clock. */
+/** Preloads libfaketime. The monotonic clock is unaffected, just as when an operator sets the wall clock. */
 const WALL_CLOCK_ONLY = {
   LD_PRELOAD: faketimeLibrary() ?? "",
   DONT_FAKE_MONOTONIC: "1",
@@ -116,7 +117,7 @@ async function jump(scope: Scope, name: string, offsets: readonly number[]): Pro
   return { trial, jumps: offsets.length - 1, naps };
 }
 
-/** Engine and handlers see one clock, as on one machine. */
+/** Changes the clock of a running engine. The engine and handlers share one clock, as they would on one machine. */
 async function jumpWhileRunning(scope: Scope): Promise<Jumped> {
   const { directory, random } = scope;
   await using trial = await Trial.begin({ directory, random, name: "running", checkWakeUps: false });
@@ -127,7 +128,7 @@ async function jumpWhileRunning(scope: Scope): Promise<Jumped> {
     renameSync(`${clock}.new`, clock);
   };
   setClock(0);
-  // Without this, libfaketime looks into the file only every ten seconds.
+  // Without `FAKETIME_NO_CACHE`, libfaketime rereads the file only every ten seconds.
   const environment = { ...WALL_CLOCK_ONLY, FAKETIME_TIMESTAMP_FILE: clock, FAKETIME_NO_CACHE: "1" };
   const options = { data: trial.data, settings: SETTINGS, environment };
   await trial.handlers.restart(environment);

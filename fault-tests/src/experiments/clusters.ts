@@ -1,4 +1,7 @@
-/** Several servers that share a log: any of them, and any server of the log, may die, freeze or be cut off. */
+/**
+ * Experiments with several servers that share a log. Any Holdfast server or log server may be killed, frozen or
+ * disconnected.
+ */
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";

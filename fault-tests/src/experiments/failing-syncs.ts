@@ -1,6 +1,6 @@
 /**
- * The n-th sync fails with EIO, for many n, in any thread. If it was the log's, the process must end at once, without another
- * response: what the kernel shows of that file afterwards need not be on the disk.
+ * Makes the nth sync fail with EIO, for many values of n and in any thread. If a log sync fails, the process must exit
+ * immediately without sending another response, because the data that the kernel returns for that file may not be on disk.
  */
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { setTimeout as wait } from "node:timers/promises";
@@ -13,16 +13,16 @@ import { watchingTracer } from "../process/tracer.ts";
 import { Trial } from "../workload/trial.ts";
 
 const SETTINGS = { "checkpoint.interval": 150, "checkpoint.dirtyRows": 50, "log.segmentBytes": 262_144 };
-/** What docs/cli.md promises for an engine that cannot go on. */
+/** The exit code that docs/cli.md specifies for an engine failure. */
 const EXIT_ENGINE_FAILED = 70;
-/** Longest time from the failure to the end of the process, ms. Generous: the tracer is slow, and so may the machine be. */
+/** The maximum time from the failure to process exit. It is generous because the tracer is slow and the machine may be too. */
 const END_MS_MAX = 60_000;
-/** Answers that were on their way already are not held against it, ms. */
+/** The grace period for responses that were already in flight when the sync failed. */
 const ON_ITS_WAY_MS = 5_000;
-/** The load goes on until the sync that is to fail was made, and no longer than this, ms. */
+/** The maximum time that the load runs while waiting for the targeted sync. */
 const LIFE_MS_MAX = 15_000;
 const LOOK_MS = 200;
-/** The load goes on for so long after a failure that the server may survive, ms. */
+/** How long the load continues after a failure that the server may survive. */
 const AFTERLIFE_MS = 1_000;
 
 export const failingSyncs: Experiment = {
@@ -38,7 +38,7 @@ type Tally = { log: number; store: number; start: number; slowest: number };
 async function run(scope: Scope): Promise<Finding> {
   await using trial = await Trial.begin({ directory: scope.directory, random: scope.random });
   await withEngine({ data: trial.data, settings: SETTINGS }, (engine) => trial.register(engine));
-  // Each start begins with some twenty syncs in the main thread; those of log and store count by their own threads.
+  // Startup performs about 20 syncs on the main thread. Log and store syncs are counted separately, per thread.
   const ordinals = byLength(scope, {
     short: [2, 40],
     long: [1, 2, 3, 4, 5, 7, 10, 15, 20, 23, 26, 29, 32, 35, 40, 50, 60, 80, 100],
@@ -75,7 +75,7 @@ async function run(scope: Scope): Promise<Finding> {
   };
 }
 
-/** Returns whether the failure came about. */
+/** Injects one sync failure. Returns true if the failure occurred. */
 async function failOne(
   scope: Scope,
   trial: Trial,
@@ -92,7 +92,7 @@ async function failOne(
     const load = trial.load(engine);
     for (let lived = 0; lived < LIFE_MS_MAX && injectedIn(callsIn(trace)).length === 0; lived += LOOK_MS)
       await Promise.race([engine.exited, wait(LOOK_MS)]);
-    // Where the failure was the log's, it has to end.
+    // If a log sync failed, the process must exit.
     if (logs(injectedIn(callsIn(trace))) !== undefined)
       await Promise.race([engine.exited, wait(END_MS_MAX, undefined, { ref: false })]);
     else await Promise.race([engine.exited, wait(AFTERLIFE_MS)]);
@@ -123,21 +123,21 @@ function callsIn(trace: string): TracedCall[] {
   return existsSync(trace) ? tracedCalls(readFileSync(trace, "utf8")) : [];
 }
 
-/** The calls that strace made fail. */
+/** Returns the calls into which strace injected a failure. */
 function injectedIn(calls: readonly TracedCall[]): TracedCall[] {
   return calls.filter(({ text }) => text.includes("(INJECTED)"));
 }
 
-/** The first failure of a sync of the log. */
+/** Returns the first failed log sync. */
 function logs(failures: readonly TracedCall[]): TracedCall | undefined {
   return failures.find(({ text }) => /\.segment>|\.spare>|\/log>/.test(text));
 }
 
 type Life = {
   readonly what: string;
-  /** One for each thread that came so far. */
+  /** One failure for each thread that reached the targeted sync. */
   readonly failures: readonly TracedCall[];
-  /** `undefined` when it was still running. */
+  /** The exit code, or `undefined` if the process was still running. */
   readonly exit: number | null | undefined;
   readonly endedAt: number;
   readonly calls: readonly TracedCall[];
@@ -147,7 +147,7 @@ function judge({ verifier }: Trial, { what, failures, exit, endedAt, calls }: Li
   const ofLog = logs(failures);
   if (ofLog === undefined) {
     if (exit === undefined) tally.store += 1;
-    // More than is asked for, and never wrong.
+    // Exiting is not required in this case, but it is always safe.
     else if (exit === EXIT_ENGINE_FAILED) tally.store += 1;
     else verifier.report({ kind: "wrong", text: `${what} (${failures[0]?.text}): it ended with ${exit}` });
     return;

@@ -1,6 +1,6 @@
 /**
- * SIGSTOP of the engine or of the handlers' process under load, then SIGCONT: like a machine that is suspended, or a process that
- * waits for its memory. The resumed process must not act on attempts that were given up meanwhile, and must catch up.
+ * Sends SIGSTOP and later SIGCONT to the engine or the handler process under load. This simulates a suspended machine or a
+ * swapping process. The resumed process must catch up, and must not act on attempts that were abandoned in the meantime.
  */
 import { setTimeout as wait } from "node:timers/promises";
 
@@ -11,7 +11,7 @@ import { Trial } from "../workload/trial.ts";
 
 const LOAD_MS = 300;
 const EXIT_DIRECTORY_LOCKED = 11;
-/** From the thaw until everything that was accepted has come to its end, ms. */
+/** The maximum time from SIGCONT until all accepted invocations have completed. */
 const CATCH_UP_MS_MAX = 180_000;
 
 export const freezes: Experiment = {
@@ -50,7 +50,7 @@ async function run(scope: Scope): Promise<Finding> {
       await load.underWay(LOAD_MS);
       const target = who === "engine" ? engine : trial.handlers;
       target.freeze();
-      // An operator who takes the frozen engine for dead starts another on its directory.
+      // Simulate an operator who assumes that the frozen engine is dead and starts another one on the same directory.
       if (who === "engine") refusals += await secondStart(trial);
       await wait(ms);
       target.thaw();
@@ -78,7 +78,7 @@ async function run(scope: Scope): Promise<Finding> {
   };
 }
 
-/** Returns 1 when it was refused, as it must be. */
+/** Starts a second engine on the same directory. Returns 1 if it failed to start, as it must. */
 async function secondStart({ data, verifier }: Trial): Promise<number> {
   try {
     const second = await EngineProcess.start({ data });

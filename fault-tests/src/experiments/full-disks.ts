@@ -1,4 +1,7 @@
-/** The disk fills up under load, stays full for a while, and is freed: without a restart, and with a `kill -9` while it is full. */
+/**
+ * Fills the disk under load, keeps it full for a while and then frees space. Rounds alternate between no restart and a `kill
+ * -9` while the disk is full.
+ */
 import { setTimeout as wait } from "node:timers/promises";
 
 import { EngineProcess } from "@holdfast/testkit";
@@ -16,11 +19,11 @@ const SETTINGS = {
   "log.segmentBytes": 1 * MIB,
   "checkpoint.interval": 500,
 };
-/** So long it stays full after the server has noticed, ms. */
+/** How long the disk stays full after the server has detected it. */
 const FULL_MS = 2_000;
-/** Time in which the server notices, ms: as long as it takes to fill the segment it has. */
+/** The time allowed for the server to detect the full disk, which happens when it has filled its current segment. */
 const NOTICE_MS_MAX = 120_000;
-/** Time limit for accepting calls again once the disk has space, ms. */
+/** The time allowed for the server to accept calls again once the disk has space. */
 const RECOVER_MS_MAX = 60_000;
 
 export const fullDisks: Experiment = {
@@ -59,7 +62,7 @@ async function run(scope: Scope): Promise<Finding> {
       refused += flood.refusals.get("disk-full") ?? 0;
       await flood.stop(0);
       if (round % 2 === 1) {
-        // Free the disk before the start: on a full disk, the server may refuse to start.
+        // Free space first, because the server may fail to start on a full disk.
         await engine.kill();
         await load.stop(0);
         disk.free();
@@ -92,10 +95,13 @@ async function run(scope: Scope): Promise<Finding> {
   };
 }
 
-/** `refused`: number of calls that were refused while the disk was known to be full. */
+/** `refused` is the number of calls that were rejected while the disk was known to be full. */
 type Questions = { asked: number; answered: number; refused: number };
 
-/** While the disk is full, operators and readers are served, and callers are refused. Returns whether the server noticed. */
+/**
+ * Checks that admin and read requests are served and calls are rejected while the disk is full. Returns true if the server
+ * detected the full disk.
+ */
 async function watch(trial: Trial, engine: EngineProcess, questions: Questions): Promise<boolean> {
   let noticedAt: number | undefined;
   const begun = performance.now();
@@ -134,7 +140,10 @@ async function read(
   else verifier.report({ kind: "stuck", text: `a reader was not answered on a full disk: ${answer}` });
 }
 
-/** Sends a call while the disk is full. The server refuses it once it knows that; an earlier call may have to wait for space. */
+/**
+ * Sends a call while the disk is full. The server rejects calls once it has detected the full disk. An earlier call may have
+ * to wait for space.
+ */
 async function call(
   { acknowledgements }: Trial,
   { ingressUrl }: EngineProcess,
@@ -149,7 +158,7 @@ async function call(
   acknowledgements.accepted.push({ id, path, client: "latecomer" });
 }
 
-/** How long it takes, ms, until the server is well again. */
+/** Waits until the server is healthy again and returns the elapsed milliseconds. */
 async function untilAccepting({ verifier }: Trial, engine: EngineProcess): Promise<number> {
   const begun = performance.now();
   while (performance.now() - begun < RECOVER_MS_MAX) {
