@@ -1,4 +1,4 @@
-/** `npm run test:faults`. */
+/** The entry point of `npm run test:faults`. */
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -28,7 +28,7 @@ async function main(): Promise<number> {
   const results = await runAll(options);
   console.log(`\n${markdownTable(results)}`);
   if (json !== undefined) writeFileSync(json, `${JSON.stringify({ seed, length, results }, null, 2)}\n`);
-  // Rows of several runs have no command in common.
+  // Omit the provenance line, because the rows now come from different runs.
   if (options.write && options.only.length > 0)
     writeSection("fault-tests", markdownTable(results, readSection("fault-tests")));
   else if (options.write) writeSection("fault-tests", `${provenance(options)}\n\n${markdownTable(results)}`);
@@ -36,7 +36,8 @@ async function main(): Promise<number> {
 }
 
 async function runAll(options: Options): Promise<Result[]> {
-  // Compiled, as it is after an installation, the server starts in half the time; a source that was changed undoes that.
+  // Build first, because the compiled server starts in half the time. A checkout with modified sources would otherwise run
+  // those sources.
   spawnSync(process.execPath, [BUILD], { stdio: "ignore" });
   const chosen = allExperiments.filter(
     ({ name }) => options.only.length === 0 || options.only.includes(name),

@@ -1,4 +1,4 @@
-/** The command line. */
+/** Parses the command-line options. */
 import { parseOptions, readNames, readWhole } from "@holdfast/testkit";
 
 import type { Length } from "./experiment.ts";
@@ -6,7 +6,7 @@ import type { Length } from "./experiment.ts";
 export type Options = {
   readonly help: boolean;
   readonly length: Length;
-  /** Names of experiments; empty: all. */
+  /** The names of the experiments to run. Empty means all. */
   readonly only: readonly string[];
   readonly seed: number;
   readonly rounds: number | undefined;

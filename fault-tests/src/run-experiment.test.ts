@@ -20,20 +20,20 @@ function tried(finding: Partial<Finding>): Result {
   return { kind: "tried", name: "kill", tries: "kill -9", seconds: 1, finding: { ...clean, ...finding } };
 }
 
-test("a run without a broken promise has no complaints, one that proves nothing has", () => {
+test("a clean run passes, and an inconclusive run or one with violations fails", () => {
   assert.deepEqual(complaintsOf(tried({})), []);
   assert.deepEqual(complaintsOf(tried({ vacuous: ["no load"] })), ["kill proves nothing: no load"]);
   assert.deepEqual(complaintsOf(tried({ violations: [{ kind: "lost", text: "x" }] })), ["kill: lost: x"]);
 });
 
-test("only a run that broke nothing is tried again when it proves nothing", () => {
+test("an inconclusive run is retried only if it found no violations", () => {
   const lost = { kind: "lost", text: "x" } as const;
   assert.ok(provesNothing(tried({ vacuous: ["no load"] })));
   assert.ok(!provesNothing(tried({})));
   assert.ok(!provesNothing(tried({ vacuous: ["no load"], violations: [lost] })));
 });
 
-test("the table counts what was lost and what was done twice, and shows what was skipped with the way out", () => {
+test("the table counts lost and duplicated work, and shows how to enable skipped experiments", () => {
   const table = markdownTable([
     tried({
       violations: [
@@ -53,13 +53,13 @@ test("the table counts what was lost and what was done twice, and shows what was
   assert.match(table, /\| `clock`: jumps \| skipped \|.*apt-get install faketime/);
 });
 
-test("a table with some experiments keeps the rows of the others", () => {
+test("updating the table for some experiments keeps the other rows", () => {
   const other = { ...tried({ rounds: 7 }), name: "other" };
   const present = markdownTable([tried({ rounds: 1 }), other]);
   assert.equal(markdownTable([tried({ rounds: 2 })], present), markdownTable([tried({ rounds: 2 }), other]));
 });
 
-test("the README has a row for each experiment, as the experiment itself says it", () => {
+test("the README has a row for each experiment that matches its definition", () => {
   const readme = readFileSync(new URL("../README.md", import.meta.url), "utf8");
   const rows = readme.split("\n").filter((line) => line.startsWith("| `"));
   assert.deepEqual(

@@ -3,7 +3,7 @@ import { seededRandom, TemporaryDirectory } from "@holdfast/testkit";
 import type { Experiment, Finding, Length } from "./experiment.ts";
 import { missing } from "./tools.ts";
 
-/** An experiment that was tried, or that could not be. */
+/** The result of an experiment that was run, was skipped or failed to run. */
 export type Result = {
   readonly name: string;
   readonly tries: string;
@@ -28,7 +28,7 @@ export async function runExperiment(experiment: Experiment, options: RunOptions)
   const lacking = missing(needs);
   if (lacking !== undefined) return { kind: "skipped", name, tries, seconds: 0, reason: lacking };
   using directory = new TemporaryDirectory();
-  // A generator for each experiment: one that draws more often does not change what the others do.
+  // Each experiment has its own generator, so that its random draws do not affect the others.
   const random = seededRandom(options.seed ^ hashOf(name));
   try {
     const { length, rounds, say } = options;
@@ -40,7 +40,7 @@ export async function runExperiment(experiment: Experiment, options: RunOptions)
   }
 }
 
-/** Why a run that ended is no success; empty when it is one. */
+/** Returns the reasons why a finished run failed, or an empty list if it passed. */
 export function complaintsOf(result: Result): readonly string[] {
   switch (result.kind) {
     case "skipped":
@@ -55,7 +55,7 @@ export function complaintsOf(result: Result): readonly string[] {
   }
 }
 
-/** It broke no promise, and too little happened for that to mean anything. */
+/** Returns true if the run found no violations but was inconclusive because too little happened. */
 export function provesNothing(result: Result): boolean {
   if (result.kind !== "tried") return false;
   const { violations, vacuous } = result.finding;

@@ -1,4 +1,4 @@
-/** Programs and rights that some experiments need, and what to do when they are missing. */
+/** Checks for the programs and privileges that some experiments need, and explains how to get them. */
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 
@@ -8,7 +8,7 @@ import { canRunApart } from "./cluster/apart.ts";
 
 export type Need = "strace" | "faketime" | "root" | "linux" | "network" | "postgresql" | "nats-server";
 
-/** Where Debian and its descendants put the library for programs with threads. */
+/** The paths of the multithreaded libfaketime on Debian and its derivatives. */
 const FAKETIME_LIBRARIES = ["x86_64", "aarch64"].map(
   (machine) => `/usr/lib/${machine}-linux-gnu/faketime/libfaketimeMT.so.1`,
 );
@@ -27,7 +27,7 @@ export function faketimeLibrary(): string | undefined {
   return FAKETIME_LIBRARIES.find((path) => existsSync(path));
 }
 
-/** What is missing, with the way to get it; `undefined` when nothing is. */
+/** Describes the missing requirements and how to meet them. Returns `undefined` if nothing is missing. */
 export function missing(needs: readonly Need[]): string | undefined {
   const absent = needs.filter((need) => !isThere(need));
   return absent.length === 0
@@ -54,7 +54,7 @@ function isThere(need: Need): boolean {
   }
 }
 
-/** Installed is not enough: a container may forbid tracing. */
+/** Runs strace once, because a container may forbid tracing even if strace is installed. */
 function canTrace(): boolean {
   return spawnSync("strace", ["-o", "/dev/null", "true"]).status === 0;
 }

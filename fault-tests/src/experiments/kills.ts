@@ -1,4 +1,4 @@
-/** `kill -9` of the engine, of the handlers' process, or of both, at random moments under load. */
+/** Sends `kill -9` to the engine, the handler process or both, at random times under load. */
 import { setTimeout as wait } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
@@ -11,14 +11,16 @@ import { Trial } from "../workload/trial.ts";
 
 const LIFE_MS_MIN = 5;
 const LIFE_MS_MAX = 500;
-/** Everything is brought to its end after so many kills, and at the end. */
+/** All invocations are run to completion after this many kills, and after the last kill. */
 const SETTLE_EVERY = 100;
 const SETTINGS = {
-  // Small segments and frequent checkpoints: in so short a life the log rolls, is trimmed, and the store is written.
+  // Small segments and frequent checkpoints, so that even a short-lived process rolls the log, trims it and writes the
+  // store.
   "log.segmentBytes": 262_144,
   "checkpoint.interval": 200,
   "checkpoint.dirtyRows": 500,
-  // The kills come from outside. A workflow that waits through twenty of them would be held back as their suspected cause.
+  // The kills are external. By default, a workflow that is in flight during 20 crashes would be held back as their suspected
+  // cause.
   "retry.crashesMax": 1_000_000,
 };
 
@@ -56,9 +58,10 @@ async function run(scope: Scope, handlers: { readonly program?: string } = {}): 
     await trial.register(engine);
     for (let round = 1; round <= rounds; round++) {
       const load = trial.load(engine);
-      // Squared: most of a life's interesting moments are near its start.
+      // Squaring favors early kills, because most interesting events happen shortly after startup.
       const lifeMs = LIFE_MS_MIN + random() ** 2 * (LIFE_MS_MAX - LIFE_MS_MIN);
-      // On a slow machine a life may be too short for a single request: every other one sees one through.
+      // On a slow machine a process may be killed before any request completes, so every second round waits for one to
+      // succeed.
       await (round % 2 === 0 ? load.underWay(lifeMs) : wait(lifeMs));
       const victim = oneOf(random, ["engine", "engine", "engine", "handlers", "both"] as const);
       if (load.isUnderWay) underLoad += 1;

@@ -1,6 +1,6 @@
 /**
- * A second handlers' process answers with noise, for others' sessions, with half frames, with silence, and is killed and frozen
- * on top. Only its own invocations may suffer; the honest one's must not notice.
+ * Adds a misbehaving handler process that sends garbage, messages for other sessions, partial frames or nothing at all, and
+ * is also killed and frozen. Only its own invocations may be affected, not those of the well-behaved process.
  */
 import { setTimeout as wait } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -13,7 +13,7 @@ import { between } from "../workload/random.ts";
 import { Trial } from "../workload/trial.ts";
 
 const ROGUE = fileURLToPath(new URL("../workload/rogue-program.ts", import.meta.url));
-/** Liars are given up soon, and their invocations paused. */
+/** Retries run out quickly, so the misbehaving handler's invocations are paused soon. */
 const SETTINGS = { "retry.initialInterval": 20, "retry.maxInterval": 50, "retry.maxAttempts": 6 };
 
 export const lyingHandlers: Experiment = {

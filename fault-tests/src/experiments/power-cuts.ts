@@ -1,6 +1,7 @@
 /**
- * Power cuts. The server's system calls are recorded under load. From them, this makes disks that a power cut at some moment
- * could have left, and starts the server on each. Everything that the server had confirmed before that moment must be there.
+ * Simulates power failures. Records the server's system calls under load, derives disk images that a power failure could
+ * have left at various points, and starts the server on each image. Everything that the server had acknowledged before that
+ * point must be present.
  */
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -16,7 +17,7 @@ import { between, oneOf, type Random } from "../workload/random.ts";
 import { Trial } from "../workload/trial.ts";
 import type { Violation } from "../workload/violation.ts";
 
-/** Segments roll and are trimmed, the store is written, all within a second. */
+/** With these settings, segments are rolled and trimmed and the store is written within one second. */
 const SETTINGS = { "log.segmentBytes": 65_536, "checkpoint.interval": 100, "checkpoint.dirtyRows": 100 };
 const IMAGES_PER_MOMENT = 4;
 const LUCKS: readonly [Luck, ...Luck[]] = [
@@ -88,7 +89,10 @@ async function run(scope: Scope): Promise<Finding> {
   };
 }
 
-/** Two lives on one directory: from nothing to `kill -9`, and from there to a clean stop. */
+/**
+ * Traces two processes on the same directory. The first starts empty and ends with `kill -9`. The second recovers and stops
+ * cleanly.
+ */
 async function record(scope: Scope, trial: Trial, root: string): Promise<readonly TraceEvent[]> {
   const reader = new TraceReader(root);
   const loadMs = byLength(scope, { short: 700, long: 2_000 });
@@ -110,8 +114,8 @@ async function record(scope: Scope, trial: Trial, root: string): Promise<readonl
 }
 
 /**
- * Draws the moments of the power cuts, with the number of cuts at each. Half of the cuts are right after the server has confirmed
- * something.
+ * Randomly chooses the points at which the power fails, with the number of failures at each. Half of them come immediately
+ * after an acknowledgement.
  */
 function momentsIn(
   events: readonly TraceEvent[],
@@ -130,7 +134,7 @@ function momentsIn(
 
 class Tally {
   images = 0;
-  /** Images of moments at which something was written and not durable. */
+  /** The number of images taken while some writes were not yet durable. */
   atStake = 0;
   verified = 0;
   readonly violations: Violation[] = [];
@@ -140,7 +144,10 @@ class Tally {
   }
 }
 
-/** The server's own start, in this process: a thousand of them would take minutes as processes. */
+/**
+ * Runs the server's normal startup in this process and verifies the acknowledgements. Starting a thousand separate processes
+ * would take minutes.
+ */
 async function recover(
   data: string,
   told: ReadonlyMap<string, string | undefined>,

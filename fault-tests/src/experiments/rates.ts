@@ -1,4 +1,7 @@
-/** Many tenants queue for one provider: first they get their shares of its rate, then the server is killed again and again. */
+/**
+ * Queues calls from many tenants for one rate-limited provider. First measures each tenant's share of the rate, then kills
+ * the server repeatedly.
+ */
 import { readFileSync } from "node:fs";
 import { setTimeout as wait } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -18,7 +21,7 @@ const HANDLER = "provider/*";
 const CONCURRENCY = 20;
 const OF_TENANT = 2;
 const BURST = 20;
-/** Every tenth tenant has it. */
+/** The weight of every tenth tenant. */
 const WEIGHT = 3;
 const TOLERANCE = 0.02;
 const SIZES = {
@@ -77,7 +80,7 @@ async function run(scope: Scope): Promise<Finding> {
   const shares = measureShares(starts, size);
   const made = new Set(requests.map(({ call }) => call)).size;
   const wrong = [...beyondRules(requests, starts, size, resumedAt), ...shares.wrong];
-  // Whether a machine keeps up with the rate is no question for a test of seconds.
+  // A run of a few seconds cannot judge whether the machine keeps up with the rate.
   if (scope.length === "long" && Math.abs(shares.rateError) > TOLERANCE) wrong.push(shares.note);
   const violations: Violation[] = wrong.map((text) => ({ kind: "wrong", text }));
   if (made < size.calls)
@@ -95,7 +98,7 @@ async function run(scope: Scope): Promise<Finding> {
   };
 }
 
-/** One tenant after the other, so that the order of arrival would be as unfair as can be. */
+/** Enqueues the calls tenant by tenant, so that the arrival order is as unfair as possible. */
 async function fill({ limitRules }: AdminClient, ingressUrl: string, size: Size): Promise<void> {
   await limitRules.set({
     handler: HANDLER,
@@ -118,7 +121,10 @@ async function fill({ limitRules }: AdminClient, ingressUrl: string, size: Size)
 
 type Start = { readonly tenant: string; readonly at: number };
 
-/** The first attempts in their order, by the engine's clock: the handlers hear of them after a sync, and so in bunches. */
+/**
+ * Returns the start times of the first attempts in order, by the engine's clock. The handlers' times are unsuitable because
+ * attempts reach the handlers in bursts, after each sync.
+ */
 async function startsOf({ invocations }: AdminClient): Promise<Start[]> {
   const starts: Start[] = [];
   for await (const { scope = "", startedAt = "" } of invocations.each({ service: "provider", limit: 1_000 }))
@@ -133,7 +139,8 @@ function beyondRules(
   resumedAt: number,
 ): string[] {
   const perMs = perSecond / 1_000;
-  // By how many the starts of any stretch of time that ends here exceed the rate. A late timer may make up for less than one.
+  // The largest excess of starts over the rate, in any interval that ends at the current start. A late timer may add less
+  // than one start.
   let ahead = 0;
   const tooMany = starts.find(({ at }, index) => {
     ahead = Math.max(0, ahead - (at - (starts[index - 1]?.at ?? at)) * perMs) + 1;
@@ -154,7 +161,7 @@ function beyondRules(
   );
 }
 
-/** Over the time without faults, after the burst. */
+/** Measures the tenants' shares during the fault-free period, after the initial burst. */
 function measureShares(starts: readonly Start[], { tenants, perSecond, seconds }: Size) {
   const from = (starts[0]?.at ?? 0) + 500;
   const measured = starts.filter(({ at }) => at >= from && at < from + seconds * 1_000);
@@ -168,7 +175,7 @@ function measureShares(starts: readonly Start[], { tenants, perSecond, seconds }
   const rateError = measured.length / (perSecond * seconds) - 1;
   const percent = (error: number): string => `${(error * 100).toFixed(2)} %`;
   const note = `over ${seconds} s the rate was off by ${percent(rateError)}, the share of weight ${WEIGHT} by ${percent(shareError)}, and no tenant by more than ${turnError.toFixed(1)} of ${perWeight.toFixed(0)} turns`;
-  // A turn that the edge of the time cuts weighs more when there are few.
+  // A round-robin turn that straddles the edge of the window causes a larger error when there are few turns.
   const isFair = Math.abs(shareError) <= Math.max(TOLERANCE, 0.5 / perWeight) && turnError <= 2;
   return { note, rateError, wrong: isFair ? [] : [note] };
 }

@@ -1,6 +1,6 @@
 /**
- * Few file descriptors, and more idle connections than that. The server keeps the descriptors that its log needs. It serves
- * operators meanwhile, and all clients afterwards. It does not end.
+ * Sets a low file descriptor limit and opens more idle connections than the limit allows. The server must stay up and
+ * reserve the descriptors that its log needs. It must serve operators throughout, and all clients afterward.
  */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
@@ -12,7 +12,7 @@ import { byLength, vacuous, type Experiment, type Finding, type Scope } from "..
 import { healthOf } from "../workload/health.ts";
 import { Trial } from "../workload/trial.ts";
 
-/** Leaves the ingress enough descriptors for the verifier's callers, sixteen at a time. */
+/** Leaves the ingress enough descriptors for the verifier's 16 concurrent requests. */
 const DESCRIPTORS = 128;
 const IDLE_CONNECTIONS = 200;
 const SETTINGS = { "log.segmentBytes": 131_072, "checkpoint.interval": 200 };
@@ -77,7 +77,7 @@ async function run(scope: Scope): Promise<Finding> {
 async function openIdle(url: string): Promise<readonly Socket[]> {
   const { hostname, port } = new URL(url);
   const sockets = Array.from({ length: IDLE_CONNECTIONS }, () => connect(Number(port), hostname));
-  for (const socket of sockets) socket.on("error", () => socket.destroy()); // Cut off by the server: one idle less.
+  for (const socket of sockets) socket.on("error", () => socket.destroy()); // The server closed this idle connection.
   await Promise.all(sockets.map((socket) => once(socket, "connect").catch(() => undefined)));
   return sockets;
 }

@@ -1,4 +1,7 @@
-/** A small heap and a flood of large payloads: refusals with a status, a bound on memory, and no crash. */
+/**
+ * Floods a server that has a small heap with large payloads. The server must reject requests with an HTTP status, keep its
+ * memory bounded and not crash.
+ */
 import { setTimeout as wait } from "node:timers/promises";
 
 import { byLength, vacuous, withEngine, type Experiment, type Finding, type Scope } from "../experiment.ts";
@@ -9,10 +12,10 @@ import { Trial } from "../workload/trial.ts";
 
 const MIB = 1024 * 1024;
 const HEAP_MIB = 96;
-/** Heap, buffers outside of it, and what is accepted and not durable yet. */
+/** Covers the heap, off-heap buffers, and accepted data that is not yet durable. */
 const RESIDENT_BYTES_MAX = 640 * MIB;
 const SETTINGS = { "batch.pendingBytesMax": 16 * MIB, "checkpoint.interval": 500 };
-/** A busy machine may take long to bring more than the server can write. */
+/** On a busy machine, the flood may take a long time to exceed the server's write rate. */
 const PRESSED_MS_MAX = 20_000;
 
 export const scarceMemory: Experiment = {
@@ -65,7 +68,7 @@ async function run(scope: Scope): Promise<Finding> {
         text: `the server ended under a flood: ${engine.output.slice(-1_000)}`,
       });
   });
-  // Started again with as little memory it has to come up: a flood that is in the log must not kill it for ever.
+  // The server must restart with the same small heap. Replaying the flood from the log must not cause a crash loop.
   await withEngine(options, (engine) => verifier.settle(engine.ingressUrl));
   if (peakBytes > RESIDENT_BYTES_MAX)
     verifier.report({ kind: "stuck", text: `the server took ${(peakBytes / MIB).toFixed(0)} MiB` });

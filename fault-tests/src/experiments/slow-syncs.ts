@@ -1,4 +1,4 @@
-/** Every sync takes so long: the server says so, goes on answering operators, and bounds what it holds. */
+/** Delays every sync. The server must report the slow disk, keep responding to operators and keep its memory bounded. */
 import { setTimeout as wait } from "node:timers/promises";
 
 import { EngineProcess } from "@holdfast/testkit";
@@ -11,14 +11,14 @@ import { healthOf } from "../workload/health.ts";
 import { Trial } from "../workload/trial.ts";
 
 const MIB = 1024 * 1024;
-/** The flood has to reach it within one sync. */
+/** Low enough that the flood reaches the limit during a single sync. */
 const PENDING_BYTES_MAX = 4 * MIB;
 const SETTINGS = { "batch.pendingBytesMax": PENDING_BYTES_MAX };
-/** The start itself syncs a few dozen times, which is not what is slowed down here. */
+/** Startup performs a few dozen syncs, which this experiment does not delay. */
 const FIRST_SLOW = 30;
-/** What the server may need in all, whatever is thrown at it. */
+/** The limit on the server's total memory, under any load. */
 const RESIDENT_BYTES_MAX = 512 * MIB;
-/** Above this an append counts as stuck for the server, ms. */
+/** The server considers an append stuck after this time. */
 const DEGRADED_FROM_MS = 3_000;
 
 export const slowSyncs: Experiment = {

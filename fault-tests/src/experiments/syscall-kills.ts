@@ -1,6 +1,7 @@
 /**
- * Kills the server at every system call of a scripted life that changes a file or sends something: at the first of its kind, at
- * the second, and so on. The life begins with a recovery, rolls and trims the log, and ends with a clean stop.
+ * Runs a fixed script and kills the server at each system call that changes a file or sends data: the first call of each
+ * kind, then the second, and so on. The script starts with a recovery, rolls and trims the log, and ends with a clean
+ * shutdown.
  */
 import { cpSync, readFileSync, rmSync } from "node:fs";
 import { setTimeout as wait } from "node:timers/promises";
@@ -29,17 +30,17 @@ const SYSCALLS = [
   "unlink",
   "mkdir",
 ];
-/** Long enough for some of them to fill a segment. */
+/** Long enough that a few of these fill a segment. */
 const LONG_TEXT = "x".repeat(12_000);
-/** Time for a checkpoint and the trim behind it, ms. */
+/** The time allowed for a checkpoint and the log trim that follows it. */
 const CHECKPOINT_MS = 200;
-/** Time for a server that was killed, or stopped, to be gone, ms. */
+/** The time allowed for a killed or stopped server to exit. */
 const END_MS_MAX = 60_000;
-/** Runs at the same time: each waits more than it computes. */
+/** The number of concurrent runs. Each run spends more time waiting than computing. */
 const LANES = 3;
-/** Some calls of the rehearsal are not made again: what depends on timing, like the pages of a checkpoint. */
+/** Timing-dependent calls from the rehearsal, such as checkpoint page writes, may not recur, so not every run ends in a kill. */
 const KILLED_SHARE_MIN = 0.6;
-/** The server measures the disk at its start, and writes to this file for that. It never reads the file. */
+/** The server writes this file at startup to measure the disk. It never reads the file. */
 const PROBE_FILE = "probe.tmp";
 
 export const syscallKills: Experiment = {
@@ -99,11 +100,11 @@ function countsOf(targets: readonly Target[]): string {
     .join(", ");
 }
 
-/** What runs one after the other share: handlers with their ledger, and the directory that each run begins with. */
+/** The resources shared by consecutive runs: the handlers, their ledger and the initial data directory. */
 class Lane {
   readonly handlers: HandlerProcess;
   readonly ledger: string;
-  /** A data directory that a killed server left, with the handlers registered. */
+  /** The data directory of a killed server, with the handlers already registered. */
   readonly template: string;
   readonly violations: Violation[] = [];
   verified = 0;
@@ -125,7 +126,7 @@ class Lane {
   }
 }
 
-/** The scripted life. Rejects when the server is gone before its end. */
+/** Runs the script. Rejects if the server dies before the script ends. */
 async function live(engine: EngineProcess, acknowledgements: Acknowledgements, name: string): Promise<void> {
   const caller = new Caller({ ingressUrl: engine.ingressUrl, acknowledgements });
   await caller.call("flow/steps", `${name}-a`, name);
@@ -138,7 +139,7 @@ async function live(engine: EngineProcess, acknowledgements: Acknowledgements, n
   await engine.stop();
 }
 
-/** Finds the calls that matter: on files below the data directory, and on sockets. */
+/** Runs the script without faults to find the relevant system calls: those on sockets and on files in the data directory. */
 async function rehearse(scope: Scope, lane: Lane | undefined): Promise<Target[]> {
   if (lane === undefined) return [];
   const data = scope.directory.file("rehearsal");
@@ -175,7 +176,7 @@ async function tryOne(scope: Scope, lane: Lane, target: Target, index: number): 
   const options = { data, settings: SETTINGS };
   try {
     const engine = await EngineProcess.start({ ...options, wrapper });
-    await live(engine, acknowledgements, name).catch(() => undefined); // Killed on its way: what the run is for.
+    await live(engine, acknowledgements, name).catch(() => undefined); // The server is expected to be killed partway through.
     const exit = await ended(engine);
     await engine.kill();
     if (exit?.signal === "SIGKILL") lane.killed += 1;
@@ -198,7 +199,7 @@ async function tryOne(scope: Scope, lane: Lane, target: Target, index: number): 
   rmSync(trace);
 }
 
-/** strace ends as what it traced did. */
+/** Waits for the process to exit. strace exits with the same status as the traced process. */
 async function ended(engine: EngineProcess): Promise<Exit | undefined> {
   await Promise.race([engine.exited, wait(END_MS_MAX, undefined, { ref: false })]);
   return engine.exit;

@@ -1,22 +1,19 @@
-/**
- * The part of a server's trace that a power cut depends on: changes of files, and the moments at which the server confirmed
- * something.
- */
+/** Extracts the events that matter for a power failure from a server's trace: file changes and acknowledgements. */
 
 export type TraceEvent =
   | { readonly kind: "make-directory"; readonly path: string }
   | { readonly kind: "create"; readonly path: string; readonly file: number }
   | { readonly kind: "write"; readonly file: number; readonly offset: number; readonly bytes: Uint8Array }
   | { readonly kind: "truncate"; readonly file: number; readonly size: number }
-  /** `begun`: index of the event before which everything must have happened that it covers. */
+  /** `begun` is the event index at which the sync started. The sync covers only earlier events. */
   | { readonly kind: "sync"; readonly file: number; readonly begun: number }
   | { readonly kind: "sync-directory"; readonly path: string; readonly begun: number }
   | { readonly kind: "rename"; readonly from: string; readonly to: string }
   | { readonly kind: "unlink"; readonly path: string }
-  /** The process began to send the answer that acknowledges this invocation, or its outcome. */
+  /** The process started sending a response that acknowledges this invocation or its outcome. */
   | { readonly kind: "told"; readonly invocation: string; readonly outcome: string | undefined };
 
-/** What has to be traced for this. */
+/** The system calls that must be traced to produce these events. */
 export const TRACED_SYSCALLS: readonly string[] = [
   "openat",
   "close",
@@ -36,19 +33,19 @@ export const TRACED_SYSCALLS: readonly string[] = [
 ];
 
 /**
- * SQLite maps this file into memory, so its changes are not in the trace. The first process that opens the database creates it
- * anew.
+ * SQLite memory-maps this file, so its changes do not appear in the trace. The first process that opens the database
+ * recreates it.
  */
 const UNTRACED_FILE = /-shm$/;
 
 type Call = { readonly name: string; readonly text: string; readonly result: number; readonly begun: number };
 
-/** What a file descriptor stands for. */
+/** The file or directory that a descriptor refers to. */
 type Open =
   | { readonly kind: "file"; readonly file: number; readonly append: boolean; offset: number }
   | { readonly kind: "directory"; readonly path: string };
 
-/** Reads the traces of processes that ran one after the other, all below `root`. */
+/** Reads the traces of consecutive processes. Only files under `root` are tracked. */
 export class TraceReader {
   readonly events: TraceEvent[] = [];
   readonly #root: string;
@@ -61,7 +58,7 @@ export class TraceReader {
     this.#root = root;
   }
 
-  /** One process, from its start to its end. */
+  /** Reads the complete trace of one process. */
   read(trace: string): void {
     this.#descriptors = new Map();
     this.#unfinished = new Map();
@@ -89,7 +86,7 @@ export class TraceReader {
     if (before !== undefined) this.#take(callIn(before.text + (resumed[1] ?? ""), before.begun));
   }
 
-  /** An answer counts from the moment its sending begins: by then the server had decided to give it. */
+  /** Records acknowledgements. A response counts as soon as its write starts, because the server has committed to it by then. */
   #told(text: string): void {
     const call = /^writev?\((\d+), (.*)/.exec(text);
     if (call === null || this.#descriptors.has(Number(call[1]))) return;
@@ -220,7 +217,7 @@ function callIn(text: string, begun: number): Call | undefined {
   return { name: found[1] ?? "", text, result: Number(result[1]), begun };
 }
 
-/** Without the result. */
+/** Returns the text of a call without its result. */
 function argumentsOf(text: string): string {
   return text.slice(0, text.lastIndexOf(") ") + 1);
 }
@@ -230,7 +227,7 @@ function numberAt(text: string, index: number): number {
   return Number.parseInt(inside.split(", ")[index] ?? "", 10);
 }
 
-/** The string arguments, which strace was told to write in hexadecimal. */
+/** Decodes the string arguments, which strace prints in hexadecimal. */
 function stringsIn(text: string): Buffer[] {
   return [...text.matchAll(/"((?:\\x[0-9a-f]{2})*)"/g)].map(([, hex = ""]) =>
     Buffer.from(hex.replaceAll("\\x", ""), "hex"),

@@ -1,9 +1,10 @@
 /**
- * The disk under a traced server, as far as promises go: of every file and directory what is durable, and what was done since
- * and may or may not be there after a power cut.
+ * Models the disk of a traced server. For each file and directory, it tracks the durable state and the pending changes that
+ * a power failure may lose.
  *
- * A sync makes durable what was finished before it began. Of the rest any part can be on the disk: each sector of each write
- * by itself, old, new or, if it was being written, garbage; a new size without its data; each change of a name.
+ * A sync makes durable all changes that completed before it started. Any subset of the other changes may reach the disk.
+ * Each sector of a pending write may independently hold old data, new data or garbage. A new file size may persist without
+ * its data. Each change to a directory entry may persist or be lost.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
@@ -11,7 +12,7 @@ import { basename, dirname, join } from "node:path";
 import type { Random } from "../workload/random.ts";
 import type { TraceEvent } from "./trace-events.ts";
 
-/** As the product makes all of its files; it refuses a key that others may read. */
+/** The mode that the server uses for all of its files. The server rejects a key file that other users can read. */
 const FILE_MODE = 0o600;
 
 const SECTOR_BYTES = 512;
@@ -35,11 +36,11 @@ class TracedDirectory {
 
 type Entry = TracedFile | TracedDirectory;
 
-/** How much of what is pending reaches the disk. */
+/** Controls how many of the pending changes reach the disk. */
 export type Luck = {
-  /** Probability of each sector and each name. */
+  /** The probability that a pending sector or directory change reaches the disk. */
   readonly survival: number;
-  /** Probability that a sector that was being written holds garbage. */
+  /** The probability that a sector that was being written contains garbage. */
   readonly garbage: number;
 };
 
@@ -49,13 +50,13 @@ export class TracedDisk {
   readonly #files = new Map<number, TracedFile>();
   #index = 0;
 
-  /** `root` exists and is durable. */
+  /** `root` must already exist and be durable. */
   constructor(root: string) {
     this.#rootPath = root;
     this.#root = new TracedDirectory();
   }
 
-  /** Events are applied in their order, all of them. */
+  /** Applies the next event. The caller must apply all events, in order. */
   apply(event: TraceEvent): void {
     this.#change(event);
     this.#index += 1;
@@ -103,7 +104,7 @@ export class TracedDisk {
     }
   }
 
-  /** Names of one directory that change together. */
+  /** Atomically changes entries of one directory. */
   #name(changes: ReadonlyArray<readonly [path: string, entry: Entry | undefined]>): void {
     const directory = this.#directory(dirname(changes[0]?.[0] ?? ""));
     const names = changes.map(([path, entry]) => [basename(path), entry] as const);
@@ -130,12 +131,12 @@ export class TracedDisk {
     return found;
   }
 
-  /** Changes that a power cut now could lose. */
+  /** The number of changes that a power failure could lose at this point. */
   get pendingChanges(): number {
     return pendingIn(this.#root);
   }
 
-  /** Writes what one power cut at this moment could leave into a directory. Draws again each time. */
+  /** Writes to `target` one possible disk state after a power failure at this point. Each call makes new random choices. */
   cutPower(target: string, random: Random, luck: Luck): void {
     leave(this.#root, target, random, luck);
   }
@@ -168,7 +169,7 @@ function contentsLeft(file: TracedFile, random: Random, luck: Luck): Uint8Array 
     }
     const end = change.offset + change.bytes.length;
     const grows = end > bytes.length;
-    // Without the new size its data cannot be seen; with it, data that did not arrive is zeros.
+    // If the new size is lost, the appended data is invisible. If the size survives, missing data reads as zeros.
     if (grows && random() >= luck.survival) continue;
     bytes = resized(bytes, Math.max(bytes.length, end));
     for (let at = change.offset; at < end; at = nextSector(at)) {

@@ -1,4 +1,4 @@
-/** The handlers of the workload in a process of their own, which can be killed, frozen and started again at the same address. */
+/** Runs the workload's handlers in a separate process that can be killed, frozen and restarted at the same address. */
 import { fileURLToPath } from "node:url";
 
 import { Child, killProcess } from "@holdfast/testkit";
@@ -9,9 +9,9 @@ const START_MS_MAX = 180_000;
 export type HandlerOptions = {
   /** The file that the handlers append to. */
   readonly ledger: string;
-  /** Another program than the honest one. It is given the port and `ledger`, whatever that means to it. */
+  /** An alternative handler program. It receives the port and `ledger` as arguments and may interpret `ledger` differently. */
   readonly program?: string;
-  /** Where they listen. Default: 127.0.0.1 */
+  /** The host to listen on. Defaults to 127.0.0.1. */
   readonly host?: string;
 };
 
@@ -43,7 +43,7 @@ export class HandlerProcess {
     await this.#child?.kill();
   }
 
-  /** `environment`: from now on another one. */
+  /** Kills and restarts the process. If `environment` is given, it also applies to later starts. */
   async restart(environment: Readonly<Record<string, string>> = this.#environment): Promise<void> {
     await this.kill();
     this.#environment = environment;

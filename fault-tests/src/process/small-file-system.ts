@@ -1,4 +1,7 @@
-/** A file system in memory of a few megabytes, to be filled. Needs root; unmounted whatever way the process ends. */
+/**
+ * A small in-memory file system that tests can fill up. Requires root. It is unmounted when the process exits, for any
+ * reason.
+ */
 import { spawnSync } from "node:child_process";
 import { closeSync, openSync, unlinkSync, writeSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +15,7 @@ export class SmallFileSystem implements Disposable {
   readonly path: string;
   readonly #forget: () => void;
 
-  /** `path` is an empty directory. */
+  /** `path` must be an empty directory. */
   constructor(path: string, bytes: number) {
     const { status, stderr } = spawnSync("mount", [
       "-t",
@@ -27,7 +30,7 @@ export class SmallFileSystem implements Disposable {
     this.#forget = atExit(() => this.#unmount());
   }
 
-  /** Takes all that is left, down to the last page. */
+  /** Consumes all free space, down to the last page. */
   fill(): void {
     const fd = openSync(join(this.path, FILLER), "a");
     try {
@@ -54,7 +57,7 @@ export class SmallFileSystem implements Disposable {
   }
 
   #unmount(): void {
-    // Lazily: a process that is just being killed may still have files open.
+    // Unmount lazily, because a process that is being killed may still have open files.
     spawnSync("umount", ["--lazy", this.path]);
   }
 }

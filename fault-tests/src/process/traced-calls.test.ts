@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { tracedCalls } from "./traced-calls.ts";
 
-test("a call is one, with its result, also when another thread's came between its two ends", () => {
+test("a call that is interrupted by another thread's call is reassembled with its result", () => {
   const calls = tracedCalls(
     [
       "17 1797710000.100000 fdatasync(35</data/log/1.segment>) = 0",

@@ -1,20 +1,20 @@
-/** Lines of a trace that strace wrote with `-f -y -ttt`. */
+/** Parses the output of `strace -f -y -ttt`. */
 
 export type TracedCall = {
   readonly thread: string;
-  /** Seconds since 1970, when the call began. */
+  /** The start time of the call, in epoch seconds. */
   readonly at: number;
   readonly name: string;
-  /** Arguments and result as strace shows them. */
+  /** The arguments and result, as printed by strace. */
   readonly text: string;
-  /** How many calls of this name the thread had made, this one included: what strace's `when` counts. */
+  /** The 1-based count of calls with this name on this thread. This is the number that strace's `when` refers to. */
   readonly ordinal: number;
 };
 
-/** What strace ends a line with when another thread has something to say before the call returns. */
+/** strace ends a line with this when another thread's output interrupts a call. */
 const UNFINISHED = " <unfinished ...>";
 
-/** The calls in the order in which they began. */
+/** Returns the calls in the order in which they started. */
 export function tracedCalls(trace: string): TracedCall[] {
   const counts = new Map<string, number>();
   const calls: TracedCall[] = [];

@@ -1,14 +1,14 @@
-/** strace in front of a server: to watch its system calls, or to make some of them fail, wait or kill. */
+/** Wraps a server in strace to observe its system calls, or to inject errors, delays and signals. */
 
 export type Injection = {
-  /** What happens, as strace writes it: "error=EIO", "signal=KILL", "delay_enter=200000" (microseconds). */
+  /** The action in strace syntax: "error=EIO", "signal=KILL" or "delay_enter=200000" (microseconds). */
   readonly action: string;
   readonly syscalls: readonly string[];
-  /** Which calls: "7" is the seventh of each thread, "1+" is every one. */
+  /** Selects the calls: "7" is the seventh call of each thread, and "1+" is every call. */
   readonly when: string;
 };
 
-/** Longer strings than any single write of a traced server: the trace then holds all of its bytes. */
+/** Larger than any single write of a traced server, so that the trace contains every byte. */
 const STRING_BYTES_MAX = 16 * 1024 * 1024;
 
 function tracer(output: string, syscalls: readonly string[]): string[] {
@@ -16,16 +16,16 @@ function tracer(output: string, syscalls: readonly string[]): string[] {
 }
 
 /**
- * Writes every one of these calls with all bytes, in hexadecimal. Only they stop the process; in between it runs at full
- * speed.
+ * Returns an strace command that records the given calls with all their data in hexadecimal. Only those calls stop the
+ * process, so it otherwise runs at full speed.
  */
 export function recordingTracer(output: string, syscalls: readonly string[]): readonly string[] {
   return [...tracer(output, syscalls), "--seccomp-bpf", "-xx", "-s", String(STRING_BYTES_MAX)];
 }
 
 /**
- * Names each call's file (`-y`) and time (`-ttt`), and the beginnings of what is written. Every system call stops the
- * process: with `--seccomp-bpf`, strace 6.1 injects nothing.
+ * Returns an strace command that records each call's file (`-y`), time (`-ttt`) and the start of its data. Every system call
+ * stops the process, because strace 6.1 does not inject faults with `--seccomp-bpf`.
  */
 export function watchingTracer(
   output: string,

@@ -1,4 +1,4 @@
-/** The results as a table for docs/reliability.md. */
+/** Formats the results as a table for docs/reliability.md. */
 import { tableRows } from "@holdfast/testkit";
 
 import type { Result } from "../run-experiment.ts";
@@ -14,7 +14,7 @@ const HEAD = [
   "notes",
 ];
 
-/** `present`: a table from earlier, of which other experiments keep their rows. */
+/** `present` is the existing table. Its rows are kept for the experiments that are not in `results`. */
 export function markdownTable(results: readonly Result[], present = ""): string {
   const rows = results.map((result) =>
     cellsOf(result).map((text) => text.replaceAll("|", "\\|").replaceAll("\n", " ")),

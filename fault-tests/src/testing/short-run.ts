@@ -1,4 +1,4 @@
-/** The short form of an experiment as a test. */
+/** Registers the short form of an experiment as a test. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -7,20 +7,23 @@ import { complaintsOf, provesNothing, runExperiment, type Result } from "../run-
 import { missing } from "../tools.ts";
 
 const TIMEOUT_MS = 900_000;
-/** On a busy machine a run of seconds may be over before its fault had anything to hit. That is no finding: it is tried again. */
+/** On a busy machine, a short run may end before its fault affects any work. Such a run is inconclusive and is retried. */
 const TRIES_MAX = 3;
 
-/** `FAULT_SEED` repeats the choices of an earlier run. An experiment that cannot be carried out here is no test here. */
+/**
+ * Set `FAULT_SEED` to reproduce the random choices of an earlier run. No test is registered if the experiment cannot run on
+ * this machine.
+ */
 export function testShortly(experiment: Experiment): void {
   const { name, tries, needs } = experiment;
   const lacking = missing(needs);
   if (lacking !== undefined) {
-    // The test run shows lines that begin so.
+    // The test runner displays lines with this prefix.
     console.log(`NOT TRIED: fault-tests, ${name}: ${lacking}`);
     return;
   }
   test(
-    `${name}: nothing acknowledged is lost or done twice (${tries})`,
+    `${name}: no acknowledged work is lost or duplicated (${tries})`,
     { timeout: TIMEOUT_MS },
     async (t) => {
       const run = (chosen: number): Promise<Result> =>

@@ -1,24 +1,24 @@
-/** Confirmations that clients got. All of them must hold after every fault. */
+/** Records the acknowledgements that clients received. All of them must remain valid after every fault. */
 
 /** An invocation whose submission was acknowledged. */
 export type Accepted = {
   readonly id: string;
-  /** What was called: "flow/steps", "counter/c1/add". */
+  /** The call target, such as "flow/steps" or "counter/c1/add". */
   readonly path: string;
-  /** The client that sent it. One client sends one after the other, so its sends to a key have an order. */
+  /** The sending client. Each client sends sequentially, so its sends to a key are ordered. */
   readonly client: string;
 };
 
 export class Acknowledgements {
-  /** In the order of their acknowledgement. */
+  /** The accepted invocations, in acknowledgement order. */
   readonly accepted: Accepted[] = [];
-  /** The bytes of the answer of each call, by its path and idempotency key. */
+  /** The response body of each call, keyed by its path and idempotency key. */
   readonly answers = new Map<string, string>();
-  /** Calls without an answer: they may or may not have happened, once. */
+  /** The calls that got no response. Each was executed at most once. */
   readonly unanswered = new Set<string>();
-  /** Values of settled promises, by the key of their workflow. */
+  /** The values of resolved promises, keyed by workflow key. */
   readonly settled = new Map<string, string>();
-  /** Requests that were refused with a status that says so. */
+  /** The number of requests that were rejected with an error status. */
   refused = 0;
 
   get count(): number {

@@ -1,4 +1,4 @@
-/** As `handler-program.ts`, with the handlers as a route of a web app: `app-program.ts PORT LEDGER`. */
+/** Like `handler-program.ts`, but serves the handlers as a route of a web app. Usage: `app-program.ts PORT LEDGER`. */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 

@@ -1,4 +1,4 @@
-/** Sends a client's requests, and notes each with its answer. */
+/** Sends a client's requests and records each request with its response. */
 import type { Acknowledgements } from "./acknowledgements.ts";
 import { post, type Answer } from "./http.ts";
 
@@ -9,7 +9,7 @@ export type CallerOptions = {
   readonly onRefused?: (answer: Answer) => void;
 };
 
-/** Each method returns true if the answer was a success. It rejects if there was no answer. */
+/** Each method resolves with true on a success response, and rejects if there was no response. */
 export class Caller {
   readonly #options: CallerOptions;
 
@@ -17,7 +17,7 @@ export class Caller {
     this.#options = options;
   }
 
-  /** `key`: the idempotency key, so that the call can be repeated. */
+  /** `key` is the idempotency key, which allows the call to be retried. */
   async call(path: string, key: string, input: unknown): Promise<boolean> {
     const { unanswered, answers } = this.#options.acknowledgements;
     const name = JSON.stringify([path, key, input]);
@@ -37,7 +37,7 @@ export class Caller {
     return true;
   }
 
-  /** A workflow that waits for a promise, and the promise. */
+  /** Starts a workflow that waits for a promise, then resolves that promise. */
   async passGate(client: string, key: string): Promise<boolean> {
     if (!(await this.send(client, `gate/${key}/run`))) return false;
     const answer = await this.#post(`restate/promises/gate/${key}/go/resolve`, key);

@@ -1,4 +1,4 @@
-/** Far more, and far larger, than the server can take at once: callers who do not wait for one another. */
+/** Overloads the server with large requests from many independent, concurrent callers. */
 import { setTimeout as wait } from "node:timers/promises";
 
 import type { Acknowledgements } from "./acknowledgements.ts";
@@ -8,16 +8,16 @@ export type FloodOptions = {
   readonly ingressUrl: string;
   readonly acknowledgements: Acknowledgements;
   readonly callers: number;
-  /** Bytes of each request's body. */
+  /** The size of each request body. */
   readonly bodyBytes: number;
 };
 
 const PAUSE_AFTER_REFUSAL_MS = 20;
 
 export class Flood {
-  /** How often each status was the answer. */
+  /** Response counts by HTTP status. */
   readonly statuses = new Map<number, number>();
-  /** Refusals by the code of their error. */
+  /** Rejection counts by error code. */
   readonly refusals = new Map<string, number>();
   readonly #options: FloodOptions;
   readonly #stopped = new AbortController();
@@ -39,7 +39,7 @@ export class Flood {
     clearTimeout(timer);
   }
 
-  /** Statuses with their numbers, for the report. */
+  /** Formats the status and rejection counts for the report. */
   summary(): string {
     const statuses = [...this.statuses]
       .toSorted(([a], [b]) => a - b)
@@ -67,7 +67,7 @@ export class Flood {
           await wait(PAUSE_AFTER_REFUSAL_MS);
         }
       } catch {
-        // No answer: nothing was promised.
+        // There was no response, so nothing was acknowledged.
         if (!this.#isOver) await wait(PAUSE_AFTER_REFUSAL_MS);
       }
     }

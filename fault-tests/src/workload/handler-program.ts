@@ -1,4 +1,4 @@
-/** The process that serves the workload: `handler-program.ts PORT LEDGER HOST`. Prints the port it got. */
+/** Serves the workload's handlers and prints the port it listens on. Usage: `handler-program.ts PORT LEDGER HOST`. */
 import { serve } from "@holdfast/sdk";
 
 import { workloadServices } from "./handlers.ts";

@@ -1,4 +1,4 @@
-/** The services under load. Each writes into the ledger what a promise of the engine will be held against. */
+/** The services of the workload. Each writes events to the ledger, against which the engine's guarantees are checked. */
 import { object, service, workflow, type StandardSchema } from "@holdfast/sdk";
 
 import type { LedgerWriter } from "./ledger-file.ts";
@@ -14,7 +14,7 @@ const anyText: StandardSchema<string> = {
 
 export function workloadServices(ledger: LedgerWriter) {
   let serial = 0;
-  // Another execution of the same step gives another result, so a result that changes is noticed.
+  // Every execution of a step returns a different result, so that a changed result is detected.
   const unique = (): string => `${process.pid}-${(serial += 1)}`;
 
   const counter = object("counter", {
@@ -46,7 +46,7 @@ export function workloadServices(ledger: LedgerWriter) {
       ledger.add({ kind: "woke", invocation: ctx.invocationId, early: due - Date.now() });
       return "rested";
     },
-    /** A step that succeeds at its second execution. */
+    /** Runs a step that fails once and then succeeds. */
     flaky: async (ctx, tag: string) => {
       const step = `${ctx.invocationId}/flaky`;
       const execute = ({ attempt }: { readonly attempt: number }): string => {
@@ -58,9 +58,9 @@ export function workloadServices(ledger: LedgerWriter) {
       ledger.add({ kind: "observed", step, result });
       return tag;
     },
-    /** Takes a large input and answers briefly. */
+    /** Accepts a large input and returns a small result. */
     swallow: async (_ctx, text: string) => text.length,
-    /** Calls an object and waits for it: two invocations whose outcomes belong together. */
+    /** Calls an object and waits for the result. The outcomes of the two invocations must match. */
     relay: async (ctx, key: string) => {
       const value = await ctx.call(counter.add, key, "relay");
       return await ctx.run("note", () => value);

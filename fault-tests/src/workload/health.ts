@@ -1,9 +1,9 @@
 import { get } from "./http.ts";
 
-/** Longest time for an answer of the operators' API. Generous: the machine is busy with more than this. */
+/** The timeout for admin API requests. It is generous because the machine is under load. */
 export const ADMIN_MS_MAX = 60_000;
 
-/** The status that the operators' API shows. "silent" when it does not answer. */
+/** Returns the health status from the admin API, or "silent" if the API does not respond. */
 export async function healthOf(adminUrl: string): Promise<string> {
   try {
     const { text } = await get(`${adminUrl}/health`, AbortSignal.timeout(ADMIN_MS_MAX));

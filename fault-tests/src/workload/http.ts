@@ -1,4 +1,7 @@
-/** Requests as a caller in any language makes them: bytes on the wire are compared, not what a client library makes of them. */
+/**
+ * Sends plain HTTP requests, as a caller in any language would. The tests compare raw responses, not values decoded by a
+ * client library.
+ */
 
 export type Answer = { readonly status: number; readonly text: string };
 
@@ -30,7 +33,7 @@ async function answerOf(response: Response): Promise<Answer> {
   return { status: response.status, text: await response.text() };
 }
 
-/** Does `work` for each item, `width` at a time. Rejects with the first failure. */
+/** Runs `work` for each item, with at most `width` running concurrently. Rejects with the first failure. */
 export async function inParallel<Item>(
   items: Iterable<Item>,
   width: number,

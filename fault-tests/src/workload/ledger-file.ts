@@ -1,21 +1,22 @@
 /**
- * What the handlers saw, in a file that survives whatever happens to their process: one line for each event, appended with
- * one write. The handlers stand for the outside world here: a payment that was made stays made when its process dies.
+ * A file of the events that the handlers observed. Each event is one line, appended with a single write, so the file
+ * survives a crash of the handler process. It represents external side effects: a payment is not undone when the process
+ * that made it dies.
  */
 import { closeSync, existsSync, openSync, readSync, statSync, writeSync } from "node:fs";
 
 export type LedgerEvent =
   /** A step's closure ran. */
   | { readonly kind: "executed"; readonly step: string }
-  /** A handler got a step's result from its `await`: from then on it is recorded. */
+  /** A handler received a step's result from `await`. The result must be durable from then on. */
   | { readonly kind: "observed"; readonly step: string; readonly result: string }
-  /** A sleep ended, so many ms before it was due by the handlers' clock. Not early: ≤ 0. */
+  /** A sleep ended `early` milliseconds before it was due, by the handlers' clock. Zero or less means that it was not early. */
   | { readonly kind: "woke"; readonly invocation: string; readonly early: number }
-  /** An exclusive handler gave its object's counter this value. */
+  /** An exclusive handler set its object's counter to this value. */
   | {
       readonly kind: "counted";
       readonly invocation: string;
-      /** Its object and key: "counter/c1". */
+      /** The object name and key, such as "counter/c1". */
       readonly counter: string;
       readonly value: number;
     };
@@ -34,7 +35,7 @@ export class LedgerWriter {
   }
 }
 
-/** Reads what was appended since it last looked, or since it was made. */
+/** Reads the events appended since the previous read, or since the reader was created. */
 export class LedgerReader {
   readonly #path: string;
   #offset: number;
@@ -56,7 +57,7 @@ export class LedgerReader {
         at += length;
       }
       const bytes = Buffer.concat(chunks);
-      // A line without its end is being written.
+      // Skip an unterminated last line, which is still being written.
       const end = bytes.lastIndexOf("\n") + 1;
       this.#offset += end;
       const lines = bytes.subarray(0, end).toString().split("\n").slice(0, -1);

@@ -1,4 +1,4 @@
-/** Clients that call, send and settle until they are stopped or the engine is gone. */
+/** Runs clients that make calls, send messages and resolve promises until they are stopped or the engine exits. */
 import { setTimeout as wait } from "node:timers/promises";
 
 import { until } from "@holdfast/testkit";
@@ -8,26 +8,29 @@ import { Caller } from "./caller.ts";
 import type { Answer } from "./http.ts";
 import { between, type Random } from "./random.ts";
 
-/** Objects that are incremented: few, so that invocations queue up for them. */
+/** The number of counter objects. It is small so that invocations queue for their locks. */
 export const COUNTERS = 4;
-/** What the names of services end with that are written with Restate's SDK. */
+/** The name suffix of the services that are written with Restate's SDK. */
 export const OF_RESTATE = "OfRestate";
 const NAP_MS_MAX = 300;
-/** Wait of a client that was refused or not answered, ms. */
+/** How long a client waits after a rejection or a missing response. */
 const PAUSE_AFTER_FAILURE_MS = 50;
 
 export type LoadOptions = {
   readonly ingressUrl: string;
   readonly acknowledgements: Acknowledgements;
   readonly random: Random;
-  /** Makes keys unique between loads. */
+  /** A prefix that keeps keys unique across loads. */
   readonly name: string;
   readonly clients?: number;
-  /** Half of the calls and sends go to the handlers with Restate's SDK. */
+  /** If true, half of the calls and sends go to the handlers written with Restate's SDK. */
   readonly hasBothSdks?: boolean;
-  /** Longest wait of a client between two requests, ms. */
+  /** The maximum time that a client waits between requests. */
   readonly pauseMsMax?: number;
-  /** Told of each request that was refused, with the answer, or got none before this load was stopped, with the error. */
+  /**
+   * Called with the response if a request is rejected, or with the error if a request gets no response before the load is
+   * stopped.
+   */
   readonly onFailure?: (failure: Answer | Error) => void;
 };
 
@@ -57,33 +60,33 @@ export class Load {
     this.#clients = Promise.all(names.map((name) => this.#run(name))).then(() => {});
   }
 
-  /** Requests that wait for their answer at this moment. */
+  /** The number of requests currently in flight. */
   get inFlight(): number {
     return this.#inFlight;
   }
 
-  /** Requests that were answered with success so far. */
+  /** The number of requests that have succeeded. */
   get succeeded(): number {
     return this.#succeeded;
   }
 
-  /** True if a fault has something to hit at this moment: a request has succeeded, and others wait for their answers. */
+  /** True if a fault would affect work right now: at least one request has succeeded, and others are in flight. */
   get isUnderWay(): boolean {
     return this.#succeeded > 0 && this.#inFlight > 0;
   }
 
-  /** Resolves after `ms`, or on a slow machine later, when the load is under way. */
+  /** Waits for `ms`, and then until `isUnderWay` is true, which may take longer on a slow machine. */
   async underWay(ms: number): Promise<void> {
     await wait(ms);
     await until(() => this.isUnderWay, "a request succeeds while others are in flight");
   }
 
-  /** Requests that had no answer when they were given up. */
+  /** The number of requests that were still in flight when they were aborted. */
   get aborted(): number {
     return this.#aborted;
   }
 
-  /** Lets requests under way be answered for `graceMs`, then gives them up. */
+  /** Stops the load. Waits up to `graceMs` for in-flight requests, then aborts them. */
   async stop(graceMs: number): Promise<void> {
     this.#isOver = true;
     const timer = setTimeout(() => {
@@ -103,7 +106,7 @@ export class Load {
         if (succeeded) this.#succeeded += 1;
         else await wait(PAUSE_AFTER_FAILURE_MS);
       } catch (error) {
-        // No answer: the outcome is unknown, and the acknowledgements say nothing about it.
+        // There was no response, so the outcome is unknown and nothing was acknowledged.
         if (!this.#stopped.signal.aborted)
           this.#options.onFailure?.(error instanceof Error ? error : new Error(String(error)));
         if (!this.#isOver) await wait(PAUSE_AFTER_FAILURE_MS);

@@ -1,15 +1,15 @@
-/** What the journals say of timers: each fired once, and not before the moment that it was set for. */
+/** Checks in the journals that each timer fired exactly once, and not before it was due. */
 import type { Acknowledgements } from "./acknowledgements.ts";
 import { get, inParallel } from "./http.ts";
 import type { Verifier } from "./verifier.ts";
 
 const WIDTH = 16;
-/** The newest: reading a journal costs more than reading an outcome. */
+/** Only the most recent sleeps are checked, because a journal is more expensive to read than an outcome. */
 const CHECKED_MAX = 200;
 
 type Entry = { readonly type: string; readonly detail?: string; readonly completedAt?: string };
 
-/** To be called when everything has come to its end. Both moments are of the clock that the engine goes by. */
+/** Call this after all invocations have completed. The due time and the completion time both come from the engine's clock. */
 export async function checkNapsInJournal(
   adminUrl: string,
   { accepted }: Acknowledgements,

@@ -1,7 +1,7 @@
-/** 0 ≤ x < 1. Made by `seededRandom`: the same seed gives the same choices. */
+/** Returns a number x with 0 ≤ x < 1. Created by `seededRandom`, so the same seed produces the same sequence. */
 export type Random = () => number;
 
-/** A whole number from `min` to `max`, both included. */
+/** Returns a random integer from `min` to `max`, inclusive. */
 export function between(random: Random, min: number, max: number): number {
   return min + Math.floor(random() * (max - min + 1));
 }

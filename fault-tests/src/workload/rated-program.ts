@@ -1,6 +1,6 @@
 /**
- * The process that serves a provider under limit rules: `rated-program.ts PORT LEDGER HOST`. Appends a line of JSON for each request that
- * a handler begins, before it does.
+ * Serves a provider that is subject to limit rules. Before each request, the handler appends a line of JSON to the ledger.
+ * Usage: `rated-program.ts PORT LEDGER HOST`.
  */
 import { openSync, writeSync } from "node:fs";
 import { setTimeout as wait } from "node:timers/promises";
@@ -11,7 +11,7 @@ export type Request = {
   readonly call: number;
   readonly tenant: string;
   readonly at: number;
-  /** Requests under way with this one: in all, and of its tenant. */
+  /** The number of requests in flight, including this one: in total (`all`) and for the same tenant (`ofTenant`). */
   readonly all: number;
   readonly ofTenant: number;
 };

@@ -1,4 +1,7 @@
-/** Serves `flow` and `counter` of the workload once more, written with Restate's SDK: `restate-program.ts PORT LEDGER HOST`. */
+/**
+ * Serves the workload's `flow` and `counter` services, implemented with Restate's SDK. Usage: `restate-program.ts PORT
+ * LEDGER HOST`.
+ */
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 
@@ -21,7 +24,7 @@ let serial = 0;
 /** Steps whose first execution has failed. */
 const failed = new Set<string>();
 
-/** Another execution of the same step gives another result, so a result that changes is noticed. */
+/** Runs a step. Every execution returns a different result, so that a changed result is detected. */
 async function step(ctx: Context, name: string, failsFirst = false): Promise<string> {
   const id = `${ctx.request().id}/${name}`;
   const execute = (): string => {
