@@ -1,4 +1,7 @@
-/** "Was anything charged twice?": what operators are shown of each step agrees with what the step's function saw. */
+/**
+ * Tests that the executions and idempotency keys shown to operators match what each step's function saw, so that they can
+ * tell whether anything was charged twice.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -11,7 +14,7 @@ import { runHere } from "./testing/run-here.ts";
 
 const QUICK = { initialInterval: "1ms" };
 
-/** A shop whose steps note their keys, and fail or hang as often as `trouble` says. */
+/** Creates a shop whose steps record their idempotency keys. `trouble` decides when a step fails or hangs. */
 function shopWith(trouble) {
   const seen = [];
   const work = (name) => async (step) => {
@@ -37,7 +40,7 @@ async function opened(dir, shop) {
   return { engine, invocations, stepsOf };
 }
 
-test("retries of a step and of the handler are counted, also on a later page and by the command line", async (t) => {
+test("step and handler retries are counted, including on a later page and in the CLI", async (t) => {
   const { seen, shop } = shopWith((name, nth) => {
     if (nth < { reserve: 1, charge: 3, ship: 4 }[name]) throw new Error("down");
   });
@@ -58,7 +61,7 @@ test("retries of a step and of the handler are counted, also on a later page and
   assert.match(stdout, new RegExp(`charge +3 times +${keys.get("charge")}`));
 });
 
-test("a step that was running when the engine stopped may have been executed once more, and no other", async (t) => {
+test("only a step that was running when the engine stopped is shown with a possible extra execution", async (t) => {
   const dir = new TemporaryDirectory().path;
   const { seen, shop } = shopWith((name, nth, { signal }) =>
     name === "charge" && nth === 1 ? new Promise((end) => signal.addEventListener("abort", end)) : undefined,
@@ -78,7 +81,7 @@ test("a step that was running when the engine stopped may have been executed onc
   ]);
 });
 
-test("a restart shows the keys that its steps got, and what it has kept", async (t) => {
+test("a restart shows its steps' idempotency keys and the steps that it kept", async (t) => {
   const { seen, shop } = shopWith((name, nth) => {
     if (name === "charge" && nth === 1) throw new TerminalError("refused");
   });

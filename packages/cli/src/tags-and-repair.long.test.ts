@@ -1,4 +1,4 @@
-/** An operator finds out who is affected, and repairs by tag. */
+/** Tests using tags to find the affected customers and repair their invocations. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -22,7 +22,7 @@ function shopOf(charged = []) {
   });
 }
 
-test("lists, counts, failures, SQL and actions take a tag, in memory and in the store", async (t) => {
+test("lists, counts, failures, SQL and actions accept a tag, in memory and in the store", async (t) => {
   const cart = object("cart", { add: handler({ tags }, (ctx) => ctx.sleep("1d")) });
   const shop = shopOf();
   const op = await Operator.start(t, [shop, cart]);
@@ -33,7 +33,7 @@ test("lists, counts, failures, SQL and actions take a tag, in memory and in the 
     await op.client.call(shop.order, { customer, zip: "bad" }).catch(() => {});
 
   const listed = async (tag) => (await op.lines("invocations", "list", "cart", "--tag", tag)).length;
-  // A count brings the store up to date, so the second round reads it.
+  // Counting brings the store up to date, so the second round reads from the store.
   for (let round = 0; round < 2; round++) {
     assert.deepEqual(
       [await listed("customer=ada"), await listed(`customer=${odd}`), await listed("constructor=ada")],
@@ -85,7 +85,7 @@ test("lists, counts, failures, SQL and actions take a tag, in memory and in the 
   });
 });
 
-test("a path that an operator has set outlives a deploy, and keeps the digits of a large id", async (t) => {
+test("a tag path set by an operator survives a deploy, and preserves the digits of a large id", async (t) => {
   const billing = () => service("billing", { charge: () => Promise.reject(new TerminalError("no")) });
   const op = await Operator.start(t, [billing()]);
   await op.text("tags", "set", "billing", "customer=payer.id");
@@ -125,7 +125,7 @@ test("a path that an operator has set outlives a deploy, and keeps the digits of
   assert.equal((await op.lines("invocations", "list"))[0].tags, undefined);
 });
 
-test("many are run again with an edited input or result, after a dry run, and compared", async (t) => {
+test("a bulk restart with an edited input or result can be previewed, run and compared", async (t) => {
   const charged = [];
   const shop = shopOf(charged);
   const op = await Operator.start(t, [shop]);
@@ -168,7 +168,7 @@ test("many are run again with an edited input or result, after a dry run, and co
   assert.deepEqual(charged, ["ada", "ada", "bob"]);
 });
 
-test("a move takes those that the new code goes on with, and leaves the others where they are", async (t) => {
+test("a move takes the invocations that are compatible with the new code and leaves the others", async (t) => {
   const version = (number) =>
     service(
       "shop",
@@ -216,7 +216,7 @@ test("a move takes those that the new code goes on with, and leaves the others w
   assert.match(await op.text("invocations", "move", ids[0]), /is there already/);
 });
 
-test("the commands of the manual run", async (t) => {
+test("the commands in the manual work", async (t) => {
   const shop = shopOf();
   const op = await Operator.start(t, [shop]);
   await op.client.call(shop.order, { customer: "ada", zip: "bad" }).catch(() => {});
@@ -233,7 +233,7 @@ test("the commands of the manual run", async (t) => {
   }
 });
 
-test("an encrypted input has its tags from the first attempt on", async (t) => {
+test("an invocation with an encrypted input gets its tags on the first attempt", async (t) => {
   const codec = aesGcmCodec({ keys: { a: new Uint8Array(32) }, current: "a" });
   const shop = shopOf();
   const front = service("front", {

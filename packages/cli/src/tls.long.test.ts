@@ -1,4 +1,4 @@
-/** A server with certificates, used with the command line and with handlers behind TLS. Its authority is a private one. */
+/** Tests a server with TLS certificates from a private authority, with the CLI and with handlers that also use TLS. */
 
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
@@ -12,7 +12,7 @@ import { EngineProcess, holdfast, makeCertificate, TemporaryDirectory, until } f
 const authority = makeCertificate({ names: ["authority"] });
 const greeter = service("greeter", { greet: async (_ctx, name: string) => `hello ${name}` });
 
-describe("a server with a certificate of a private authority", () => {
+describe("a server with a certificate from a private authority", () => {
   const folder = new TemporaryDirectory();
   const [certFile, keyFile, authorityFile] = ["tls.crt", "tls.key", "authority.crt"].map((name) =>
     folder.file(name),
@@ -58,7 +58,7 @@ describe("a server with a certificate of a private authority", () => {
     folder[Symbol.dispose]();
   });
 
-  it("registers handlers that are behind TLS themselves, and calls them", async () => {
+  it("registers and calls handlers that also use TLS", async () => {
     const url = `https://localhost:${(front.address() as AddressInfo).port}`;
     const registered = await run(["deployments", "register", url]);
     assert.equal(registered.code, 0, registered.stderr);
@@ -66,13 +66,13 @@ describe("a server with a certificate of a private authority", () => {
     assert.equal(called.stdout.trim(), '"hello Ada"', called.stderr);
   });
 
-  it("is refused with the way out where the authority is unknown", async () => {
+  it("is rejected with a hint if the client does not trust the authority", async () => {
     const { code, stderr } = await run(["health"], { NODE_EXTRA_CA_CERTS: "" });
     assert.equal(code, 5);
     assert.match(stderr, /No answer from https:.*\n.*NODE_EXTRA_CA_CERTS=FILE/);
   });
 
-  it("takes a new certificate without a start, and warns when it ends soon", async () => {
+  it("reloads a new certificate without a restart, and warns when it expires soon", async () => {
     renew(["127.0.0.1"], new Date(Date.now() + 600_000));
     const { stdout } = await until(async () => {
       const health = await run(["health", "--json"]);

@@ -1,6 +1,7 @@
 /**
- * Upgrades a server, and goes back. `packages/storage/src/fixtures/data-format-N-served` was left by a server that was killed at work:
- * the first version that wrote format N, with handlers in a process of their own.
+ * Tests upgrading and downgrading a server. Each `packages/storage/src/fixtures/data-format-N-served` directory was left by
+ * a server that was killed with work in flight. That server was the first version to write format N, and its handlers ran in
+ * a separate process.
  */
 import assert from "node:assert/strict";
 import { cpSync, readdirSync, readFileSync, statSync } from "node:fs";
@@ -20,14 +21,14 @@ function copyOf(format: number, directory: string): void {
 }
 
 for (const format of [3, 4, 5, 6, 7]) {
-  test(`a server goes on with the work of one that wrote format ${format}, and repeats no step`, async () => {
+  test(`a server resumes the work in a format ${format} directory without repeating a step`, async () => {
     using data = new TemporaryDirectory();
     copyOf(format, data.path);
     executed.length = 0;
     await using handlers = await served(services);
     await using server = await EngineProcess.start({ data: data.path });
     const { json: run } = commandsWith(() => addressesOf(server));
-    // The handlers have another port than when the directory was made.
+    // The handlers have a different port than when the directory was created.
     const [deployment] = await run("deployments", "list");
     await run("deployments", "move", deployment.id, handlers.url);
     await run("invocations", "resume", "--status", "backing-off", "--yes");
@@ -50,7 +51,7 @@ for (const format of [3, 4, 5, 6, 7]) {
   });
 }
 
-test("a program that is older than the data refuses it at once, changes nothing, and says how to go back", async () => {
+test("an older server rejects newer data immediately, changes nothing, and explains how to downgrade", async () => {
   using data = new TemporaryDirectory();
   copyOf(5, data.path);
   const store = new DatabaseSync(join(data.path, "checkpoint.db"));

@@ -1,4 +1,4 @@
-/** Reaches the state in which a message names a command, takes the command from the message, and runs it. */
+/** Tests suggested fixes. Each case reaches a state in which a message suggests a command, extracts the command and runs it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -15,7 +15,7 @@ const ONCE = { retry: { attempts: 1 }, inactivityTimeout: "10ms" };
 
 const refuse = () => Promise.reject(new TerminalError("refused"));
 
-/** `go` takes a step with this name, and then does what its input says. */
+/** `go` runs a step with the given name, and then acts according to its input. */
 const shopOf = (step = "a", spec = {}) =>
   service("shop", ONCE, {
     go: handler(spec, async (ctx, input) => {
@@ -41,7 +41,10 @@ const hintOf = async (op, code, ...words) => {
   return hint;
 };
 
-/** The action is refused for an invocation in this state. Afterwards it has the status `after`. */
+/**
+ * Builds a case in which the action is rejected for an invocation with this status. After the suggested fix, the invocation
+ * has the status `after`.
+ */
 const refusal = (code, input, status, [action, ...more], after, values = {}) => ({
   code,
   async reach(op) {
@@ -50,7 +53,7 @@ const refusal = (code, input, status, [action, ...more], after, values = {}) => 
   },
 });
 
-/** A sleeping invocation is resumed on other code, and stops there. */
+/** Resumes a sleeping invocation on incompatible code, where it pauses. */
 async function stopped(op, shop) {
   const id = await sent(op, "sleep", "suspended");
   await op.deploy([shop]);
@@ -58,7 +61,7 @@ async function stopped(op, shop) {
   return { id, ...(await op.reaches(id, "paused")).lastFailure };
 }
 
-/** Other code is served at the address of the first deployment. */
+/** Builds a case in which different code is served at the address of the first deployment. */
 const replaced = (code, shop, ...more) => ({
   code,
   async reach(op) {
@@ -190,7 +193,7 @@ const CASES = [
   },
 ];
 
-/** Its state needs crashes of a server: ways-out.process.test.ts. */
+/** These cases need server crashes, so ways-out.process.test.ts covers them. */
 const TRIED_ELSEWHERE = ["crash-loop"];
 
 /** Runs every command in the text. */
@@ -204,7 +207,7 @@ async function follow(op, text, values) {
 }
 
 for (const each of CASES) {
-  test(`the way out of ${each.code} works`, async (t) => {
+  test(`the suggested fix for ${each.code} works`, async (t) => {
     const op = await Operator.start(t, [shopOf()]);
     const { id, text, after, on, newCallsTo, values = {} } = await each.reach(op);
     await follow(op, text, values);
@@ -215,7 +218,7 @@ for (const each of CASES) {
   });
 }
 
-test("every hint that names a change of invocations or deployments has a case", () => {
+test("every hint that suggests changing invocations or deployments has a test case", () => {
   const named = Object.entries(errorCatalogue).flatMap(([code, { hint }]) =>
     CHANGES.test(hint) ? code : [],
   );

@@ -1,4 +1,4 @@
-/** As ways-out.long.test.ts, for a state that only crashes of a server lead to. */
+/** Like ways-out.long.test.ts, but for a state that only server crashes can produce. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -16,7 +16,7 @@ const busy = service("busy", {
 });
 const harness = await CommandHarness.open([busy], { settings: { "retry.crashesMax": 1 } });
 
-test("the way out of crash-loop works", async () => {
+test("the suggested fix for crash-loop works", async () => {
   const { invocationId: id } = await harness.client.send(busy.go);
   await until(() => executions === 1);
   await harness.server.kill();

@@ -49,21 +49,24 @@ export function addressOf<Options>(ref: AnyHandlerRef, args: readonly unknown[])
 
 type Verb = "call" | "send";
 
-/** Path of a call or send. `segments` are those of its address. */
+/** Returns the path of a call or send. `segments` are the segments of its address. */
 export function callPath(verb: Verb, segments: readonly string[], flow: FlowControl = {}): readonly string[] {
   const within = pathWithin(flow);
   if (flow.scope !== undefined) return [...within, verb, ...segments];
   return verb === "call" ? segments : [...segments, verb];
 }
 
-/** First segments of a path in a scope, or without one. Throws a TypeError if the scope or the limit key is invalid. */
+/**
+ * Returns the leading path segments, including the scope if there is one. Throws a TypeError if the scope or limit key is
+ * invalid.
+ */
 export function pathWithin(flow: FlowControl): readonly string[] {
   const problem = flowProblem(flow);
   if (problem !== undefined) throw new TypeError(`${problem}.`);
   return flow.scope === undefined ? ["restate"] : ["restate", "scope", flow.scope];
 }
 
-/** The headers for the limit key and the options for the wait. Throws a TypeError if those are invalid. */
+/** Returns the headers for the limit key and the queue options. Throws a TypeError if the queue options are invalid. */
 export function limitHeader(options: FlowControl & QueueOptions): Readonly<Record<string, string>> {
   const { limitKey } = options;
   const queue = queueTextOf(options);

@@ -25,7 +25,7 @@ const report = { file: "1.segment", offset: 100, position: 7, witness: "a later 
 const damagedStore = new StoreCorruptError("row 7 is not", { file: "checkpoint.db", table: "objects" });
 const FULL = /^The disk with the data directory \/data is full\nFree some space/;
 
-/** With its code, its exit code, and what its message and hint say. */
+/** Each case is an error, its expected code and exit code, and a pattern for its message and hint. */
 for (const [cause, code, exitCode, said] of [
   [error("in use", { code: "EADDRINUSE", address: "::1", port: 8080 }), "address-in-use", 10, /::1:8080/],
   [error("port 80", { code: "EACCES", syscall: "listen" }), "address-unavailable", 10, /EACCES/],
@@ -50,10 +50,10 @@ for (const [cause, code, exitCode, said] of [
   [error("database or disk is full", { errcode: 13 }), "disk-full", 70, FULL],
   [error("no space left", { code: "ENOSPC", syscall: "write" }), "disk-full", 70, FULL],
   [error("quota exceeded", { code: "EDQUOT" }), "disk-full", 70, FULL],
-  // An error of the system in the log's thread has only its code left, and is no defect of the program.
+  // A system error from the log's thread keeps only its code, and must not be reported as a bug.
   [error("too many open files", { code: "EMFILE" }), "EMFILE", 1, /^too many open files\n$/],
 ] as const) {
-  test(`a start that fails with "${cause.message}" ends as ${code}`, () => {
+  test(`a start that fails with "${cause.message}" is reported as ${code}`, () => {
     const failure = failureOf(startFailure(cause, "/data"));
     assert.deepEqual([failure.error, failure.exitCode], [code, exitCode]);
     assert.match(`${failure.message}\n${failure.hint ?? ""}`, said);
@@ -61,7 +61,7 @@ for (const [cause, code, exitCode, said] of [
   });
 }
 
-test("an engine whose data is damaged ends with another code than one that may be started again", () => {
+test("damaged data has a different exit code than a failure that a restart can fix", () => {
   assert.deepEqual([damagedStore, new Error("EIO")].map(exitCodeOfFailure), [12, 70]);
 });
 
@@ -76,7 +76,7 @@ for (const [name, make, said, data = "."] of [
   ["lock.db", file, /lock\.db\. It holds none of the data/],
   ["moved", mkdirSync, /^Cannot use the data in .*EISDIR/],
 ] as const) {
-  test(`an obstacle at ${name} is named: ${said.source}`, async (t) => {
+  test(`an obstructing entry at ${name} is reported: ${said.source}`, async (t) => {
     const directory = temporaryDirectory(t);
     make(join(directory, name));
     await assert.rejects(

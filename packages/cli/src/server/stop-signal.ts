@@ -1,11 +1,12 @@
-/** Handles Ctrl-C and similar signals: the first one asks the program to stop, the second one ends it at once. */
+/** Handles Ctrl-C and similar signals. The first signal requests a graceful stop, and the second exits immediately. */
 const SIGNALS = { SIGINT: 2, SIGTERM: 15, SIGHUP: 1 } as const;
 const SIGNALLED = 128;
 
 export type StopSignal = AbortSignal & Disposable;
 
 /**
- * Aborts on the first signal. Dispose of it when the program has stopped: until then, a second signal ends the process at once.
+ * Returns an `AbortSignal` that aborts on the first signal. Dispose of it once the program has stopped. Until then, a second
+ * signal exits the process immediately.
  */
 export function stopSignal(onFirst: () => void): StopSignal {
   const controller = new AbortController();

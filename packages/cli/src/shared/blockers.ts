@@ -8,7 +8,7 @@ const COLUMNS = [
   { title: "WHY", shrinks: true },
 ] as const;
 
-/** The invocations of a chain with their ids, each of which waits for the next one. */
+/** Prints a chain of invocations with their ids. Each invocation waits for the next one. */
 export function showBlockers({ chain, circleFrom }: BlockedBy, out: Output): void {
   out.heading(circleFrom === undefined ? "Who blocks whom" : "Who blocks whom: a deadlock");
   const rows = chain.map(({ invocation }) => rowOf(invocation));

@@ -1,4 +1,4 @@
-/** The report of a check, for people. */
+/** Prints a check report in human-readable form. */
 import {
   checkHeadline,
   checkNotes,

@@ -5,15 +5,15 @@ import { unpackBackup, type BackupManifest } from "@holdfast/server/backup";
 
 export type CheckedBackup = {
   readonly contents: AsyncGenerator<Uint8Array, void, undefined>;
-  /** Resolves when everything was read and is intact. */
+  /** Resolves once the whole backup has been read and verified. */
   readonly manifest: Promise<BackupManifest>;
 };
 
-/** Passes a backup on and checks it on the way. The contents end with an error if it is damaged or cut short. */
+/** Streams a backup through while verifying it. Reading `contents` throws if the backup is damaged or truncated. */
 export function checkedBackup(contents: AsyncIterable<Uint8Array>): CheckedBackup {
   const seen = new PassThrough({ highWaterMark: 1 });
   const manifest = unpackBackup(seen, { onManifest: () => undefined, onFile: () => () => undefined });
-  // The reader of the contents gets the error.
+  // The reader of `contents` receives the error.
   manifest.catch(() => undefined);
   async function* pass(): AsyncGenerator<Uint8Array, void, undefined> {
     try {

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { adminTokenFor } from "./connect-to.ts";
 
-test("a server's own token is for no other address than its own", () => {
+test("a server's own token is never sent to another address", () => {
   const server = { HOLDFAST_ADMIN_TOKEN: "own\n" };
   const elsewhere = "https://admin.example.com";
   assert.equal(adminTokenFor(undefined, server), "own");

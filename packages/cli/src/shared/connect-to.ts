@@ -4,7 +4,7 @@ import { usageError } from "../cli-error.ts";
 import type { ConnectionValues } from "../command.ts";
 import type { Environment } from "../environment.ts";
 
-/** Client of the server that the options, the environment variables or the defaults name. */
+/** Returns a client for the server given by the options, the environment variables or the defaults. */
 export function connectTo(
   options: ConnectionValues & { readonly because?: string | undefined },
   environment: Environment,
@@ -23,10 +23,13 @@ export function connectTo(
   });
 }
 
-/** Empty if there is none. In a server's container, its own token is enough. Other addresses must not get that. */
+/**
+ * Returns the admin token, or an empty string if there is none. Inside a server's container, the server's own token is used
+ * as a fallback. That token must not be sent to any other address.
+ */
 export function adminTokenFor(adminUrl: string | undefined, variables: Environment["variables"]): string {
   const { HOLDFAST_TOKEN, HOLDFAST_ADMIN_TOKEN } = variables;
-  // A token read from a file often ends with a line end.
+  // A token read from a file often ends with a newline.
   return HOLDFAST_TOKEN?.trim() || (adminUrl === undefined && HOLDFAST_ADMIN_TOKEN?.trim()) || "";
 }
 

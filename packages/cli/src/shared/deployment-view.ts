@@ -35,7 +35,7 @@ export function showDeployment(deployment: DeploymentInfo, out: Output): void {
 
 const CHANGE_STYLES = { added: "green", updated: "yellow", unchanged: "dim", removed: "red" } as const;
 
-/** One row for each service: what a registration changed. */
+/** Prints what a registration changed, with one row per service. */
 export function showChanges(changes: readonly ServiceChange[], out: Output): void {
   out.list(changes, [
     [

@@ -9,7 +9,7 @@ import type { Environment } from "../environment.ts";
 
 export const JSON_HELP = "JSON, @FILE to read it from a file, or - for stdin";
 
-/** Reads a value. Undefined if there is no text. */
+/** Reads and decodes a value. Returns undefined if the input is missing or blank. */
 export async function readValue(
   given: string | undefined,
   what: string,
@@ -37,10 +37,10 @@ export async function readJson(
   return text === undefined ? undefined : parseJson(text, what);
 }
 
-/** Parses JSON that is sent on as JSON. Throws a usage error that shows how to write it. */
+/** Parses JSON that will be sent to the server as JSON. If it is invalid, throws a usage error that shows how to write it. */
 export function parseJson(text: string, what: string): unknown {
   const value = parse(text, what);
-  // JSON reads 1e999 as infinite, and writes that as null.
+  // JSON.parse turns 1e999 into Infinity, which JSON.stringify would then write as null.
   JSON.stringify(value, (_, part: unknown) => {
     if (part === Infinity || part === -Infinity)
       throw usageError(`The ${what} has a number that is too large`);
@@ -51,7 +51,7 @@ export function parseJson(text: string, what: string): unknown {
 
 function parse(text: string, what: string): unknown {
   const value = parseSyntax(text, what);
-  // The command would send another number than the one that was typed.
+  // Reject an integer that would be rounded, because the command would send a different number than the user typed.
   const rounded = roundedInteger(Buffer.from(text));
   if (rounded !== undefined) throw usageError(roundedIntegerMessage(`The ${what}`, rounded));
   return value;
@@ -61,7 +61,8 @@ function parseSyntax(text: string, what: string): unknown {
   try {
     return JSON.parse(text) as unknown;
   } catch (error) {
-    // Commands that others print have this word. With quotes it would pass, and decide something.
+    // Suggested commands use VALUE as a placeholder. The usual hint to quote it would make the user submit that literal
+    // string as a decision.
     if (text === "VALUE")
       throw usageError("VALUE stands for your answer", {
         hint: `Put JSON in its place, such as true or '"yes"'.`,

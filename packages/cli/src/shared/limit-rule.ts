@@ -1,4 +1,4 @@
-/** Shared by the commands for limit rules and pauses. */
+/** Helpers shared by the commands for limit rules and pauses. */
 import { HANDLER_RULE, ruleText, type LimitRuleInfo } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
@@ -48,7 +48,7 @@ export function shownName({ pattern, handler }: Pick<LimitRuleInfo, "pattern" | 
 }
 
 export function shownLimit(rule: LimitRuleInfo): string {
-  // A concurrency alone is just its number.
+  // A rule with only a concurrency limit is shown as just that number.
   if (rule.afterPause === undefined) return ruleText(rule).replace(/^(\d+) at once$/, "$1");
   const pause = ruleText({ concurrency: 0, refuse: rule.refuse === true });
   return rule.afterPause === null ? pause : `${pause}; afterwards ${ruleText(rule.afterPause)}`;

@@ -9,7 +9,7 @@ import { ExitCode } from "../exit-code.ts";
 
 export type OpenedBackup = { readonly name: string; readonly contents: AsyncIterable<Uint8Array> };
 
-/** Opens a backup by its address, or the newest one in a place. */
+/** Opens the backup at `source`, or the newest backup if `source` is a directory or a bucket prefix. */
 export async function openBackup(source: string, environment: Environment): Promise<OpenedBackup> {
   if (source === "-") return { name: "stdin", contents: environment.stdin as AsyncIterable<Buffer> };
   if (isS3Address(source)) {

@@ -1,4 +1,4 @@
-/** Shared by the commands for durable promises. */
+/** Helpers shared by the commands for durable promises. */
 import { isDeepStrictEqual } from "node:util";
 
 import type { PromisePeek, PromiseSettled } from "@holdfast/client";
@@ -22,7 +22,10 @@ export const promiseArgs: readonly ArgumentSpec[] = [
   { name: "promise", help: "the name of the promise" },
 ];
 
-/** For commands that also settle awakeables: those are named by their id alone, and the value follows. */
+/**
+ * Returns the arguments for commands that also settle awakeables. An awakeable is identified by its id alone, followed by
+ * the value.
+ */
 export function settledArgs(value: ArgumentSpec): readonly ArgumentSpec[] {
   return [
     { name: "workflow", help: `${OBJECT_HELP}; or the id of an awakeable (sign_1…)` },
@@ -31,7 +34,7 @@ export function settledArgs(value: ArgumentSpec): readonly ArgumentSpec[] {
   ];
 }
 
-/** The id of an awakeable and the text behind it, if the first word is one. */
+/** If the first argument is an awakeable id, returns that id and the argument after it. */
 export function awakeableIn(
   args: readonly string[],
 ): { readonly id: string; readonly text: string | undefined } | undefined {
@@ -52,7 +55,7 @@ export function reportAwakeable(id: string, isFirst: boolean, out: Output): Exit
   return ExitCode.ok;
 }
 
-/** Options of all these commands. */
+/** The options shared by all promise commands. */
 export const promiseOptions = {
   scope: { type: "string", value: "SCOPE", help: "scope that the workflow was started in" },
   ...connectionOptions,
@@ -97,7 +100,7 @@ export function reportSettled(
   return ExitCode.ok;
 }
 
-/** The state of a promise as JSON, with values in their stored form. */
+/** Returns the state of a promise as JSON, with values in their stored form. */
 function documentOf(outcome: Peek): object {
   if (outcome.ok) return { status: "resolved", value: storedForm(outcome.value) };
   if (outcome.reason === "pending") return { status: "pending" };

@@ -1,4 +1,4 @@
-/** The options of calls for their wait, which rules take too. */
+/** The queueing options of calls, which rules also accept. */
 import { queueOptionsOf, readQueueOptions, type QueueOptions } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";

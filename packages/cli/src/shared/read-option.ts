@@ -3,7 +3,7 @@ import { durationAmbiguity, parseDuration, type Duration } from "@holdfast/proto
 
 import { usageError } from "../cli-error.ts";
 
-/** A whole number of at least 1. */
+/** Parses an integer of at least 1. */
 export function readCount(text: string | undefined, option: string, fallback: number): number {
   if (text === undefined) return fallback;
   const count = /^\d{1,9}$/.test(text) ? Number(text) : 0;
@@ -11,14 +11,14 @@ export function readCount(text: string | undefined, option: string, fallback: nu
   throw usageError(`${option} "${text}" is not a whole number of at least 1`);
 }
 
-/** A whole number of at least 0. */
+/** Parses an integer of at least 0. */
 export function readIndex(text: string | undefined, option: string): number | undefined {
   if (text === undefined) return undefined;
   if (/^\d{1,15}$/.test(text)) return Number(text);
   throw usageError(`${option} "${text}" is not a whole number of at least 0`);
 }
 
-/** A port; 0 takes any free one. */
+/** Parses a port. 0 means any free port. */
 export function readPort(text: string | undefined, option: string): number | undefined {
   if (text === undefined) return undefined;
   const port = /^\d{1,5}$/.test(text) ? Number(text) : Number.NaN;
@@ -43,12 +43,12 @@ export function readDuration(text: string | undefined, option: string): Duration
   throw usageError(`${option} "${text}" is not a duration`, { hint: `${hint}.` });
 }
 
-/** Any number of headers, each as "name: value". */
+/** Parses any number of headers of the form "name: value". */
 export function readHeaders(texts: readonly string[]): Readonly<Record<string, string>> {
   return Object.fromEntries(texts.map((text) => splitAt(text, ":", "--header", "name: value")));
 }
 
-/** Any number of pairs, each as "name=value". */
+/** Parses any number of pairs of the form "name=value". */
 export function readPairs(texts: readonly string[], option: string): Readonly<Record<string, string>> {
   return Object.fromEntries(texts.map((text) => splitAt(text, "=", option, "name=value")));
 }

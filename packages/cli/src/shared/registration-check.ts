@@ -1,4 +1,4 @@
-/** Says what a registration means for open invocations, before it is made. */
+/** Reports how a registration would affect in-flight invocations before it is applied. */
 import { HoldfastClientError, type AdminClient, type RegisterDeploymentRequest } from "@holdfast/client";
 import {
   hasVerdicts,
@@ -13,7 +13,10 @@ import {
 import type { Output } from "../output/output.ts";
 import { printCheck } from "./check-view.ts";
 
-/** Throws what the registration would be refused with. A check that cannot be made does not prevent it. */
+/**
+ * Runs the replay check and then registers the deployment. Throws early if the server would reject the registration. A check
+ * that cannot run does not prevent the registration.
+ */
 export async function registerChecked(
   { deployments }: AdminClient,
   request: RegisterDeploymentRequest,

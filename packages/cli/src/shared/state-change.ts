@@ -1,4 +1,4 @@
-/** Shared by the commands that change state. */
+/** Helpers shared by the commands that change state. */
 import { shownLine, type StateChangeRequest, type StateChangeResponse } from "@holdfast/protocol";
 
 import type { OptionSpecs } from "../command.ts";

@@ -2,7 +2,7 @@ import { shortText } from "@holdfast/protocol";
 
 import type { Output } from "../output/output.ts";
 
-/** `state get OBJECT NAME` and --json print values whole. */
+/** The maximum length of a value in the table. `state get OBJECT NAME` and --json print values in full. */
 const VALUE_LENGTH_MAX = 20_000;
 
 /** Prints a table of entries, with each value on one line. */

@@ -6,7 +6,7 @@ import type { Output } from "../output/output.ts";
 
 export const TARGET_HELP = "service, or service/handler";
 
-/** Reads words of the form NAME=VALUE. `example` is one. */
+/** Parses arguments of the form NAME=VALUE. `example` is shown in the error hint. */
 export function readTags(words: readonly string[], example: string): Tags {
   const tags = new Map<string, string>();
   for (const word of words) {

@@ -1,4 +1,4 @@
-/** `--watch`: shows a result again whenever something has changed. */
+/** Implements `--watch`, which shows a result again whenever something changes. */
 import { setTimeout as wait } from "node:timers/promises";
 
 import { HoldfastClientError, type Client } from "@holdfast/client";
@@ -15,11 +15,11 @@ const AGAIN_MS = 1_000;
 export type Watched = {
   readonly client: Client;
   readonly out: Output;
-  /** Only this one. Default: anything. */
+  /** Watch only this invocation. By default, any change triggers a refresh. */
   readonly invocation?: string;
 };
 
-/** Without `watch` it shows the result once. */
+/** Calls `show` after every change, or just once if `watch` is false. */
 export async function showWhile(
   watch: boolean,
   { client, out, invocation }: Watched,

@@ -1,6 +1,7 @@
 /**
- * Measures what a backup does to the latency of calls, by hand: `node packages/cli/src/testing/backup-latency.ts [GiB] [calls/s] [turns]`.
- * The store is filled first. Then calls with one step come at fixed times, by turns with and without a backup to the same disk.
+ * A manual benchmark of how a backup affects call latency: `node packages/cli/src/testing/backup-latency.ts [GiB] [calls/s]
+ * [turns]`. It first fills the store. It then sends single-step calls at a fixed rate, alternately with and without a backup
+ * to the same disk.
  */
 import { randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
@@ -42,7 +43,7 @@ const fill = async (): Promise<void> => {
 };
 await Promise.all(Array.from({ length: FILLERS }, fill));
 
-/** Latencies in ms of calls at fixed times until `end` resolves. */
+/** Sends calls at a fixed rate until `end` resolves, and returns their sorted latencies in milliseconds. */
 async function load(end: Promise<unknown>): Promise<number[]> {
   let isOver = false;
   void end.then(() => (isOver = true));

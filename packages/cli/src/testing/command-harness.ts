@@ -1,4 +1,7 @@
-/** A server in a process of its own, and commands against it that run in the process of the test: a process for each takes a second. */
+/**
+ * A test harness with a server in its own process. Commands run in the test process, because starting a process for each
+ * would take a second.
+ */
 import assert from "node:assert/strict";
 import { after } from "node:test";
 
@@ -20,16 +23,16 @@ export function addressesOf({ ingressUrl, adminUrl }: { ingressUrl: string; admi
   return { HOLDFAST_INGRESS_URL: ingressUrl, HOLDFAST_ADMIN_URL: adminUrl };
 }
 
-/** Ways to run a command. `variables` is asked each time, because a server that starts again has other ports. */
+/** Returns helpers that run commands. `variables` is called for each command, because a restarted server has different ports. */
 export function commandsWith(variables: () => Variables = () => ({})) {
   const run = (...words: readonly string[]) => runHere(words, { variables: variables(), now: Date.now });
-  /** What a command that succeeds prints. */
+  /** Runs a command, asserts that it succeeds, and returns its stdout. */
   const text = async (...words: readonly string[]): Promise<string> => {
     const { code, stdout, stderr } = await run(...words);
     assert.equal(code, 0, `${words.join(" ")}: ${stdout}${stderr}`);
     return stdout;
   };
-  /** The one JSON document that it prints. */
+  /** Runs a command with --json and returns the document that it prints. */
   const json = async (...words: readonly string[]): Promise<Json> =>
     JSON.parse(await text(...words, "--json"));
   const lines = async (...words: readonly string[]): Promise<Json[]> =>
@@ -37,7 +40,7 @@ export function commandsWith(variables: () => Variables = () => ({})) {
       .split("\n")
       .filter(Boolean)
       .map((line) => JSON.parse(line));
-  /** Refused with this exit code and error. How a refusal looks to people, unit tests tell. */
+  /** Asserts that a command fails with this exit code and error code. Unit tests cover the human-readable form of errors. */
   const refused = async (code: number, error: string, ...words: readonly string[]): Promise<Json> => {
     const ended = await run(...words, "--json");
     assert.deepEqual([ended.code, ended.stdout], [code, ""], `${words.join(" ")}: ${ended.stderr}`);
@@ -49,18 +52,18 @@ export function commandsWith(variables: () => Variables = () => ({})) {
   return { run, text, json, lines, refused };
 }
 
-/** Handlers, by default at a free port. */
+/** Serves the handlers, by default on a free port. */
 export async function served(
   services: readonly Servable[],
   port?: number,
 ): Promise<ServedEndpoint & AsyncDisposable> {
-  // Tests close endpoints, and then expect that the port is unused or reopen it.
+  // Tests close endpoints and then either expect the port to be unused or reopen it.
   const endpoint = await serve({ services, port: port ?? (await freePort()), log: () => {} });
   return Object.assign(endpoint, { [Symbol.asyncDispose]: () => endpoint.close() });
 }
 
 type HarnessOptions = Omit<EngineOptions, "data"> & {
-  /** The admin token of its client and its commands. */
+  /** The admin token that the harness's client and commands use. */
   readonly token?: string;
 };
 
@@ -69,7 +72,7 @@ export class CommandHarness {
   readonly data = this.directory.file("data");
   readonly commands = commandsWith(() => this.variables);
   readonly handlers: ServedEndpoint;
-  /** Of the last `start`. */
+  /** The server from the most recent `start`. */
   server!: EngineProcess;
   client!: Client;
   variables: Variables = {};
@@ -80,7 +83,7 @@ export class CommandHarness {
     this.#options = options;
   }
 
-  /** For all tests of a file, with the services registered. It ends after them. */
+  /** Starts a harness for all tests in a file, with the services registered. It is shut down after the tests. */
   static async open(services: readonly Servable[], options: HarnessOptions = {}): Promise<CommandHarness> {
     const harness = new CommandHarness(await served(services), options);
     after(async () => {
@@ -93,7 +96,7 @@ export class CommandHarness {
     return harness;
   }
 
-  /** Starts a server on this data directory. The one before has to have ended. */
+  /** Starts a server on this data directory. The previous server must have exited. */
   async start(data: string): Promise<void> {
     const { token: adminToken, ...options } = this.#options;
     this.server = await EngineProcess.start({ ...options, data });

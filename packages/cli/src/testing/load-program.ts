@@ -1,4 +1,4 @@
-/** Loads the services file in its first argument as `dev` and `check` do, and prints a `Loaded` as JSON. */
+/** Loads the services file given as the first argument, the way `dev` and `check` do, and prints a `Loaded` as JSON. */
 import { relative } from "node:path";
 
 import { fileError } from "../dev/file-error.ts";

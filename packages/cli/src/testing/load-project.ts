@@ -1,4 +1,4 @@
-/** Writes a project into a temporary folder, and loads its services file in a new process. */
+/** Writes a project to a temporary directory and loads its services file in a new process. */
 import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
@@ -6,12 +6,12 @@ import { runProgram, TemporaryDirectory } from "@holdfast/testkit";
 
 import type { FileError } from "../dev/messages.ts";
 
-/** By path. An object is written as JSON, and "-> TARGET" creates a link to a folder of the project. */
+/** File contents by path. An object is written as JSON, and "-> TARGET" creates a link to a directory in the project. */
 export type Files = Readonly<Record<string, string | object>>;
 
 export type Loaded = {
   readonly services?: number;
-  /** The export `result` of the services file. */
+  /** The `result` export of the services file. */
   readonly result?: unknown;
   readonly error?: FileError;
   readonly watched: readonly string[];

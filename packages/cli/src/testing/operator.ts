@@ -1,4 +1,4 @@
-/** A server in the process of a test, versions of handlers beside it, and the command line against it. */
+/** A test fixture with an in-process server, versions of handlers deployed to it, and the CLI connected to it. */
 import type { TestContext } from "node:test";
 
 import { connect, type Client, type InvocationDetail } from "@holdfast/client";
@@ -24,7 +24,7 @@ export class Operator {
   readonly json: Commands["json"];
   readonly lines: Commands["lines"];
   readonly refused: Commands["refused"];
-  /** The version that it began with. */
+  /** The version that was deployed at the start. */
   first!: Version;
   readonly #t: TestContext;
 
@@ -70,7 +70,7 @@ export class Operator {
     return this.get(id);
   }
 
-  /** Its result, or the message of its failure. */
+  /** Waits for the invocation to complete, and returns its result or its failure message. */
   async outcome(id: string): Promise<unknown> {
     const { failure, journal } = await this.reaches(id, "completed");
     return failure?.message ?? journal.findLast(({ type }) => type === "Output")?.value?.json;

@@ -1,4 +1,4 @@
-/** An environment that remembers what is printed, for running commands in the process of their test. */
+/** Runs commands in the test process, in an environment that captures their output. */
 import { Readable } from "node:stream";
 
 import type { Environment } from "../environment.ts";
@@ -13,7 +13,7 @@ export async function runHere(
     readonly isTerminal?: boolean;
     readonly stdin?: string;
     readonly directory?: string;
-    /** Default: always the same time. */
+    /** The clock. Defaults to a fixed time. */
     readonly now?: () => number;
   } = {},
 ): Promise<Printed> {

@@ -1,11 +1,11 @@
 /**
- * Services of `upgrade.process.test.ts`, and a program that makes the data directory which that test opens: a server is killed while
- * invocations run, sleep, wait in a queue and wait for their time.
+ * The services for `upgrade.process.test.ts`, and a program that creates the data directory that the test opens. The program
+ * kills a server while invocations are running, sleeping, queued and scheduled.
  *
  *     node_modules/.bin/node packages/cli/src/testing/work-under-way.ts DIR
  *
- * It is run in a checkout of the first version that writes a format, so it uses nothing that the oldest one lacks. What the handlers
- * record is in those directories: they must stay as they are.
+ * Run it in a checkout of the first version that writes a given format. It must therefore use nothing that the oldest
+ * version lacks. Do not change the handlers, because the existing directories contain their journals.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -21,7 +21,7 @@ const KEPT = "36500d";
 
 /** The steps that were executed in this process. */
 export const executed: string[] = [];
-/** The idempotency keys with which orders were shipped, each with the id of its invocation. */
+/** For each shipped order, the idempotency key of its "ship" step and the id of its invocation. */
 export const keys = new Map<string, readonly [key: string, invocationId: string]>();
 const outside = { ship: async (_order: string): Promise<void> => undefined };
 
@@ -95,7 +95,8 @@ async function makeDirectory(directory: string): Promise<void> {
   outside.ship = () => new Promise(() => {});
   await post("shop/ada/order/send", { order: "half" });
   while (!executed.includes("ship half")) await wait(10);
-  // The checkpoint has all of these, and the log behind it the next. A busy machine needs some seconds for one.
+  // Wait for a checkpoint that contains all of the above, so that only the next call is in the log after it. On a busy
+  // machine, a checkpoint takes several seconds.
   await wait(10_000);
   await post("shop/ada/order/send", { order: "next" });
   server.kill("SIGKILL");

@@ -1,4 +1,4 @@
-/** Client of the operators' API. */
+/** The client for the admin API. */
 import {
   REASON_HEADER,
   reasonText,
@@ -53,18 +53,18 @@ import { scheduleAdmin } from "./schedule-admin.ts";
 import { StateAdmin } from "./state-admin.ts";
 import { TagAdmin } from "./tag-admin.ts";
 
-/** Response format with the names of the columns, and an array for each row. */
+/** The response format that lists the column names once and has one array per row. */
 const TABLE_TYPE = "application/vnd.holdfast.table+json";
 
 export interface BackupStream {
-  /** Length of the contents. */
+  /** The length of `contents`, in bytes. */
   readonly bytes: number;
-  /** A tar file, see docs/backup.md. */
+  /** A tar archive. See docs/backup.md. */
   readonly contents: ReadableStream<Uint8Array>;
 }
 
 /**
- * The operators' API: what the command line does, for programs.
+ * The client for the admin API. It gives programs the same operations as the CLI.
  *
  * @example
  * const { admin } = connect({ adminUrl: "http://localhost:9070" });
@@ -92,7 +92,8 @@ export class AdminClient {
   }
 
   /**
-   * The same client, which gives a reason for everything that it changes. The server keeps it with the name of the token.
+   * Returns a copy of this client that sends `reason` with every change. The server records it in the audit log with the
+   * token's name.
    *
    * @example await admin.because("stuck since the outage").invocations.kill(id);
    */
@@ -101,7 +102,7 @@ export class AdminClient {
     return new AdminClient(this.#transport.with({ [REASON_HEADER]: utf8Header(line) }));
   }
 
-  /** One page of who changed what, the newest first. */
+  /** Returns one page of the audit log, newest first. */
   audit(
     filter: AuditFilter & { readonly limit?: number; readonly cursor?: string } = {},
   ): Promise<Page<AuditEntry>> {
@@ -109,13 +110,13 @@ export class AdminClient {
   }
 
   /**
-   * Health of the server: its log, disk, memory and deployments.
+   * Returns the health of the server: its log, disk, memory and deployments.
    *
-   * @param options.counts Also count invocations by status. This takes time if there are very many.
+   * @param options.counts Also count invocations by status. This is slow if there are very many invocations.
    */
   async health(options: { readonly counts?: boolean } = {}): Promise<HealthInfo> {
     const response = await this.#transport.receive(["health"], { query: { counts: options.counts } });
-    // A server that has failed says so with its status, and why in the usual answer.
+    // An unhealthy server responds with an error status, but the body is still the normal health report.
     const body: unknown = await response
       .clone()
       .json()
@@ -125,16 +126,16 @@ export class AdminClient {
   }
 
   /**
-   * Asks whether the server is "live" (its process need not be replaced) or "ready" (it accepts work). Throws a HoldfastClientError
-   * `not-ready` with the reason if it is not. Needs no token.
+   * Checks whether the server is "live" (its process does not need to be replaced) or "ready" (it accepts work). If it is
+   * not, throws a HoldfastClientError with the code `not-ready` and the reason. No token is required.
    */
   async probe(state: "live" | "ready"): Promise<void> {
     await this.#transport.send([state === "live" ? "livez" : "readyz"]);
   }
 
   /**
-   * Yields at once, and then whenever something has changed, at most twice a second. Throws a HoldfastClientError with the code
-   * `unreachable` when the connection is lost.
+   * Yields immediately, and then whenever something changes, at most twice per second. Throws a HoldfastClientError with the
+   * code `unreachable` if the connection is lost.
    *
    * @example for await (const _change of admin.changes()) console.log(await admin.invocations.count());
    */
@@ -142,38 +143,42 @@ export class AdminClient {
     return followChanges(this.#transport, options);
   }
 
-  /** Version of the server, the protocols that it speaks, and its public key. */
+  /** Returns the server's version, supported protocols and public key. */
   version(): Promise<VersionInfo> {
     return this.#transport.json(["version"]);
   }
 
-  /** Name and role of the admin token, and so what it may be used for. */
+  /** Returns the name and role of the admin token. The role determines what the token is allowed to do. */
   whoami(): Promise<Identity> {
     return this.#transport.json(["whoami"]);
   }
 
   /**
-   * The servers that share a log: who leads, and how far behind the others are. Throws a HoldfastClientError `not-clustered` if this server
-   * shares its log with no other.
+   * Returns the servers that share a log, including the leader and each follower's lag. Throws a HoldfastClientError with
+   * the code `not-clustered` if this server does not share its log.
    */
   cluster(): Promise<ClusterInfo> {
     return this.#transport.json(["cluster"]);
   }
 
   /**
-   * Lets another server lead, and returns the servers when one does. No request fails because of it. If none takes over within seconds, the
-   * same one leads again. Throws a HoldfastClientError `no-other-server` if none follows.
+   * Hands leadership over to another server, and returns the cluster's state once there is a new leader. A handover causes
+   * no request to fail. If no other server takes over within a few seconds, the previous leader resumes. Throws a
+   * HoldfastClientError with the code `no-other-server` if there is no follower.
    */
   handOver(): Promise<ClusterInfo> {
     return handOver(this.#transport);
   }
 
-  /** All limits of the server, e.g. of the size of an input, with the setting that changes each. */
+  /** Returns all of the server's limits, such as the maximum input size, and the setting that controls each one. */
   async limits(): Promise<readonly LimitInfo[]> {
     return itemsOf(await this.#transport.json<Listed<LimitInfo>>(["limits"]));
   }
 
-  /** Open incidents, worst first, with their impact and suggested actions; and recently resolved incidents. */
+  /**
+   * Returns the open incidents, most severe first, with their impact and suggested actions. Also returns recently resolved
+   * incidents.
+   */
   incidents(): Promise<IncidentReport> {
     return this.#transport.json(["incidents"]);
   }
@@ -197,7 +202,8 @@ export class AdminClient {
   }
 
   /**
-   * Calls, failures and durations of handlers and steps, queues and the disk, over the last 30 days at most.
+   * Returns up to 30 days of history: the calls, failures and durations of handlers and steps, as well as queues and disk
+   * usage.
    *
    * @example const { series } = await admin.history({ service: "billing", last: "7d" });
    */
@@ -206,14 +212,14 @@ export class AdminClient {
     return this.#transport.json(["history"], { query });
   }
 
-  /** All settings with their values and where each comes from. */
+  /** Returns all settings, with the value and source of each. */
   async config(): Promise<readonly ConfigEntryInfo[]> {
     return itemsOf(await this.#transport.json<Listed<ConfigEntryInfo>>(["config"]));
   }
 
   /**
-   * Makes a backup of the server while it runs, and returns it as a stream. The last bytes are checksums: a shorter stream is no
-   * backup.
+   * Creates a backup of the running server and returns it as a stream. The stream ends with checksums, so a truncated stream
+   * is not a valid backup.
    */
   async backup(): Promise<BackupStream> {
     const response = await this.#transport.send(["backup"]);
@@ -223,7 +229,8 @@ export class AdminClient {
   }
 
   /**
-   * Runs one SELECT over the documented views. Integers that a JavaScript number cannot hold exactly are returned as text.
+   * Runs one SELECT over the documented views. Integers that a JavaScript number cannot represent exactly are returned as
+   * strings.
    *
    * @example await admin.query({ query: "SELECT id FROM sys_invocation WHERE status = ?", parameters: ["paused"] });
    */
@@ -239,9 +246,9 @@ export class AdminClient {
   }
 
   /**
-   * All promises of one workflow run, with the invocations that wait for them.
+   * Returns all promises of one workflow run, with the invocations that are waiting for them.
    *
-   * @param scope.scope Scope that the workflow was started in, if any.
+   * @param scope.scope The scope that the workflow was started in, if any.
    */
   async promises(
     workflow: string,
@@ -252,7 +259,7 @@ export class AdminClient {
     return itemsOf(await this.#transport.json<Listed<PromiseInfo>>(path, { query: { scope } }));
   }
 
-  /** One promise of a workflow. */
+  /** Returns one promise of a workflow run. */
   promise(
     workflow: string,
     key: string,
@@ -263,9 +270,9 @@ export class AdminClient {
   }
 
   /**
-   * One page of the open promises and awakeables that invocations wait for, the oldest first.
+   * Returns one page of the pending promises and awakeables that invocations are waiting for, oldest first.
    *
-   * @param options.limit Number of invocations per page.
+   * @param options.limit The number of invocations per page.
    */
   decisions(
     options: { readonly service?: string; readonly limit?: number; readonly cursor?: string } = {},
@@ -273,7 +280,7 @@ export class AdminClient {
     return this.#transport.json(["decisions"], { query: { ...options } });
   }
 
-  /** Settles an awakeable as an operator. Both resolve with false if it had an outcome already. */
+  /** Settles an awakeable as an operator. `resolve` and `reject` return false if the awakeable was already settled. */
   settleAwakeable(id: string): {
     readonly resolve: (value?: unknown) => Promise<boolean>;
     readonly reject: (reason: string) => Promise<boolean>;
@@ -328,7 +335,8 @@ class DeploymentAdmin {
   }
 
   /**
-   * Asks a deployment, or the handlers at an address, whether the open invocations would go on there. Nothing is executed or changed.
+   * Checks whether the in-flight invocations are compatible with a deployment, or with the handlers at an address. No step
+   * is executed and nothing is changed.
    *
    * @example const { stop, groups } = await admin.deployments.check({ url: "http://localhost:9081" });
    */
@@ -336,19 +344,22 @@ class DeploymentAdmin {
     return this.#transport.exchange("POST", ["check"], request);
   }
 
-  /** The open invocations that wait for a version that nobody serves, in groups by their cause. */
+  /** Returns the in-flight invocations that are waiting for a version that no deployment serves, grouped by cause. */
   unserved(): Promise<CheckReport> {
     return this.#transport.json(["deployments", "unserved"]);
   }
 
-  /** The names that the newest code passes to `ctx.since`, and which open invocations need them. It replays their journals. */
+  /**
+   * Returns the names that the newest code passes to `ctx.since`, and the in-flight invocations that still need each name.
+   * This replays their journals.
+   */
   async since(): Promise<readonly SinceName[]> {
     return itemsOf(await this.#transport.json<Listed<SinceName>>(["deployments", "since"]));
   }
 
   /**
-   * Makes a deployment the newest again: new calls of its services go there, and what others run stays there. Its handlers are asked
-   * first, so they have to be reachable.
+   * Makes a deployment the newest again. New calls to its services are routed to it, and invocations on other deployments
+   * stay there. The server contacts the deployment's handlers first, so they must be reachable.
    */
   async activate(
     id: string,
@@ -366,8 +377,8 @@ class DeploymentAdmin {
   }
 
   /**
-   * Changes the address of a deployment, where the same handlers have to be served. For invocations that cannot go on at the old one;
-   * another version of them is another deployment.
+   * Changes the address of a deployment. The new address must serve the same handlers. Use this when invocations cannot
+   * continue at the old address. To deploy a different version of the handlers, register a new deployment instead.
    */
   move(id: string, url: string, options: { readonly dryRun?: boolean } = {}): Promise<DeploymentInfo> {
     return this.#transport.exchange("PATCH", ["deployments", id], { url, ...options });
@@ -376,7 +387,8 @@ class DeploymentAdmin {
   /**
    * Removes a deployment.
    *
-   * @param options.force Remove it even if it is in use. New calls to it are then refused, and invocations that need it pause.
+   * @param options.force Remove the deployment even if it is in use. New calls to it are then rejected, and invocations that
+   * need it are paused.
    */
   async remove(id: string, options: { readonly force?: boolean } = {}): Promise<void> {
     await this.#transport.send(["deployments", id], { method: "DELETE", query: { force: options.force } });
@@ -388,12 +400,12 @@ function addressOf({ id, url }: DeploymentInfo): string {
   throw new TypeError(`${id} is served by the server's own process, and is its newest whenever that starts.`);
 }
 
-/** Options of `admin.services.send`. */
+/** Options for `admin.services.send`. */
 export interface OperatorSendRequest extends FlowControl, QueueOptions {
-  /** For objects and workflows. */
+  /** The key of the object or workflow. */
   readonly key?: string;
   readonly input?: unknown;
-  /** Start after this time. Default: at once. */
+  /** The delay before the invocation starts. By default, it starts immediately. */
   readonly delay?: Duration;
   readonly idempotencyKey?: string;
 }
@@ -413,7 +425,7 @@ class ServiceAdmin {
     return this.#transport.json(["services", name]);
   }
 
-  /** Which code has served the service, and the health of each release. */
+  /** Returns the release history of a service, with the health of each release. */
   releases(name: string): Promise<ReleaseHistory> {
     return this.#transport.json(["services", name, "releases"]);
   }
@@ -428,7 +440,7 @@ class ServiceAdmin {
   }
 
   /**
-   * Sends to a handler as an operator, also to a private one.
+   * Sends a one-way call to a handler as an operator. This also works for private handlers.
    *
    * @example await admin.services.send("cleanup", "remove", { input: { app: "shop" }, delay: "3d" });
    */
@@ -444,7 +456,7 @@ class ServiceAdmin {
   }
 }
 
-/** For JSON.parse: keeps the written form of an integer that would be rounded. */
+/** A JSON.parse reviver that keeps the source text of an integer that would be rounded. */
 function exactly(_name: string, value: unknown, written?: { readonly source?: string }): unknown {
   const isRounded = typeof value === "number" && Number.isInteger(value) && !Number.isSafeInteger(value);
   return isRounded && /^-?\d+$/.test(written?.source ?? "") ? written?.source : value;

@@ -24,7 +24,7 @@ describe("the stream of changes", () => {
     await new Promise((resolve) => server.close(resolve));
   });
 
-  test("changes come as they happen, in pieces of any size, and lines that only say that it works are left out", async () => {
+  test("changes arrive as they happen, in chunks of any size, and keep-alive lines are skipped", async () => {
     const text = [0, 0, 1, 1, 2].map((changes) => `${JSON.stringify({ changes })}\n`).join("");
     answer = (res) => {
       for (const piece of text) res.write(piece);
@@ -34,7 +34,7 @@ describe("the stream of changes", () => {
     assert.equal(count, 3);
   });
 
-  test("a connection that ends is an error, unless the caller has ended it", async () => {
+  test("a closed connection is an error, unless the caller closed it", async () => {
     answer = (res) => res.end('{"changes":0}\n');
     const stream = admin.changes();
     assert.equal((await stream.next()).done, false);

@@ -1,22 +1,25 @@
-/** Follows `GET /changes`. */
+/** Consumes the `GET /changes` stream. */
 import { CHANGES_ALIVE_MS, type ChangeLine } from "@holdfast/protocol";
 
 import { HoldfastClientError } from "../errors.ts";
 import type { Transport } from "../transport.ts";
 
 export interface ChangeOptions {
-  /** Also says which changes are about this one. */
+  /** An invocation id. If set, `isOfInvocation` reports whether each change affects that invocation. */
   readonly invocation?: string;
-  /** Ends the loop. */
+  /** Ends the iteration when aborted. */
   readonly signal?: AbortSignal;
 }
 
 export interface Change {
-  /** True if the invocation that was asked for may have changed, or what it waits for. Always true if none was asked for. */
+  /**
+   * True if the requested invocation, or something that it is waiting for, may have changed. Always true if no invocation
+   * was requested.
+   */
   readonly isOfInvocation: boolean;
 }
 
-/** Without a line for so long, the connection is lost, or something between keeps the lines back. */
+/** If no line arrives for this long, the connection is lost or a proxy is buffering the stream. */
 const SILENT_MS = 2.5 * CHANGES_ALIVE_MS;
 
 export async function* followChanges(
@@ -65,7 +68,7 @@ async function inTime<Value>(wanted: Promise<Value>): Promise<Value> {
     return await Promise.race([wanted, late]);
   } finally {
     clearTimeout(timer);
-    // Closing the connection rejects this promise, and no code awaits it then.
+    // Closing the connection rejects this promise when nothing is awaiting it any more.
     wanted.catch(() => {});
   }
 }

@@ -1,14 +1,17 @@
-/** Lets another server of a cluster lead, and waits for it. */
+/** Hands leadership over to another server in the cluster, and waits for it to take over. */
 import type { ClusterInfo } from "@holdfast/protocol";
 
 import { HoldfastClientError } from "../errors.ts";
 import type { Transport } from "../transport.ts";
 
-/** Between two looks at who leads, ms. */
+/** The interval between polls for the leader, in milliseconds. */
 const LOOK_MS = 100;
-/** The one that leads first makes durable what it has accepted. Longer than this, something is wrong, ms. */
+/**
+ * The timeout for a new leader, in milliseconds. The old leader first makes everything that it has accepted durable. If that
+ * takes longer, something is wrong.
+ */
 const LEAD_MS_MAX = 60_000;
-/** For the one that has led until it follows, ms. */
+/** The time to wait for the old leader to rejoin as a follower, in milliseconds. */
 const FOLLOW_MS_MAX = 5_000;
 
 export async function handOver(transport: Transport): Promise<ClusterInfo> {
@@ -26,7 +29,7 @@ export async function handOver(transport: Transport): Promise<ClusterInfo> {
   });
 }
 
-/** The servers as soon as they are as wanted, or when the time is over. */
+/** Polls the cluster's state, and returns it as soon as `isWanted` accepts it or `ms` has elapsed. */
 async function lookFor(
   transport: Transport,
   ms: number,
