@@ -1,4 +1,4 @@
-/** Calls handlers over HTTP, from any program. Runs wherever there is `fetch`. */
+/** Calls handlers over HTTP from any program. Runs wherever `fetch` is available. */
 import {
   IngressHeader,
   reasonText,
@@ -27,46 +27,51 @@ import {
 import { Servers } from "./servers.ts";
 import { bodyOf, Transport, utf8Header, type RequestOptions } from "./transport.ts";
 
-/** Options of `connect`. */
+/** Options for `connect`. */
 export interface ConnectOptions {
   /**
-   * Address for callers. Default "http://localhost:8080". For a cluster, those of several servers: when one does not answer, the next
-   * gets the request. A call is repeated only if it has an idempotency key, or cannot have arrived. When a machine dies without a word,
-   * the client notices within ten seconds; in a browser, that is up to the browser.
+   * The ingress URL. Default: "http://localhost:8080".
+   *
+   * For a cluster, pass the URLs of several servers. If one server does not respond, the request goes to the next. A call is
+   * retried only if it has an idempotency key or cannot have reached the server. If a machine dies without closing its
+   * connections, the client detects this within ten seconds. In a browser, detection is up to the browser.
    */
   readonly url?: string | readonly string[];
-  /** Address for operators, or several. Default "http://localhost:9070". */
+  /** The admin API URL, or the URLs of several servers. Default: "http://localhost:9070". */
   readonly adminUrl?: string | readonly string[];
-  /** Headers of every request, e.g. for the authentication at a proxy. */
+  /** Headers to send with every request, for example to authenticate with a proxy. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** Token for `url`. It is not sent to `adminUrl`. */
+  /** The token for `url`. It is not sent to `adminUrl`. */
   readonly token?: string;
-  /** Token for `adminUrl`. It is not sent to `url`. */
+  /** The token for `adminUrl`. It is not sent to `url`. */
   readonly adminToken?: string;
-  /** Why something is changed through `admin`: the server keeps it with the name of the token. `admin.because` gives it for single changes. */
+  /**
+   * The reason for all changes made through `admin`. The server records it in the audit log with the token's name. To give a
+   * reason for a single change, use `admin.because`.
+   */
   readonly reason?: string;
   /**
-   * Function that sends the requests. Default: in browsers the global `fetch`; on Node one that has no time limit and follows no
-   * redirects.
+   * The function that sends requests. In browsers, the default is the global `fetch`. On Node, the default has no timeout
+   * and does not follow redirects.
    */
   readonly fetch?: typeof fetch;
 }
 
-/** Options of `call`. */
+/** Options for `call`. */
 export interface CallOptions extends FlowControl, QueueOptions {
   /**
-   * Calls of the same handler and key with the same idempotency key are one invocation. So a call with a key can safely be
-   * repeated.
+   * Deduplicates calls. Calls to the same handler and key with the same idempotency key share one invocation, so such a call
+   * is safe to retry.
    */
   readonly idempotencyKey?: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Stops waiting for the outcome. The invocation continues. */
+  /** Stops waiting for the outcome when aborted. The invocation continues. */
   readonly signal?: AbortSignal;
 }
 
-/** Options of `send`. */
+/** Options for `send`. */
 export interface SendOptions extends CallOptions {
-  /** Start after this time. Default: at once. */
+  /** The delay before the invocation starts. By default, it starts immediately. */
   readonly delay?: Duration;
 }
 
@@ -74,7 +79,8 @@ const URL_DEFAULT = "http://localhost:8080";
 const ADMIN_URL_DEFAULT = "http://localhost:9070";
 
 /**
- * Makes a client of a Holdfast server. It opens no connection before the first request, and needs no closing.
+ * Creates a client for a Holdfast server. The client opens no connection until the first request, and does not need to be
+ * closed.
  *
  * @example
  * const holdfast = connect({ url: "http://localhost:8080" });
@@ -82,15 +88,15 @@ const ADMIN_URL_DEFAULT = "http://localhost:9070";
  */
 export function connect(options: ConnectOptions = {}): Client {
   const given: unknown = options;
-  // JavaScript programs may pass the address alone.
+  // JavaScript callers may pass just the URL.
   if (typeof given === "string" || given instanceof URL) return new Client({ url: String(given) });
   if (typeof given === "object") return new Client(options ?? {});
   throw new TypeError('connect takes an object of options, e.g. { url: "http://localhost:8080" }.');
 }
 
-/** Calls handlers of one Holdfast server. Made by `connect`. */
+/** Calls the handlers of a Holdfast server. Create one with `connect`. */
 export class Client {
-  /** The operators' API: deployments, invocations, state. */
+  /** The admin API, for managing deployments, invocations and state. */
   readonly admin: AdminClient;
   readonly #transport: Transport;
 
@@ -111,7 +117,7 @@ export class Client {
   /**
    * Calls a handler and waits for its outcome.
    *
-   * @throws InvocationFailedError with the handler's failure; HoldfastClientError if the call was refused or not answered.
+   * @throws InvocationFailedError if the handler failed, or HoldfastClientError if the call was rejected or got no response.
    * @example await holdfast.call(counter.add, "visits", 1, { idempotencyKey: "request-17" });
    */
   async call<Ref extends AnyHandlerRef>(
@@ -140,15 +146,15 @@ export class Client {
     return new InvocationHandle(this.#transport, this.admin, response);
   }
 
-  /** An invocation, by its id. */
+  /** Returns a handle to the invocation with this id. */
   invocation<Output = unknown>(invocationId: string): InvocationHandle<Output> {
     return new InvocationHandle(this.#transport, this.admin, { invocationId, status: "PreviouslyAccepted" });
   }
 
   /**
-   * One run of a workflow, by its key.
+   * Returns a handle to the workflow run with this key.
    *
-   * @param flow Scope of the key, if it has one. The limit key and the options for the wait are used by `submit` only.
+   * @param flow The scope of the key, if any. The limit key and the queue options are used only by `submit`.
    * @example
    * const run = holdfast.workflow(deploy, "shop@42");
    * await run.promise("approval").resolve({ ok: true });
@@ -162,7 +168,7 @@ export class Client {
     return new WorkflowHandle(this.#transport, workflow, key, flow);
   }
 
-  /** One durable promise of a workflow. */
+  /** Returns a handle to a durable promise of a workflow run. */
   promise<Ref extends AnyWorkflowRef, Name extends PromiseNames<Ref>>(
     workflow: Ref,
     key: string,
@@ -173,34 +179,34 @@ export class Client {
   }
 
   /**
-   * Settles an awakeable with a value. Resolves with false if that changed nothing: it was settled before, or its invocation has
-   * ended or is unknown.
+   * Resolves an awakeable with a value. Returns false if this had no effect, because the awakeable was already settled or
+   * its invocation has completed or is unknown.
    */
   async resolveAwakeable(id: string, value?: unknown): Promise<boolean> {
     const request = { method: "POST", body: bodyOf(value, "value of the awakeable") };
     return accepted(await this.#transport.send(["restate", "awakeables", id, "resolve"], request));
   }
 
-  /** Settles an awakeable with a failure. Resolves with false if that changed nothing. */
+  /** Rejects an awakeable with a failure. Returns false if this had no effect. */
   async rejectAwakeable(id: string, reason: string): Promise<boolean> {
     const request = { method: "POST", body: bodyOf({ message: reasonText(reason) }, "reason") };
     return accepted(await this.#transport.send(["restate", "awakeables", id, "reject"], request));
   }
 
-  /** Names of the services that can be called. */
+  /** Returns the names of the services that can be called. */
   async services(): Promise<readonly string[]> {
     const health = await this.#transport.json<IngressHealth>(["restate", "health"]);
     return health.services;
   }
 }
 
-/** A bare number is milliseconds, like in a handler. */
+/** Formats the delay. A bare number means milliseconds, as it does in a handler. */
 function delayOf(options: SendOptions | undefined): string | undefined {
   const delay: unknown = options?.delay ?? undefined;
   return typeof delay === "number" ? `${Math.ceil(delay)}ms` : (delay as string | undefined);
 }
 
-/** What calls and sends have in common. */
+/** Builds the request options that calls and sends share. */
 function requestOf(input: unknown, options: CallOptions = {}): RequestOptions {
   const { headers, signal } = options;
   const idempotencyKey = options.idempotencyKey ?? undefined;

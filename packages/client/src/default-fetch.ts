@@ -1,8 +1,8 @@
-/** The default of the option `fetch`. On Node it is replaced by `node/default-fetch.ts`. */
+/** The default for the `fetch` option. On Node, `node/default-fetch.ts` replaces this module. */
 export const defaultFetch: typeof fetch = (...args) => fetch(...args);
 
 /**
- * Whether a server can be asked something while calls wait for it. Browsers open six connections to one, and may hide its answer from
- * pages of another origin.
+ * Whether the client can send a liveness probe to a server while calls are waiting for it. Browsers cannot: they open at
+ * most six connections per server, and may hide a cross-origin response from the page.
  */
 export const maySpareConnection = false as boolean;

@@ -1,4 +1,4 @@
-/** Errors of the client. */
+/** The errors that the client throws. */
 import {
   decodeValue,
   IngressHeader,
@@ -10,14 +10,14 @@ import {
 
 /** The fields of a HoldfastClientError. */
 export interface ClientErrorDetails {
-  /** Stable code from the error catalogue, the code of the handler's failure, or "unreachable" if there was no answer. */
+  /** A stable code from the error catalog, the code of the handler's failure, or "unreachable" if there was no response. */
   readonly code: string;
-  /** HTTP status; 0 if there was no answer. */
+  /** The HTTP status, or 0 if there was no response. */
   readonly status: number;
   readonly hint: string;
   /**
-   * Source of the error: "ingress" (the call was refused), "invocation" (the handler failed), "admin" (the operators' API), or
-   * "client" (there was no answer, or none of Holdfast).
+   * The source of the error: "ingress" (the call was rejected), "invocation" (the handler failed), "admin" (the admin API),
+   * or "client" (there was no response, or the response did not come from Holdfast).
    */
   readonly source: ErrorSource | "client";
   readonly details?: Readonly<Record<string, unknown>>;
@@ -25,7 +25,7 @@ export interface ClientErrorDetails {
   readonly cause?: unknown;
 }
 
-/** A request failed. With `source` "ingress" nothing was started; with "invocation" the handler ran and failed. */
+/** A request failed. If `source` is "ingress", nothing was started. If it is "invocation", the handler ran and failed. */
 export class HoldfastClientError extends MarkedError {
   override readonly name: string = "HoldfastClientError";
   readonly code: string;
@@ -46,14 +46,14 @@ export class HoldfastClientError extends MarkedError {
   }
 }
 
-/** The invocation ended with a failure: a TerminalError of its handler, a cancel or a kill. */
+/** The invocation failed, because its handler threw a TerminalError or because it was cancelled or killed. */
 export class InvocationFailedError extends HoldfastClientError {
   override readonly name: string = "InvocationFailedError";
-  /** Name of the error that the handler threw, e.g. "TerminalError". */
+  /** The name of the error that the handler threw, such as "TerminalError". */
   readonly errorName: string;
   /** The `data` of the handler's error. */
   readonly data: unknown;
-  /** Further texts that belong to the error. */
+  /** Additional key-value strings attached to the error. */
   readonly metadata: Readonly<Record<string, string>>;
 
   constructor(
@@ -102,7 +102,7 @@ export async function errorFromResponse(response: Response): Promise<HoldfastCli
 
 const BODY_SHOWN_MAX = 200;
 
-/** The error in the body of a response. Undefined if it was not Holdfast that answered. */
+/** Parses the error in a response body. Returns undefined if the response did not come from Holdfast. */
 export function problemIn(text: string): ProblemJson | undefined {
   let body: unknown;
   try {
@@ -115,7 +115,7 @@ export function problemIn(text: string): ProblemJson | undefined {
   return isProblem ? (body as ProblemJson) : undefined;
 }
 
-/** Decodes a value that is in its stored form, inside other JSON. */
+/** Decodes a value whose stored form is embedded in other JSON. */
 export function revive(stored: unknown): unknown {
   return decodeValue(new TextEncoder().encode(JSON.stringify(stored)));
 }

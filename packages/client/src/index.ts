@@ -1,4 +1,4 @@
-/** Typed client of Holdfast: calling handlers, and operating. Runs in browsers too. */
+/** The typed Holdfast client, for calling handlers and operating a server. It also runs in browsers. */
 export { Client, connect, type CallOptions, type ConnectOptions, type SendOptions } from "./client.ts";
 export { InvocationHandle, WorkflowHandle, type AttachOptions } from "./invocation-handle.ts";
 export {

@@ -1,4 +1,4 @@
-/** Handles of invocations that were started before. */
+/** Handles for existing invocations and workflow runs. */
 import type { FlowControl, OutputOfRef, SendResponse, SubmitArgs } from "@holdfast/protocol";
 
 import { callPath, limitHeader, pathWithin } from "./address.ts";
@@ -13,20 +13,23 @@ import {
 } from "./promise-handle.ts";
 import { bodyOf, type Transport } from "./transport.ts";
 
-/** Options of `attach`. */
+/** Options for `attach`. */
 export interface AttachOptions {
-  /** Stops waiting. The invocation continues. */
+  /** Stops waiting when aborted. The invocation continues. */
   readonly signal?: AbortSignal;
 }
 
 const NOT_READY = 470;
 
-/** An invocation, e.g. what `send` returned. */
+/** A handle to an invocation, such as the one that `send` returns. */
 export class InvocationHandle<Output = unknown> {
   readonly invocationId: string;
-  /** "Accepted", or "PreviouslyAccepted" if the idempotency key was used before: then this is the earlier invocation. */
+  /**
+   * "Accepted", or "PreviouslyAccepted" if the idempotency key was used before. In that case, this handle refers to the
+   * earlier invocation.
+   */
   readonly status: SendResponse["status"];
-  /** Start of a delayed invocation, as an ISO date. */
+  /** The start time of a delayed invocation, as an ISO 8601 string. */
   readonly executionTime: string | undefined;
   readonly #transport: Transport;
   readonly #admin: AdminClient;
@@ -39,26 +42,27 @@ export class InvocationHandle<Output = unknown> {
     this.#admin = admin;
   }
 
-  /** Waits for the result. Throws InvocationFailedError with the invocation's failure. */
+  /** Waits for the result. Throws InvocationFailedError if the invocation failed. */
   async attach(options: AttachOptions = {}): Promise<Output> {
     const segments = ["restate", "invocation", this.invocationId, "attach"];
     return (await this.#transport.value(segments, { signal: options.signal })) as Output;
   }
 
   /**
-   * The result, or `undefined` while there is none, without waiting. Throws InvocationFailedError with the invocation's failure.
+   * Returns the result without waiting, or `undefined` if the invocation has not completed. Throws InvocationFailedError if
+   * the invocation failed.
    */
   output(): Promise<{ readonly value: Output } | undefined> {
     return outputAt(this.#transport, ["restate", "invocation", this.invocationId, "output"]);
   }
 
-  /** Cancels the invocation. This uses the operators' API. */
+  /** Cancels the invocation. This uses the admin API. */
   async cancel(): Promise<void> {
     await this.#admin.invocations.cancel(this.invocationId);
   }
 }
 
-/** One run of a workflow. */
+/** A handle to one run of a workflow. */
 export class WorkflowHandle<Ref extends AnyWorkflowRef> {
   readonly key: string;
   readonly #transport: Transport;
@@ -72,7 +76,7 @@ export class WorkflowHandle<Ref extends AnyWorkflowRef> {
     this.#workflow = workflow;
   }
 
-  /** Starts the workflow, if it has no run for this key yet. `status` tells whether it had. */
+  /** Starts the workflow unless a run with this key already exists. The `status` in the response shows which case applied. */
   submit(...args: SubmitArgs<Ref>): Promise<SendResponse> {
     const { service, handler } = this.#workflow;
     return this.#transport.json(callPath("send", [service, this.key, handler], this.#flow), {
@@ -83,20 +87,21 @@ export class WorkflowHandle<Ref extends AnyWorkflowRef> {
     });
   }
 
-  /** Waits for the result. Throws InvocationFailedError with the workflow's failure. */
+  /** Waits for the result. Throws InvocationFailedError if the workflow failed. */
   async attach(options: AttachOptions = {}): Promise<OutputOfRef<Ref>> {
     const value = await this.#transport.value(this.#segments("attach"), { signal: options.signal });
     return value as OutputOfRef<Ref>;
   }
 
   /**
-   * The result, or `undefined` while there is none, without waiting. Throws InvocationFailedError with the workflow's failure.
+   * Returns the result without waiting, or `undefined` if the workflow has not completed. Throws InvocationFailedError if
+   * the workflow failed.
    */
   output(): Promise<{ readonly value: OutputOfRef<Ref> } | undefined> {
     return outputAt(this.#transport, this.#segments("output"));
   }
 
-  /** One of the promises that the workflow declares. */
+  /** Returns a handle to one of the promises that the workflow declares. */
   promise<Name extends PromiseNames<Ref>>(
     name: Name,
   ): PromiseHandle<PayloadOf<Ref, Name>["input"], PayloadOf<Ref, Name>["output"]> {

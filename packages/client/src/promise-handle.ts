@@ -12,23 +12,23 @@ import { bodyOf, type RequestOptions, type Transport } from "./transport.ts";
 
 export type { AnyWorkflowRef, PayloadOf, PromiseNames } from "@holdfast/protocol";
 
-/** State of a promise: its value, its failure, or "pending". */
+/** The state of a promise: its value, its failure, or "pending". */
 export type PromisePeek<Value> =
   | { readonly ok: true; readonly value: Value }
   | { readonly ok: false; readonly reason: "pending" }
   | { readonly ok: false; readonly reason: "rejected"; readonly code: number; readonly message: string };
 
-/** Result of settling a promise. */
+/** The result of settling a promise. */
 export interface PromiseSettled<Value> {
-  /** False if the promise had been settled before. It then keeps its outcome. */
+  /** False if the promise was already settled. In that case, it keeps its earlier outcome. */
   readonly first: boolean;
-  /** What the promise holds now. */
+  /** The current outcome of the promise. */
   readonly outcome: PromisePeek<Value>;
 }
 
 const NOT_READY = 470;
 
-/** Path of a promise in the callers' API. */
+/** Returns the ingress path of a promise. */
 export function promisePath(
   workflow: string,
   key: string,
@@ -51,17 +51,17 @@ export class PromiseHandle<Input, Value> {
     this.#query = query;
   }
 
-  /** Settles the promise with a value, if nothing has settled it before. */
+  /** Resolves the promise with a value, unless it is already settled. */
   resolve(value: Input): Promise<PromiseSettled<Value>> {
     return this.#settle("resolve", bodyOf(value, "payload of the promise"));
   }
 
-  /** Settles the promise with a failure, if nothing has settled it before. */
+  /** Rejects the promise with a failure, unless it is already settled. */
   reject(reason: string): Promise<PromiseSettled<Value>> {
     return this.#settle("reject", bodyOf({ message: reasonText(reason) }, "reason"));
   }
 
-  /** State of the promise now, without waiting. */
+  /** Returns the current state of the promise without waiting. */
   async peek(): Promise<PromisePeek<Value>> {
     try {
       return peekOf(await this.#transport.json<PromiseState>(this.#segments, { query: this.#query }));
@@ -77,7 +77,8 @@ export class PromiseHandle<Input, Value> {
       const state = await this.#transport.json<SettlePromiseResponse>([...this.#segments, verb], {
         method: "POST",
         query: this.#query,
-        // Also for an empty body (`undefined`): the admin API refuses a POST that a web page could send without asking.
+        // Send the content type even for an empty body (`undefined`), because the admin API rejects any POST that a web page
+        // could send without a CORS preflight.
         headers: { "content-type": "application/json" },
         body,
       });
@@ -90,7 +91,10 @@ export class PromiseHandle<Input, Value> {
   }
 }
 
-/** The outcome that the promise already had, if that is why the server refused. This is a result, not an error. */
+/**
+ * Returns the promise's existing outcome if the server rejected the request because the promise was already settled. The
+ * client treats that as a result, not an error.
+ */
 function existingIn(error: unknown): PromiseState | undefined {
   if (!(error instanceof HoldfastClientError) || error.code !== "promise-already-completed") return undefined;
   return error.details["existing"] as PromiseState | undefined;

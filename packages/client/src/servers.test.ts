@@ -27,7 +27,7 @@ const unavailable = (error: string, more: object = {}): Answer => {
 };
 const badGateway: Answer = () => new Response("<h1>Bad Gateway</h1>", { status: 502 });
 
-/** A client of two servers, and which of them was asked for what. */
+/** Creates a client for two servers, and records which server received each request. */
 function twoServers(one: Answer, two: Answer = ok) {
   const asked: string[] = [];
   const client = connect({
@@ -48,7 +48,7 @@ for (const [what, answer] of [
   ["is shutting down", unavailable("shutting-down")],
   ["is not ready", unavailable("not-ready")],
 ] as const) {
-  test(`a server that ${what} is left for the next one, for good`, async () => {
+  test(`the client switches permanently to the next server if a server ${what}`, async () => {
     const { client, asked } = twoServers(answer);
     assert.equal(await client.call(charge, 1), "charged");
     assert.deepEqual(asked, IN_BOTH);
@@ -62,7 +62,7 @@ for (const [what, answer, code] of [
   ["the server cannot tell", unavailable("outcome-unknown"), "outcome-unknown"],
   ["a proxy lost the server", badGateway, "unexpected-response"],
 ] as const) {
-  test(`a call that may have been recorded, because ${what}, is repeated only with a key`, async () => {
+  test(`a call that may have been recorded, because ${what}, is retried only with an idempotency key`, async () => {
     const keyed = twoServers(answer);
     assert.equal(await keyed.client.call(charge, 1, { idempotencyKey: "order-1" }), "charged");
     assert.deepEqual(keyed.asked, IN_BOTH);
@@ -74,13 +74,13 @@ for (const [what, answer, code] of [
   });
 }
 
-test("waiting for an outcome goes on at the next server", async () => {
+test("waiting for an outcome continues on the next server", async () => {
   const { client, asked } = twoServers(lost);
   assert.equal(await client.invocation("inv_1").attach(), "charged");
   assert.deepEqual(asked, ["one/restate/invocation/inv_1/attach", "two/restate/invocation/inv_1/attach"]);
 });
 
-test("a query only reads, so the next server may answer it", async () => {
+test("a query is read-only, so it is retried on the next server", async () => {
   const asked: string[] = [];
   const { admin } = connect({
     adminUrl: [ONE, TWO],
@@ -99,7 +99,7 @@ test("the error names every server that was tried", async () => {
   });
 });
 
-test("an answer that is a failure is an answer", async () => {
+test("a failure response does not trigger a failover", async () => {
   const details = { data: { error: "not-ready" } };
   const answers = [
     () => new Response("{}", { status: 500 }),
@@ -113,7 +113,7 @@ test("an answer that is a failure is an answer", async () => {
   }
 });
 
-/** A server whose machine has died: requests to it get no answer, and no error. */
+/** Simulates a server whose machine has died. Requests to it get neither a response nor an error. */
 function deadMachine(t: TestContext) {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const asked: string[] = [];
@@ -137,7 +137,7 @@ function deadMachine(t: TestContext) {
   return { client, asked, pass, die: () => void (isAlive = false) };
 }
 
-test("a call at a machine that dies goes on at the next server, and waits as long as the first lives", async (t) => {
+test("a call waits while its server is alive, and continues on the next server when the machine dies", async (t) => {
   const { client, asked, pass, die } = deadMachine(t);
   const calls = ["a", "b"].map((idempotencyKey) => client.call(charge, 1, { idempotencyKey }));
   await pass();
@@ -151,7 +151,7 @@ test("a call at a machine that dies goes on at the next server, and waits as lon
   assert.equal(asked.length, 7, "nobody waits, so nobody asks");
 });
 
-test("a call at a machine that dies may have been recorded, also if that refuses connections now", async (t) => {
+test("a call to a machine that dies may have been recorded, even if the machine now refuses connections", async (t) => {
   const { client, asked, pass, die } = deadMachine(t);
   const call = assert.rejects(client.call(charge, 1), { code: "unreachable" });
   die();
@@ -160,7 +160,7 @@ test("a call at a machine that dies may have been recorded, also if that refuses
   assert.deepEqual(asked, ["one/payments/charge", "one/livez"]);
 });
 
-test("a signal ends the waiting, and only later calls go to the next server", async (t) => {
+test("an abort signal ends the wait, and only later calls go to the next server", async (t) => {
   const { client, asked } = deadMachine(t);
   const controller = new AbortController();
   const call = client.call(charge, 1, { idempotencyKey: "a", signal: controller.signal });

@@ -1,28 +1,31 @@
-/** The servers that a client may ask: one, or those of a cluster. All requests go to the same one until it does not answer. */
+/**
+ * Selects the server for each request, from a single server or a cluster. All requests go to the same server until it stops
+ * responding.
+ */
 import { tlsFault } from "@holdfast/protocol";
 
 import { maySpareConnection } from "#default-fetch";
 
 import { HoldfastClientError, problemIn } from "./errors.ts";
 
-/** Between two questions whether a server lives, while requests wait for it, ms. */
+/** The interval between liveness probes while requests are waiting for a server, in milliseconds. */
 const LOOK_MS = 5_000;
-/** Time for the answer to such a question, ms. */
+/** The timeout of a liveness probe, in milliseconds. */
 const ANSWER_MS_MAX = 5_000;
-/** Also what a proxy answers whose server does not. */
+/** The statuses of an unavailable server. A proxy also returns them when its upstream does not respond. */
 const UNAVAILABLE = new Set([502, 503, 504]);
-/** Errors with which a server refuses a request before it starts anything. */
+/** Error codes that mean the server rejected the request before starting anything. */
 const TAKES_NOTHING = new Set(["not-ready", "shutting-down"]);
 
 export interface ServerRequest {
-  /** With everything that follows the address of the server. */
+  /** Everything that follows the server's base URL, including the query string. */
   readonly path: string;
   readonly init: RequestInit;
-  /** Asking twice does the same as asking once. */
+  /** True if the request is idempotent. */
   readonly isRepeatable: boolean;
 }
 
-/** A server, while requests wait for its answers. */
+/** The liveness monitoring of a server while requests are waiting for its responses. */
 type Watch = { readonly death: AbortController; waiting: number; stop: () => void };
 
 export class Servers {
@@ -38,8 +41,9 @@ export class Servers {
   }
 
   /**
-   * Sends a request, and returns the response whatever its status. If a server does not answer or takes no work, the next one is
-   * asked, unless the work could be done twice. Throws HoldfastClientError if there is no answer.
+   * Sends a request and returns the response, regardless of its status. If a server does not respond or is not accepting
+   * work, tries the next one, unless that could execute the request twice. Throws HoldfastClientError if there is no
+   * response.
    */
   async ask(request: ServerRequest, urls: readonly string[] = this.#inOrder()): Promise<Response> {
     const [url = "", ...others] = urls;
@@ -47,12 +51,13 @@ export class Servers {
       const response = await this.#answerOf(url, request);
       if (others.length === 0 || !UNAVAILABLE.has(response.status)) return response;
       const problem = problemIn(await response.clone().text());
-      // A handler may fail with any status and any error, and a pause holds on all servers.
+      // Do not fail over for these. A handler may fail with any status and error code, and a pause applies to all servers.
       if (problem?.source === "invocation" || problem?.error === "paused") return response;
       this.#leave(url);
       if (!request.isRepeatable && !TAKES_NOTHING.has(problem?.error ?? "")) return response;
     } catch (cause) {
-      // Also when the caller gave up: calls with short time limits would otherwise never leave a dead machine.
+      // Switch servers even if the caller aborted. Otherwise, calls with short timeouts would stay on a dead machine
+      // forever.
       this.#leave(url);
       if (request.init.signal?.aborted === true) throw cause;
       if (others.length === 0 || (!request.isRepeatable && mayHaveArrived(cause)))
@@ -65,17 +70,17 @@ export class Servers {
     return [...this.#urls.slice(this.#current), ...this.#urls.slice(0, this.#current)];
   }
 
-  /** Makes later requests begin with the next server. A request that failed at the same time may have done that already. */
+  /** Makes later requests start with the next server. A request that failed concurrently may already have done so. */
   #leave(url: string): void {
     if (this.#urls[this.#current] === url) this.#current = (this.#current + 1) % this.#urls.length;
   }
 
   /**
-   * When a machine dies, nothing closes its connections. So if there are other servers, this one is asked from time to time whether it
-   * lives, once for all requests that wait for it.
+   * Sends a request to one server. When a machine dies, nothing closes its connections. So if there are other servers, this
+   * one is probed periodically, with one probe shared by all waiting requests.
    */
   async #answerOf(url: string, { path, init }: ServerRequest): Promise<Response> {
-    // Browsers refuse to run their `fetch` as a method of another object.
+    // Browsers throw if `fetch` is called as a method of another object.
     const send = this.#fetch;
     if (this.#urls.length === 1 || !maySpareConnection) return send(url + path, init);
     const watch = this.#watches.get(url) ?? this.#watch(url);
@@ -94,13 +99,13 @@ export class Servers {
     const watch: Watch = { death: new AbortController(), waiting: 0, stop: () => {} };
     const look = async (): Promise<void> => {
       try {
-        // Any answer will do, also that of a proxy.
+        // Any response counts, even one from a proxy.
         const { body } = await send(`${url}/livez`, { signal: AbortSignal.timeout(ANSWER_MS_MAX) });
         await body?.cancel();
         if (watch.waiting > 0) lookLater();
       } catch {
         this.#end(url, watch);
-        // Without the cause: that no connection was possible now says nothing about the requests that wait.
+        // Omit the cause. A failure to connect now does not mean that the waiting requests never arrived.
         watch.death.abort(new Error("The server has stopped answering"));
       }
     };
@@ -125,7 +130,10 @@ function addressFrom(url: string): string {
   return /^[\w.-]+:\d+(?:\/|$)/.test(address) ? `http://${address}` : address;
 }
 
-/** False if the connection was never made, so that the server cannot have the request. Browsers do not tell, so there it is true. */
+/**
+ * Returns false if the connection was never established, so the server cannot have received the request. Browsers do not
+ * expose this, so there the result is always true.
+ */
 function mayHaveArrived(error: unknown): boolean {
   if (!(error instanceof Error)) return true;
   const { syscall, code } = error as { readonly syscall?: unknown; readonly code?: unknown };
@@ -136,7 +144,7 @@ function mayHaveArrived(error: unknown): boolean {
 }
 
 function unanswered(urls: readonly string[], cause: unknown): HoldfastClientError {
-  // The global `fetch` of Node has the error of the connection as the cause of its own.
+  // Node's global `fetch` wraps the connection error as the `cause` of its own error.
   const codes = [cause, cause instanceof Error ? cause.cause : undefined].map(codeOf);
   const fault = codes.map(tlsFault).find((found) => found !== undefined);
   return new HoldfastClientError(`No answer from ${urls.join(", ")}`, {

@@ -21,7 +21,7 @@ interface Seen {
   readonly body: string;
 }
 
-/** A client whose requests are answered by `answer`, and seen. */
+/** Creates a client whose requests are recorded in `seen` and handled by `answer`. */
 function fake(answer: () => Response | Promise<Response>): {
   readonly client: Client;
   readonly seen: Seen[];
@@ -31,7 +31,7 @@ function fake(answer: () => Response | Promise<Response>): {
     url: "http://holdfast.test/base/",
     adminUrl: "http://admin.test",
     headers: { "x-tenant": "t1" },
-    // As read from a file.
+    // The trailing newline mimics a token read from a file.
     token: "callers\n",
     adminToken: "operators",
     fetch: async (url, init) => {
@@ -55,7 +55,7 @@ function problem(status: number, body: object, headers: Record<string, string> =
   });
 }
 
-test("a call posts the stored form of its input, and reads that of the output", async () => {
+test("a call encodes its input and decodes its output in the stored form", async () => {
   const output = encodeValue(new Date(5));
   const { client, seen } = fake(() => new Response(output as Uint8Array<ArrayBuffer>));
   assert.deepEqual(await client.call(plain, { at: 1n }), new Date(5));
@@ -73,13 +73,13 @@ test("a call posts the stored form of its input, and reads that of the output", 
   );
 });
 
-test("no input is no body and no content type; no output is undefined", async () => {
+test("a call without input has no body or content type, and an empty response is undefined", async () => {
   const { client, seen } = fake(() => new Response(null, { status: 200 }));
   assert.equal(await client.call(plain), undefined);
   assert.deepEqual([seen[0]?.body, seen[0]?.headers.get("content-type")], ["", null]);
 });
 
-test("keys are percent-encoded; those that no address can hold are refused", async () => {
+test("keys are percent-encoded, and keys that cannot appear in a URL are rejected", async () => {
   const { client, seen } = fake(() => Response.json({ invocationId: "inv_1x", status: "Accepted" }));
   const handle = await client.send(keyed, "a/b ü?", 1, { delay: "3d", idempotencyKey: "once" });
   assert.equal(handle.invocationId, "inv_1x");
@@ -112,7 +112,7 @@ test("a handler's failure comes back with code, data and id", async () => {
   });
 });
 
-test("a call that was refused says that nothing was started", async () => {
+test("a rejected call reports that nothing was started", async () => {
   const { client } = fake(() =>
     problem(404, {
       error: "service-not-found",
@@ -131,7 +131,7 @@ test("a call that was refused says that nothing was started", async () => {
   });
 });
 
-test("an answer of something in between, and no answer at all, are told apart", async () => {
+test("a response from a proxy is distinguished from no response", async () => {
   const proxy = fake(() => new Response("<h1>Bad gateway</h1>", { status: 502 }));
   await assert.rejects(proxy.client.call(plain), {
     code: "unexpected-response",
@@ -143,7 +143,7 @@ test("an answer of something in between, and no answer at all, are told apart", 
   await assert.rejects(nobody.client.call(plain), { code: "unreachable", status: 0, source: "client" });
 });
 
-test("an aborted call throws what aborted it", async () => {
+test("an aborted call throws the abort reason", async () => {
   const { client } = fake(() => new Promise(() => {}));
   await assert.rejects(
     connect({ fetch: (_url, init) => Promise.reject(init?.signal?.reason as Error) }).call(plain, undefined, {
@@ -154,7 +154,7 @@ test("an aborted call throws what aborted it", async () => {
   assert.ok(client);
 });
 
-test("the operators' API gets its token, plain JSON, and lists as comma-separated queries", async () => {
+test("the admin API gets its own token, plain JSON, and lists as comma-separated query parameters", async () => {
   const { client, seen } = fake(() => Response.json({ items: [] }));
   await client.admin.invocations.list({ status: ["paused", "backing-off"], service: "deploy", limit: 5 });
   await client.admin.invocations.reschedule("inv_1a", { delay: "1h" });
@@ -176,7 +176,7 @@ test("an idempotency key may have any characters, and is sent as UTF-8", async (
   assert.equal(Buffer.from(sent, "latin1").toString("utf8"), "für-Łukasz");
 });
 
-test("an address may be given alone, and without its protocol", async () => {
+test("a URL may be passed on its own and without a scheme", async () => {
   const asked: string[] = [];
   const fetch = async (url: unknown): Promise<Response> => {
     asked.push(String(url));
@@ -201,7 +201,7 @@ test("an address may be given alone, and without its protocol", async () => {
   server.close();
 });
 
-test("what cannot be meant is refused before anything is sent", async () => {
+test("invalid arguments are rejected before anything is sent", async () => {
   const { client, seen } = fake(() => new Response());
   assert.throws(() => connect(8080 as never), /^TypeError: connect takes an object of options/);
   assert.throws(() => connect({ fetch: "no" as never }), /fetch takes a function/);
@@ -220,7 +220,7 @@ test("what cannot be meant is refused before anything is sent", async () => {
   assert.deepEqual(seen, []);
 });
 
-test("values that JavaScript programs pass are sent as they are meant", async () => {
+test("loosely typed values from JavaScript callers are sent as intended", async () => {
   const { client, seen } = fake(() => Response.json({ status: "accepted" }));
   const headers = { "x-none": undefined, "x-two": 2 } as unknown as Record<string, string>;
   await client.send(keyed, "cake 🎂".slice(0, 6), 1, { delay: 1_500.2 as never, headers });
@@ -233,7 +233,7 @@ test("values that JavaScript programs pass are sent as they are meant", async ()
   assert.equal(seen[2]?.body, '{"message":"too late"}');
 });
 
-test("a header that cannot be sent is a mistake of the caller, and named", async () => {
+test("an invalid header throws a TypeError that names the header", async () => {
   const { client, seen } = fake(() => new Response());
   await assert.rejects(
     client.call(plain, 1, { headers: { "x-name": "Łukasz" } }),

@@ -1,4 +1,4 @@
-/** Sends requests: builds addresses and headers, and converts unsuccessful responses to errors. */
+/** Sends requests. Builds URLs and headers, and converts unsuccessful responses to errors. */
 import { decodeValue, encodeValue } from "@holdfast/protocol";
 
 import { errorFromResponse } from "./errors.ts";
@@ -6,20 +6,20 @@ import type { Servers } from "./servers.ts";
 
 export interface TransportOptions {
   readonly servers: Servers;
-  /** Sent with every request. */
+  /** Headers to send with every request. */
   readonly headers: Readonly<Record<string, string>>;
 }
 
 export interface RequestOptions {
   readonly method?: string;
-  /** Undefined values are left out. */
+  /** The query parameters. Undefined values are omitted. */
   readonly query?: Readonly<Record<string, string | number | boolean | undefined>>;
   readonly headers?: Readonly<Record<string, string>>;
   /** A value in its stored form, which is JSON. */
   readonly body?: Uint8Array;
-  /** Stops waiting. What was started continues. */
+  /** Stops waiting when aborted. Work that has already started continues. */
   readonly signal?: AbortSignal | undefined;
-  /** Asking twice does the same as asking once. Default: true for GET. */
+  /** True if the request is idempotent. Default: true for GET. */
   readonly isRepeatable?: boolean;
 }
 
@@ -30,19 +30,19 @@ export class Transport {
     this.#options = options;
   }
 
-  /** The same with more headers in every request. */
+  /** Returns a copy that adds these headers to every request. */
   with(headers: Readonly<Record<string, string>>): Transport {
     return new Transport({ ...this.#options, headers: { ...this.#options.headers, ...headers } });
   }
 
-  /** Sends a request. Throws HoldfastClientError for an unsuccessful response, or if there is none. */
+  /** Sends a request. Throws HoldfastClientError if the response is unsuccessful or there is no response. */
   async send(segments: readonly string[], request: RequestOptions = {}): Promise<Response> {
     const response = await this.receive(segments, request);
     if (response.ok) return response;
     throw await errorFromResponse(response);
   }
 
-  /** Sends a request, and returns the response whatever its status. Throws HoldfastClientError if there is none. */
+  /** Sends a request and returns the response, regardless of its status. Throws HoldfastClientError if there is no response. */
   async receive(segments: readonly string[], request: RequestOptions = {}): Promise<Response> {
     const { method = "GET", body, signal, isRepeatable = method === "GET" } = request;
     const headers = sendable({
@@ -85,8 +85,8 @@ export class Transport {
 }
 
 /**
- * Leaves out headers without a value. Throws a TypeError for characters that no header can hold: `fetch` would fail as if the
- * server did not answer.
+ * Drops headers that have no value. Throws a TypeError for characters that are invalid in a header, because `fetch` would
+ * otherwise fail as if the server were unreachable.
  */
 function sendable(headers: Readonly<Record<string, string>>): Record<string, string> {
   const given = Object.entries(headers).filter(([, value]) => value !== undefined && value !== null);
@@ -115,7 +115,7 @@ function encodeSegment(segment: string): string {
       `An id, a key or a name must be a text, and one is ${segment === null ? "null" : typeof segment}.`,
     );
   }
-  // Half of a surrogate pair has no UTF-8 form. It becomes U+FFFD, like in a handler.
+  // A lone surrogate has no UTF-8 encoding. It becomes U+FFFD, as it does in a handler.
   const text = String(segment).toWellFormed();
   if (text !== "" && text !== "." && text !== "..") return encodeURIComponent(text);
   throw new TypeError(
@@ -129,7 +129,10 @@ function queryOf(query: NonNullable<RequestOptions["query"]>): string {
   return `?${new URLSearchParams(pairs.map(([name, value]) => [name, String(value)]))}`;
 }
 
-/** A header holds one byte per character. The server decodes idempotency keys and reasons as UTF-8. */
+/**
+ * Encodes a string as UTF-8 with one character per byte, as headers require. The server decodes idempotency keys and reasons
+ * as UTF-8.
+ */
 export function utf8Header(text: string): string {
   return String.fromCharCode(...new TextEncoder().encode(text));
 }

@@ -1,6 +1,6 @@
 /**
- * The client against a real server, whose handlers are served by another endpoint over the native wire. Most of `admin` is tested through
- * the command line, in `packages/cli/src/operate.long.test.ts`.
+ * Tests the client against a real server, whose handlers run in a separate endpoint over the native transport. Most of
+ * `admin` is tested through the CLI, in `packages/cli/src/operate.long.test.ts`.
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -84,12 +84,12 @@ after(async () => {
 });
 
 describe("calling", () => {
-  test("values arrive as what they are", async () => {
+  test("values keep their types", async () => {
     assert.deepEqual(await client.call(mail.send, { to: "kim" }), { to: "kim", at: new Date(5) });
     assert.deepEqual(await client.services(), ["counter", "mail", "release"]);
   });
 
-  test("what is put under a scope has keys, workflows and promises of its own there", async () => {
+  test("each scope has its own keys, workflows and promises", async () => {
     const flow = { scope: "acme", limitKey: "mail/eu" };
     assert.deepEqual(await client.call(mail.whose, undefined, flow), ["acme", "mail/eu"]);
     assert.deepEqual(await (await client.send(mail.whose, undefined, flow)).attach(), ["acme", "mail/eu"]);
@@ -105,14 +105,14 @@ describe("calling", () => {
     await assert.rejects(client.workflow(release, "scoped").output(), { status: 404 });
   });
 
-  test("a scope or limit key that cannot be one is refused before anything is sent", async () => {
+  test("an invalid scope or limit key is rejected before anything is sent", async () => {
     for (const flow of [{ scope: "a b" }, { limitKey: "a" }, { scope: "a", limitKey: "ü" }]) {
       await assert.rejects(client.call(mail.whose, undefined, flow), TypeError);
       await assert.rejects(client.send(mail.whose, undefined, flow), TypeError);
     }
   });
 
-  test("objects are addressed by key, and an idempotency key makes two calls one", async () => {
+  test("objects are addressed by key, and an idempotency key deduplicates calls", async () => {
     assert.equal(await client.call(counter.add, "a/b", 2), 2);
     assert.equal(await client.call(counter.add, "a/b", 3, { idempotencyKey: "x" }), 5);
     assert.equal(await client.call(counter.add, "a/b", 3, { idempotencyKey: "x" }), 5);
@@ -131,7 +131,7 @@ describe("calling", () => {
     await assert.rejects(client.call(mail.send, {} as { to: string }), { source: "ingress", status: 400 });
   });
 
-  test("a send is attached to later, or cancelled", async () => {
+  test("a sent call can be attached to later, or cancelled", async () => {
     const sent = await client.send(mail.send, { to: "lee" });
     assert.equal(((await sent.attach()) as { to: string }).to, "lee");
     assert.equal((await sent.output())?.value.to, "lee");
@@ -193,7 +193,7 @@ describe("operating", () => {
     assert.equal(purged.outcome, "done");
   });
 
-  test("limit rules are set, listed and deleted, with a version against lost changes", async () => {
+  test("limit rules are set, listed and deleted, with a version that prevents lost updates", async () => {
     const { limitRules } = client.admin;
     const { version } = await limitRules.set({ pattern: "*", concurrency: 3 });
     const [rule] = await limitRules.list();

@@ -1,6 +1,7 @@
 /**
- * Someone is on call on the bad morning. Each of their questions has its right answer within three clicks from the overview: on a phone
- * and at a desk, with the mouse and with the keyboard. Then they stop the damage and mend it.
+ * Tests an operator on call during the "bad morning" scenario. Each of the operator's questions must be answered correctly
+ * within three clicks of the overview, on a phone and a desktop, with the mouse and the keyboard. The operator then contains
+ * and repairs the damage.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -24,7 +25,7 @@ const opened = new AsyncDisposableStack();
 const complaints: string[] = [];
 let morning: Awaited<ReturnType<typeof badMorning>>;
 let browser;
-/** The idempotency keys that pages have shown for the step "charge", with their orders. */
+/** Maps each idempotency key that the console has shown for the "charge" step to its order. */
 const keysSeen = new Map<string, string>();
 
 const incident = (you, name) => you.page.getByRole("article", { name });
@@ -37,7 +38,10 @@ async function visitor(viewport, usesKeys): Promise<Visitor> {
   return new Visitor(page, morning.server.adminUrl, usesKeys);
 }
 
-/** Each way begins at the overview. A question with several parts has one for each. */
+/**
+ * The navigation paths that answer each question. Each path starts at the overview. A question with several parts has one
+ * path per part.
+ */
 const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> = {
   "What needs someone right now?": [
     async (you) => {
@@ -45,7 +49,7 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
       assert.match(titles[0], /^Urgent\s+billing\/charge has been failing/);
       for (const title of [/accounts\/ada/, /waiting for each other/, /"download" of import/, /reminders/])
         assert.equal(titles.filter((each) => title.test(each)).length, 1, `${title} in ${titles}`);
-      // One poisoned order can wait, and what sleeps is no incident.
+      // A single poisoned order is not urgent, and a sleeping invocation is not an incident.
       assert.doesNotMatch(titles.join(), /shipping|trials|cleanup/);
       await you.sees(/shipping\/ship/);
     },
@@ -104,7 +108,7 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
       await you.goTo("Invocations");
       await you.link("Delayed");
       await heading(you.page, "8 invocations");
-      // All reminders were sent before the first removal, and they start by turns.
+      // All reminders were sent before the first removal, but their start times alternate.
       const [remind, remove] = ["reminders/remind", "cleanup/remove"];
       const shown = async () => (await list(you).locator(".of").allTextContents()).join();
       const soonestFirst = [remind, remove, remind, remove, remind, remove, remove, remove].join();
@@ -211,7 +215,7 @@ describe("the bad morning", IN_BROWSER, () => {
     }
   }
 
-  test("no incident, plot or dialog is hard to read, to hear, or wider than the window", async () => {
+  test("every incident, plot and dialog is legible, works with a screen reader and fits the window", async () => {
     const { admin } = morning.holdfast;
     const [{ id }] = (await admin.incidents()).open;
     const [waiting] = (await admin.invocations.list({ status: ["ready"] })).items;
@@ -240,7 +244,7 @@ describe("the bad morning", IN_BROWSER, () => {
     assert.deepEqual(found, []);
   });
 
-  test("the wrong value is mended, with the keyboard", async () => {
+  test("the wrong value can be fixed with the keyboard", async () => {
     const you = await visitor(DESKTOP, true);
     await you.begin();
     await QUESTIONS["Where is a wrong value put right?"][0](you);
@@ -251,11 +255,11 @@ describe("the bad morning", IN_BROWSER, () => {
     );
   });
 
-  test("after a pause and a roll back, with the keyboard on a phone, every order is paid once", async () => {
+  test("after a pause and a rollback, done by keyboard on a phone, every order is paid once", async () => {
     const { holdfast, charged } = morning;
     const paid = () => [...charged.values()].filter((order) => order.startsWith("unpaid-"));
     const you = await visitor(PHONE, true);
-    // The server keeps no incident that was gone within a minute.
+    // The server does not keep an incident that lasted less than a minute.
     const metrics = async () => (await fetch(`${morning.server.adminUrl}/metrics`)).text();
     await until(async () => /^holdfast_incident\{.*"billing"/m.test(await metrics()), "the incident counts");
     await you.begin();
@@ -271,7 +275,7 @@ describe("the bad morning", IN_BROWSER, () => {
     await you.sees("billing is rolled back", dialog(you));
     await dialog(you).getByRole("button", { name: "Undo…" }).waitFor();
     assert.deepEqual(paid(), []);
-    // The earlier release is not blamed for the calls that wait on it now.
+    // The earlier release is not blamed for the calls that are now waiting on it.
     const worst = async () => (await holdfast.admin.incidents()).open[0];
     await until(
       async () => (await worst()).actions.every(({ kind }) => kind !== "roll-back"),
@@ -288,7 +292,7 @@ describe("the bad morning", IN_BROWSER, () => {
       async () => (await open()).map(({ key }) => key).join() === "poisoned",
       "only the poisoned order is open",
     );
-    // The bank charges once for each key, so an order with two keys would be here twice.
+    // The bank charges once per key, so an order with two keys would appear twice.
     assert.deepEqual(paid().toSorted(), orders.toSorted());
     assert.equal(new Set(charged.values()).size, charged.size);
     assert.ok(keysSeen.size > 0);

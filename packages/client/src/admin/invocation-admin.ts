@@ -26,19 +26,19 @@ import { itemsOf, type Listed } from "./listed.ts";
 const POLL_MS_MIN = 50;
 const POLL_MS_MAX = 1_000;
 
-/** Filters and paging of a list of invocations. */
+/** Filter, sort and pagination options for listing invocations. */
 export interface ListOptions extends InvocationFilter {
-  /** Default: "created". By "duration", only completed ones are listed. */
+  /** The sort column. Default: "created". Sorting by "duration" lists only completed invocations. */
   readonly sort?: InvocationSort;
-  /** Default: "desc" by time and duration, which begins with the newest or the longest, and "asc" by texts. */
+  /** The sort direction. Default: "desc" (newest or longest first) for times and durations, and "asc" for text columns. */
   readonly order?: SortDirection;
-  /** Number of items per page. */
+  /** The number of items per page. */
   readonly limit?: number;
-  /** `nextCursor` of the previous page. */
+  /** The `nextCursor` of the previous page. */
   readonly cursor?: string;
 }
 
-/** Which failures to group. */
+/** Selects the failures to group. */
 export interface FailureOptions {
   readonly service?: string;
   readonly handler?: string;
@@ -47,12 +47,12 @@ export interface FailureOptions {
   readonly until?: Date;
 }
 
-/** "a-name" as "aName". */
+/** Converts "a-name" to "aName". */
 type MethodName<Name> = Name extends `${infer First}-${infer Rest}`
   ? `${First}${Capitalize<MethodName<Rest>>}`
   : Name;
 
-/** Every action has a method. */
+/** Ensures that every action has a method. */
 type ActionMethods = {
   [Action in InvocationAction as MethodName<Action>]: (
     id: string,
@@ -67,13 +67,13 @@ export class InvocationAdmin implements ActionMethods {
     this.#transport = transport;
   }
 
-  /** One page of the matching invocations. */
+  /** Returns one page of the matching invocations. */
   list(options: ListOptions = {}): Promise<Page<InvocationSummary>> {
     return this.#transport.json(["invocations"], { query: queryOf(options) });
   }
 
   /**
-   * All matching invocations, fetched page by page.
+   * Yields all matching invocations, fetching them page by page.
    *
    * @example for await (const { id } of admin.invocations.each({ status: ["paused"] })) console.log(id);
    */
@@ -90,7 +90,7 @@ export class InvocationAdmin implements ActionMethods {
   }
 
   /**
-   * How many invocations match, in groups.
+   * Counts the matching invocations, grouped by `by`.
    *
    * @example const { total, items } = await admin.invocations.count("service", { status: ["paused"] });
    * @example const { distinct } = await admin.invocations.count("tag:customer", { status: ["queued"] });
@@ -100,7 +100,7 @@ export class InvocationAdmin implements ActionMethods {
   }
 
   /**
-   * What goes wrong, in groups of one cause: of the last 24 hours, or of another time.
+   * Returns failures grouped by cause. The time range defaults to the last 24 hours.
    *
    * @example const { items } = await admin.invocations.failures({ service: "payments" });
    */
@@ -110,12 +110,15 @@ export class InvocationAdmin implements ActionMethods {
     return this.#transport.json(["invocations", "failures"], { query });
   }
 
-  /** Everything about an invocation, with its journal. */
+  /** Returns the details of an invocation, including its journal. */
   get(id: string): Promise<InvocationDetail> {
     return this.#transport.json(["invocations", id]);
   }
 
-  /** One page of an invocation's journal, from entry `from` on. For journals that are too long for `get`. */
+  /**
+   * Returns one page of an invocation's journal, starting at entry `from`. Use this for journals that are too long for
+   * `get`.
+   */
   journal(
     id: string,
     options: { readonly from?: number; readonly limit?: number; readonly cursor?: string } = {},
@@ -124,7 +127,7 @@ export class InvocationAdmin implements ActionMethods {
   }
 
   /**
-   * Reads the rest of a long journal, of which `get` has the beginning: all of it, or until there are `entriesMax`.
+   * Fetches the rest of a long journal, of which `get` returns only the beginning. Stops at `entriesMax` entries in total.
    *
    * @example const { journal } = await admin.invocations.withJournal(await admin.invocations.get(id));
    */
@@ -142,18 +145,18 @@ export class InvocationAdmin implements ActionMethods {
     return { ...detail, journal };
   }
 
-  /** The whole value of one entry of a journal as it is stored, or its whole failure as JSON. */
+  /** Returns the full value of one journal entry in its stored form, or the entry's full failure as JSON. */
   async payload(id: string, index: number): Promise<Uint8Array> {
     const response = await this.#transport.send(["invocations", id, "journal", String(index)]);
     return new Uint8Array(await response.arrayBuffer());
   }
 
-  /** Cancels an invocation: the next wait of its handler throws, so that it can clean up. */
+  /** Cancels an invocation. The handler's next wait throws, so that the handler can clean up. */
   cancel(id: string): Promise<InvocationActionResponse> {
     return this.act(id, "cancel");
   }
 
-  /** Ends an invocation at once. Its handler cannot clean up. */
+  /** Terminates an invocation immediately. Its handler gets no chance to clean up. */
   kill(id: string): Promise<InvocationActionResponse> {
     return this.act(id, "kill");
   }
@@ -169,8 +172,8 @@ export class InvocationAdmin implements ActionMethods {
   }
 
   /**
-   * Starts a new invocation with the same input or an edited one, optionally with the first part of the journal. With `dryRun` it only says what would
-   * be kept and done again.
+   * Starts a new invocation with the same or an edited input, optionally keeping the first part of the journal. With
+   * `dryRun`, only reports what would be kept and what would be repeated.
    *
    * @example await admin.invocations.restart(id, { fromCommand: "failed" });
    */
@@ -178,17 +181,23 @@ export class InvocationAdmin implements ActionMethods {
     return this.act(id, "restart", options);
   }
 
-  /** Moves a waiting invocation to another deployment, by default the newest, unless its code would stop at the journal. */
+  /**
+   * Moves a waiting invocation to another deployment, by default the newest, unless that deployment's code is incompatible
+   * with the journal.
+   */
   move(id: string, options: InvocationActionRequest<"move"> = {}): Promise<InvocationActionResponse> {
     return this.act(id, "move", options);
   }
 
-  /** Deletes an invocation that has ended. */
+  /** Deletes a completed invocation. */
   purge(id: string, options: InvocationActionRequest<"purge"> = {}): Promise<InvocationActionResponse> {
     return this.act(id, "purge", options);
   }
 
-  /** Moves the start of an invocation that has not started. Without `at` and `delay` it starts now. */
+  /**
+   * Changes the start time of an invocation that has not started. If neither `at` nor `delay` is given, the invocation
+   * starts immediately.
+   */
   reschedule(
     id: string,
     options: { readonly at?: Date; readonly delay?: Duration } = {},
@@ -201,8 +210,8 @@ export class InvocationAdmin implements ActionMethods {
   }
 
   /**
-   * Gives a step of a paused invocation its result, in the stored JSON form. The invocation goes on behind the step, unless other steps
-   * have no result either.
+   * Supplies the result of a paused invocation's step, in the stored JSON form. The invocation resumes after the step,
+   * unless other steps also lack a result.
    *
    * @example await admin.invocations.completeStep(id, { step: "charge", value: { receipt: "r-17" } });
    */
@@ -213,7 +222,7 @@ export class InvocationAdmin implements ActionMethods {
     return this.act(id, "complete-step", options);
   }
 
-  /** Any action by its name, with the body that the admin API takes. */
+  /** Applies any action by name. `request` is the request body of the admin API. */
   act<Action extends InvocationAction>(
     id: string,
     action: Action,
@@ -222,20 +231,21 @@ export class InvocationAdmin implements ActionMethods {
     return this.#transport.exchange("PATCH", ["invocations", id, action], request ?? {});
   }
 
-  /** Applies one action to all matching invocations. Returns at once: `bulkProgress` tells how far it has got. */
+  /** Applies one action to all matching invocations. Returns immediately. Use `bulkProgress` to track the action. */
   bulk(request: BulkRequest): Promise<BulkProgress> {
     return this.#transport.exchange("POST", ["invocations", "bulk"], request);
   }
 
-  /** Progress of a bulk action. */
+  /** Returns the progress of a bulk action. */
   bulkProgress(bulkId: string): Promise<BulkProgress> {
     return this.#transport.json(["invocations", "bulk", bulkId]);
   }
 
   /**
-   * The progress of a bulk action, again and again until it has finished.
+   * Polls a bulk action and yields its progress until it has finished.
    *
-   * @example for await (const { done } of admin.invocations.followBulk(await admin.invocations.bulk(request))) console.log(done);
+   * @example for await (const { done } of admin.invocations.followBulk(await admin.invocations.bulk(request)))
+   * console.log(done);
    */
   async *followBulk(begun: BulkProgress): AsyncGenerator<BulkProgress, void, undefined> {
     let progress = begun;
@@ -251,17 +261,20 @@ export class InvocationAdmin implements ActionMethods {
     }
   }
 
-  /** Bulk actions since the start of the server. */
+  /** Lists the bulk actions since the server started. */
   async bulkActions(): Promise<readonly BulkProgress[]> {
     return itemsOf(await this.#transport.json<Listed<BulkProgress>>(["invocations", "bulk"]));
   }
 
-  /** Stops a bulk action. Invocations that it has not reached stay as they are. */
+  /** Stops a bulk action. Invocations that it has not yet reached are left unchanged. */
   stopBulk(bulkId: string): Promise<BulkProgress> {
     return this.#transport.json(["invocations", "bulk", bulkId], { method: "DELETE" });
   }
 
-  /** The open invocations with their journals, as `holdfast check` reads them: lines of JSON, of which the last is `{"end":true}`. */
+  /**
+   * Streams the in-flight invocations with their journals, in the format that `holdfast check` reads: JSON lines, ending
+   * with `{"end":true}`.
+   */
   async journals(
     filter: InvocationFilter = {},
     options: JournalsOptions = {},

@@ -9,7 +9,7 @@ import type {
 import type { Transport } from "../transport.ts";
 import { itemsOf, type Listed } from "./listed.ts";
 
-/** Limit rules: how many invocations may run at the same time, and how fast they start. */
+/** Manages limit rules, which control how many invocations may run concurrently and how fast they start. */
 export class LimitRuleAdmin {
   readonly #transport: Transport;
 
@@ -17,7 +17,7 @@ export class LimitRuleAdmin {
     this.#transport = transport;
   }
 
-  /** All rules, with the number of running and waiting invocations for each. */
+  /** Returns all rules, with the number of running and waiting invocations for each. */
   async list(): Promise<readonly LimitRuleUse[]> {
     return itemsOf(await this.#transport.json<Listed<LimitRuleUse>>(["limits", "rules"]));
   }
@@ -34,7 +34,7 @@ export class LimitRuleAdmin {
   }
 
   /**
-   * Lets no attempt of a service, handler, key or scope begin, and keeps its rule for `resume`.
+   * Pauses a service, handler, key or scope, so that no attempt starts. Any existing rule is saved for `resume`.
    *
    * @example await admin.limitRules.pause({ handler: "billing/*", because: "gateway is down" });
    */
@@ -42,7 +42,7 @@ export class LimitRuleAdmin {
     return this.#transport.exchange("POST", ["limits", "rules", "pause"], request);
   }
 
-  /** Ends the pause with this pattern, such as "handler:billing/*", and brings back the rule that was there before. */
+  /** Ends the pause with this pattern, such as "handler:billing/*", and restores the previous rule. */
   resume(pattern: string): Promise<ResumeResponse> {
     return this.#transport.exchange("POST", ["limits", "rules", "resume"], { pattern });
   }

@@ -11,10 +11,10 @@ import type {
 
 import type { Transport } from "../transport.ts";
 
-/** The same key is another object in each scope. */
+/** The same key identifies a different object in each scope. */
 type InScope = Pick<FlowControl, "scope">;
 
-/** State and queues of objects and workflows, for operators. */
+/** Gives operators access to the state and queues of objects and workflows. */
 export class StateAdmin {
   readonly #transport: Transport;
 
@@ -22,7 +22,7 @@ export class StateAdmin {
     this.#transport = transport;
   }
 
-  /** One page of the keys of an object or workflow that have state. */
+  /** Returns one page of an object's or workflow's keys that have state. */
   list(
     service: string,
     options: InScope & { readonly limit?: number; readonly cursor?: string } = {},
@@ -31,9 +31,10 @@ export class StateAdmin {
   }
 
   /**
-   * State of one key, with its version.
+   * Returns the state of one key, with its version.
    *
-   * @param options.exactIntegers Return integers above 2^53 as `JSON.rawJSON` objects, which `JSON.stringify` writes with every digit.
+   * @param options.exactIntegers Return integers above 2^53 as `JSON.rawJSON` objects, which `JSON.stringify` writes with
+   * every digit.
    */
   async get(
     service: string,
@@ -45,9 +46,9 @@ export class StateAdmin {
   }
 
   /**
-   * Keys of all objects, the longest queues first.
+   * Returns the keys of all objects, longest queue first.
    *
-   * @param options.prefix Only keys that begin so.
+   * @param options.prefix Return only keys that start with this prefix.
    */
   objects(
     options: { readonly service?: string; readonly prefix?: string; readonly limit?: number } = {},
@@ -55,7 +56,7 @@ export class StateAdmin {
     return this.#transport.json(["objects"], { query: { ...options } });
   }
 
-  /** Who holds a key and why it is not done, and the invocations that wait for the key, in their order. */
+  /** Returns the invocation that holds a key's lock, the reason it has not completed, and the queued invocations in order. */
   queue(
     service: string,
     key: string,
@@ -65,7 +66,7 @@ export class StateAdmin {
   }
 
   /**
-   * Changes some entries of a key's state, and leaves the others.
+   * Changes some entries of a key's state and leaves the others unchanged.
    *
    * @example await admin.state.patch("counter", "visits", { entries: { count: 0 }, expectedVersion: 7 });
    */

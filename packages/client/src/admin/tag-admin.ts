@@ -6,7 +6,7 @@ import { itemsOf, type Listed } from "./listed.ts";
 /** A service, or one of its handlers. */
 export type TagTarget = { readonly service: string; readonly handler?: string };
 
-/** Tags: the fields of inputs by which invocations are found. */
+/** Manages tags, which are the input fields that operators can use to search for invocations. */
 export class TagAdmin {
   readonly #transport: Transport;
 
@@ -14,14 +14,14 @@ export class TagAdmin {
     this.#transport = transport;
   }
 
-  /** The tags that new invocations get, from their handlers and from operators. */
+  /** Returns the tags that new invocations receive, whether defined by handlers or by operators. */
   async list(service?: string): Promise<readonly TagInfo[]> {
     return itemsOf(await this.#transport.json<Listed<TagInfo>>(["tags"], { query: { service } }));
   }
 
   /**
-   * Says where tags are in the input, for handlers of any SDK. It holds for new invocations, also after a deploy. Returns all tags of the
-   * service.
+   * Defines tags by their paths in the input. This works for handlers of any SDK. The tags apply to new invocations and
+   * persist across deploys. Returns all tags of the service.
    *
    * @example await admin.tags.set({ service: "billing" }, { customer: "$.customer.id" });
    */
@@ -29,7 +29,10 @@ export class TagAdmin {
     return itemsOf(await this.#transport.exchange<Listed<TagInfo>>("PUT", ["tags"], { ...target, paths }));
   }
 
-  /** Takes back what `set` has said. Invocations keep the tags that they have. Returns the remaining tags of the service. */
+  /**
+   * Removes a tag that was defined with `set`. Existing invocations keep their tags. Returns the remaining tags of the
+   * service.
+   */
   async delete(target: TagTarget, name: string): Promise<readonly TagInfo[]> {
     const query = { ...target, name };
     return itemsOf(await this.#transport.json<Listed<TagInfo>>(["tags"], { method: "DELETE", query }));

@@ -30,7 +30,7 @@ test("an aborted request rejects with the reason of its signal", async (t) => {
   await assert.rejects(defaultFetch(halfway, { signal: controller.signal }), reason);
 });
 
-test("a redirect is an answer like others", async (t) => {
+test("a redirect is returned like any other response", async (t) => {
   const url = await serve(t, (_, response) => response.writeHead(308, { location: "/other" }).end("moved"));
   const response = await defaultFetch(url, { method: "POST", body: "1" });
   assert.deepEqual(
@@ -39,7 +39,7 @@ test("a redirect is an answer like others", async (t) => {
   );
 });
 
-test("a body that is too large for memory is passed on as it comes, and a cut one fails", async (t) => {
+test("a body that is too large for memory is streamed, and a truncated one fails", async (t) => {
   let cut = (): void => {};
   const url = await serve(t, (_, response) => {
     response.writeHead(200, { "content-length": 2 ** 40 }).write("first");

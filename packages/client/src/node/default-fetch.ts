@@ -1,15 +1,15 @@
 /**
- * The part of `fetch` that the client needs, on node:http. Redirects are returned like any other response. The global `fetch` of
- * Node gives up after five minutes without an answer, but a call waits for its outcome as long as that takes; and its idle
- * connections keep the process alive.
+ * Implements the subset of `fetch` that the client needs, on top of node:http. Redirects are returned like any other
+ * response. Node's global `fetch` is unsuitable for two reasons. It times out after five minutes without a response, whereas
+ * a call must wait indefinitely for its outcome. Its idle connections also keep the process alive.
  */
 import { request as requestHttp, type IncomingMessage } from "node:http";
 import { request as requestHttps } from "node:https";
 import { Readable } from "node:stream";
 
-/** Its lines come one by one, for as long as the connection lasts. */
+/** Responses of this type are streamed line by line for as long as the connection lasts. */
 const LINES_TYPE = "application/x-ndjson";
-/** Larger bodies, those of backups, are passed on as they come. */
+/** Larger bodies, such as backups, are streamed instead of buffered. */
 const KEPT_BYTES_MAX = 64 * 1024 * 1024;
 
 export const defaultFetch: typeof fetch = async (input, init = {}) => {
@@ -59,7 +59,7 @@ function pairs(flat: readonly string[]): Array<[string, string]> {
   return result;
 }
 
-/** "localhost" has two addresses. When both fail, the error has no message of its own. */
+/** Gives an AggregateError a message. "localhost" has two addresses, and when both fail, the error has no message of its own. */
 function readable(error: Error): Error {
   if (!(error instanceof AggregateError)) return error;
   const reasons = (error.errors as readonly Error[]).map(({ message }) => message);

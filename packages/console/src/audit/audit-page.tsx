@@ -1,4 +1,4 @@
-/** Who changed what, and why. Its filters are in the address. */
+/** The audit log page, which shows who changed what and why. Its filters are stored in the URL. */
 
 import type { AuditEntry, AuditFilter, Page as ListPage } from "@holdfast/client";
 import { counted } from "@holdfast/protocol";

@@ -1,4 +1,4 @@
-/** Which changes are shown, as the address has it. */
+/** The filters of the audit page, as stored in the URL. */
 
 import { DAY, HOUR } from "@holdfast/protocol";
 
@@ -10,7 +10,7 @@ export type AuditQuery = {
   readonly since?: string;
 };
 
-/** As the command line takes them. */
+/** The selectable periods. Each value is a duration that the CLI also accepts. */
 export const PERIODS = [
   { value: "1h", text: "In the last hour", ms: HOUR },
   { value: "1d", text: "In the last day", ms: DAY },
@@ -33,7 +33,7 @@ export function readAuditQuery({
   };
 }
 
-/** Behind `holdfast`. */
+/** Returns the arguments of the equivalent `holdfast` command. */
 export function auditWords({ name, action, contains, since }: AuditQuery): readonly string[] {
   const options = [
     ...(name === undefined ? [] : [`--name=${name}`]),

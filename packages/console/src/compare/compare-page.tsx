@@ -1,4 +1,4 @@
-/** Two runs side by side, with their steps aligned by name and order. */
+/** Shows two runs side by side, with their steps aligned by name and order. */
 import type { InvocationDetail, InvocationSummary } from "@holdfast/client";
 import {
   compareRuns,
@@ -23,9 +23,9 @@ import { StoredValue } from "../parts/stored-value.tsx";
 
 type ComparePageProps = {
   readonly id: string;
-  /** Undefined: the page offers what it can be compared with. */
+  /** The run to compare with. If undefined, the page lists candidates. */
   readonly other: string | undefined;
-  /** Also shows the steps that do not differ. */
+  /** True to also show the steps that do not differ. */
   readonly isWhole: boolean;
 };
 
@@ -35,7 +35,7 @@ export function ComparePage({ id, other, isWhole }: ComparePageProps): JSX.Eleme
 
 const OFFERED = 20;
 
-/** The runs before and after it, then others of the same handler, the newest first. */
+/** Lists the candidates: the runs that this one was restarted from or as, then other runs of the same handler, newest first. */
 function Choice({ id }: { readonly id: string }): JSX.Element {
   const { admin } = useSession();
   const answer = useAnswer(async () => {
@@ -94,7 +94,7 @@ function Title({ of }: { readonly of: InvocationSummary }): JSX.Element {
   );
 }
 
-/** Of each run. The command line compares all. */
+/** The maximum number of journal entries compared per run. The CLI compares all entries. */
 const ENTRIES_MAX = 20_000;
 
 type ComparisonProps = { readonly ids: readonly [string, string]; readonly isWhole: boolean };
@@ -160,7 +160,7 @@ function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
   );
 }
 
-/** Another duration is only worth the heading if nothing else differs. */
+/** Returns the heading. It mentions a difference in duration only if nothing else differs. */
 function headingOf(different: readonly ComparedStep[]): string {
   const step =
     different.find(({ differences }) => differences.some((each) => each !== "duration")) ?? different[0];
@@ -222,7 +222,7 @@ function Step({ step }: { readonly step: ComparedStep }): JSX.Element {
 
 type SideProps = { readonly side: ComparedSide | undefined };
 
-/** How it ended and how long it took, in a few words. */
+/** Briefly shows a step's outcome and duration. */
 function Brief({ side }: SideProps): JSX.Element {
   if (side === undefined) return <span class="none">–</span>;
   const { isOpen, failure, tookMs } = side;
