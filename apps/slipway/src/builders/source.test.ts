@@ -21,7 +21,7 @@ function folder(t: TestContext, files: Files): string {
 describe("the source of an application", () => {
   const app = { "package.json": { name: "@acme/Web_Shop", scripts: { start: "node x.js" } } };
 
-  it("has its name from slipway.json, package.json or its directory", (t) => {
+  it("takes its name from slipway.json, package.json or its directory", (t) => {
     assert.equal(findSource(folder(t, app), "/data").name, "Web_Shop");
     assert.equal(findSource(folder(t, { "server.js": "" }), "/data").name, "My Shop_");
     assert.equal(
@@ -30,7 +30,7 @@ describe("the source of an application", () => {
     );
   });
 
-  it("has settings in whatever encoding an editor or a shell has written them", (t) => {
+  it("reads settings in any encoding that an editor or shell produces", (t) => {
     const root = folder(t, app);
     writeFileSync(join(root, "slipway.json"), Buffer.from('\uFEFF{ "name": "bakery" }\r\n', "utf16le"));
     assert.equal(findSource(root, "/data").name, "bakery");
@@ -38,7 +38,7 @@ describe("the source of an application", () => {
     assert.equal(findSource(root, "/data").name, "cafe");
   });
 
-  it("leaves out what is installed or made anew, and Slipway's own data", (t) => {
+  it("omits installed and generated files, and Slipway's own data", (t) => {
     const root = folder(t, { ...app, "env/pyvenv.cfg": "", "src/node_modules/x/index.js": "" });
     const { leaveOut } = findSource(root, join(root, "own data"));
     const isLeftOut = (path: string): boolean => leaveOut(path, true);
@@ -51,7 +51,7 @@ describe("the source of an application", () => {
     assert.deepEqual(["src", "data", ".github"].map(isLeftOut), [false, false, false]);
   });
 
-  it("follows .gitignore up to the repository's root, and .slipwayignore", (t) => {
+  it("follows .gitignore files up to the repository root, and .slipwayignore", (t) => {
     const repository = folder(t, {
       ".git/HEAD": "",
       ".gitignore": "*.log\r\n/shop/tmp\r\n.env\r\n",
@@ -122,7 +122,7 @@ describe("the source of an application", () => {
     assert.deepEqual(source.notices, []);
   });
 
-  it("is uploaded whole when the repository ignores all of it: a site that was built here", (t) => {
+  it("is uploaded in full if the repository ignores the whole directory, such as a locally built site", (t) => {
     const repository = folder(t, {
       ".git/HEAD": "",
       ".gitignore": "dist",
@@ -133,7 +133,7 @@ describe("the source of an application", () => {
     assert.equal(leaveOut("a.css", false), false);
   });
 
-  it("begins at the root of its workspace, of npm, yarn or pnpm", (t) => {
+  it("is rooted at its npm, Yarn or pnpm workspace", (t) => {
     const web = { "apps/web/package.json": app["package.json"], "other/package.json": app["package.json"] };
     const roots: readonly Files[] = [
       { "package.json": { workspaces: ["apps/*"] } },
@@ -152,7 +152,7 @@ describe("the source of an application", () => {
     }
   });
 
-  it("is refused with what is wrong", (t) => {
+  it("is rejected with an explanation", (t) => {
     const root = folder(t, { "notes.txt": "" });
     const refused =
       (path: string): (() => unknown) =>

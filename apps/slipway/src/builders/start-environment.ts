@@ -7,8 +7,8 @@ import { OWN_FOLDER, quote } from "./site.ts";
 const FILE = `${OWN_FOLDER}/environment.sh`;
 
 /**
- * Adds the files to an application that it needs to start. Returns what its command lines begin with: its variables, and its own
- * programs on the search path, wherever it is unpacked.
+ * Adds the files that an application needs to start. Returns a prefix for its command lines, which sets its variables and
+ * adds its programs to `PATH` wherever it is unpacked.
  */
 export function addStartFiles(
   directory: string,
@@ -16,7 +16,7 @@ export function addStartFiles(
   files: Readonly<Record<string, string>>,
 ): string {
   const variables = Object.entries(plan.environment)
-    .filter(([name]) => /^[a-z_]\w*$/i.test(name)) // A shell knows no others.
+    .filter(([name]) => /^[a-z_]\w*$/i.test(name)) // A shell accepts no other variable names.
     .map(([name, value]) => `export ${name}=${quote(value)}\n`);
   const path = plan.path.map((folder) => `$PWD/${folder}:`).join("");
   const lines = path === "" ? variables : [`export PATH="${path}$PATH"\n`, ...variables];

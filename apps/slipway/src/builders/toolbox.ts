@@ -6,24 +6,24 @@ import { delimiter, join } from "node:path";
 import { UV } from "./python-plan.ts";
 import { quote } from "./site.ts";
 
-/** Runs a command line in a folder. Rejects if it fails. */
+/** Runs a command line in a directory. Rejects if the command fails. */
 export type RunCommand = (command: string, directory: string) => Promise<void>;
 
 /**
- * Package managers that the machine does not have. Each version is kept in a folder of the data directory, and put on
- * the search path of the builds that need it.
+ * Installs package managers that the machine lacks. Each version has its own directory under the data directory, and is
+ * added to the `PATH` of the builds that need it.
  */
 export class Toolbox {
   readonly #directory: string;
   readonly #workDirectory: string;
 
-  /** Installations begin in the directory for work, which is cleared at a start: a crash leaves nothing. */
+  /** Installations are staged in `workDirectory`, which is cleared at startup, so a crash leaves nothing behind. */
   constructor(directory: string, workDirectory: string) {
     this.#directory = directory;
     this.#workDirectory = workDirectory;
   }
 
-  /** Folders for the search path. `path` is the machine's own. */
+  /** Installs the tools and returns the directories to add to `PATH`. `path` is the machine's own `PATH`. */
   async prepare(tools: readonly string[], path: string, run: RunCommand): Promise<readonly string[]> {
     const folders: string[] = [];
     for (const tool of tools) {
@@ -37,7 +37,7 @@ export class Toolbox {
     const home = join(this.#directory, tool.replaceAll("/", "+"));
     const programs = tool === UV ? join(home, "bin") : join(home, "node_modules", ".bin");
     if (existsSync(home)) return programs;
-    // Aside first: a folder that has its name is complete.
+    // Install into a temporary directory and then rename it, so that a directory with the final name is always complete.
     const aside = join(this.#workDirectory, `tool.${randomBytes(4).toString("hex")}`);
     await mkdir(aside, { recursive: true });
     await mkdir(this.#directory, { recursive: true });
@@ -47,7 +47,8 @@ export class Toolbox {
           ? `python3 -m pip install --quiet --disable-pip-version-check --target . ${UV}`
           : `npm install --prefix . --no-audit --no-fund --loglevel=error ${quote(tool)}`;
       await run(command, aside);
-      // Another build may have installed it meanwhile. None waits for another's installation, which may hang.
+      // Another build may have installed the tool in the meantime. Builds do not wait for each other's installations, which
+      // may hang.
       if (!existsSync(home)) renameSync(aside, home);
     } finally {
       await rm(aside, { recursive: true, force: true });
@@ -62,7 +63,7 @@ function isOnPath(program: string, path: string): boolean {
       accessSync(join(folder, program), constants.X_OK);
       return true;
     } catch {
-      return false; // Not there, or not for this user.
+      return false; // The file is missing or not executable by this user.
     }
   });
 }

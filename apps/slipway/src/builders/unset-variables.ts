@@ -3,11 +3,11 @@ import { join } from "node:path";
 import { skimText } from "../app-files/text-files.ts";
 import { OWN_VARIABLES, parseEnvFile } from "../model/env-file.ts";
 
-/** Files in which an application says which variables it needs. The first that exists counts. */
+/** The files in which an application lists the variables it needs. The first one that exists is used. */
 export const EXAMPLES = [".env.example", ".env.sample", ".env.template", ".env.dist"];
 const GIVEN_BY_SLIPWAY = [...OWN_VARIABLES, "NODE_ENV", "DATA_DIR"];
 
-/** Names the variables of the application's example file that it gets neither from Slipway nor from a `.env` of its own. */
+/** Returns a warning about variables in the example file that are set neither by Slipway nor by the application's own `.env`. */
 export function unsetVariablesWarning(directory: string, set: readonly string[]): string | undefined {
   const example = EXAMPLES.find((name) => skimText(join(directory, name)) !== "");
   if (example === undefined) return undefined;
@@ -17,7 +17,10 @@ export function unsetVariablesWarning(directory: string, set: readonly string[])
   return `${example} names variables that are not set: ${unset.join(", ")}. To set one: env set NAME`;
 }
 
-/** Nobody runs an example, so it may have prose and unclosed quotes. Then the lines count that look like variables. */
+/**
+ * Returns the variable names in a file. Example files are never loaded, so they may contain prose or unclosed quotes. In
+ * that case, falls back to the lines that look like variables.
+ */
 function namesIn(path: string): readonly string[] {
   const text = skimText(path);
   try {

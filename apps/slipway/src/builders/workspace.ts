@@ -1,4 +1,4 @@
-/** Workspaces of npm, pnpm and yarn: several packages in one tree, which are installed together. */
+/** Supports npm, pnpm and Yarn workspaces, in which several packages in one tree are installed together. */
 
 import { globSync } from "node:fs";
 import { dirname, join, matchesGlob, relative } from "node:path";
@@ -8,7 +8,7 @@ import { readText } from "../app-files/text-files.ts";
 
 const PNPM_FILE = "pnpm-workspace.yaml";
 
-/** The root of the workspace that the folder belongs to, or the folder itself if there is none. */
+/** Returns the root of the workspace that contains the directory, or the directory itself if there is no workspace. */
 export function workspaceRoot(folder: string): string {
   for (let above = dirname(folder), last = folder; above !== last; last = above, above = dirname(above)) {
     if (isMember(relative(above, folder).replaceAll("\\", "/"), patternsOf(above))) return above;
@@ -16,18 +16,18 @@ export function workspaceRoot(folder: string): string {
   return folder;
 }
 
-/** Patterns of the folders that a root's packages are in. A pattern with "!" takes folders out again. */
+/** Returns the glob patterns of a workspace's package directories. A pattern that starts with "!" excludes directories. */
 function patternsOf(root: string): readonly string[] {
   const pnpm = readText(join(root, PNPM_FILE));
   if (pnpm !== undefined) return pnpmPatterns(pnpm);
   try {
     return readManifest(root)?.workspaces ?? [];
   } catch {
-    return []; // A broken file above the application is none of its business.
+    return []; // An invalid file in a parent directory must not affect the application.
   }
 }
 
-/** The list `packages` of a pnpm-workspace.yaml, in either of YAML's spellings. */
+/** Parses the `packages` list of a pnpm-workspace.yaml, in flow or block style. */
 function pnpmPatterns(yaml: string): readonly string[] {
   const [, inline, block] =
     /^packages:[ \t]*(?:\[([^\]]*)\]|(?:#.*)?\r?\n((?:[ \t]*(?:-.*|#.*)?\r?\n?)*))/m.exec(yaml) ?? [];
@@ -50,14 +50,14 @@ function isMember(path: string, patterns: readonly string[]): boolean {
 
 /** A package of the workspace. */
 export interface LocalPackage {
-  /** Relative to the root. */
+  /** The package's directory, relative to the workspace root. */
   readonly folder: string;
   readonly manifest: Manifest;
 }
 
 /**
- * The workspace's packages that one of its packages needs, directly or not, without itself. Each comes after those that it needs
- * itself, so they can be built in this order.
+ * Returns the workspace packages that the package in `folder` depends on, directly or transitively. The result is in build
+ * order (dependencies first) and excludes the package itself.
  */
 export function neededPackages(root: string, folder: string): readonly LocalPackage[] {
   const byName = new Map<string, LocalPackage>();
@@ -70,7 +70,7 @@ export function neededPackages(root: string, folder: string): readonly LocalPack
     for (const name of manifest?.dependencies ?? []) {
       const local = byName.get(name);
       if (local === undefined || seen.has(name)) continue;
-      seen.add(name); // First, because packages may need each other.
+      seen.add(name); // Mark it before recursing, because dependencies may be circular.
       visit(local.manifest);
       needed.add(local);
     }
@@ -79,7 +79,7 @@ export function neededPackages(root: string, folder: string): readonly LocalPack
   return [...needed].filter((local) => local.folder !== folder);
 }
 
-/** All packages of the workspace with this root. */
+/** Returns all packages of the workspace at `root`. */
 export function localPackages(root: string): readonly LocalPackage[] {
   const patterns = patternsOf(root);
   const manifests = patterns

@@ -7,11 +7,14 @@ export interface InterruptOptions {
   readonly context: CommandContext;
   readonly view: ProgressView;
   readonly deployment: string;
-  /** Ends the watching. The deployment goes on. */
+  /** Stops watching. The deployment continues. */
   readonly leave: () => void;
 }
 
-/** Ctrl-C while a deployment is watched: asks whether that is to end, or the deployment. Without a terminal, and the second time, it leaves. */
+/**
+ * Handles Ctrl-C while watching a deployment. Asks whether to cancel the deployment or only stop watching. Without a
+ * terminal, or on a second Ctrl-C, stops watching.
+ */
 export function askAtInterrupt({ context, view, deployment, leave }: InterruptOptions): { close(): void } {
   const { input, terminal } = context.caller;
   const asking = new AbortController();
@@ -37,7 +40,7 @@ export function askAtInterrupt({ context, view, deployment, leave }: InterruptOp
     }
     isAsking = true;
     ask()
-      // It has ended meanwhile, which is shown, or Slipway has stopped.
+      // Either the deployment has finished in the meantime, which is shown elsewhere, or Slipway has stopped.
       .catch((error: unknown) => asking.signal.aborted || view.print(`  Not cancelled: ${String(error)}`))
       .finally(() => (isAsking = false));
   };

@@ -5,7 +5,7 @@ import { UsageError } from "../platform/config.ts";
 import { printable } from "../text/printable.ts";
 import type { Caller } from "./caller.ts";
 
-/** Asks a question that is answered with yes or no. Where nobody can answer, `flag` has to have said yes. */
+/** Asks a yes/no question. Without a terminal, throws an error that tells the user to pass `flag`. */
 export async function confirm(caller: Caller, question: string, flag = "--yes"): Promise<boolean> {
   if (caller.terminal.keys === undefined)
     throw new UsageError(`${question}\nThere is no terminal on which to ask. To say yes, add ${flag}.`);
@@ -17,7 +17,7 @@ export async function confirm(caller: Caller, question: string, flag = "--yes"):
   }
 }
 
-/** Text of bytes that the user has brought. Says so if their encoding is a guess. */
+/** Decodes user-supplied bytes as text. Prints a warning if the encoding had to be guessed. */
 export function textOf({ printError }: Caller, bytes: Uint8Array): string {
   const { text, guessedLine } = decodeText(bytes);
   if (guessedLine === undefined) return text;
@@ -30,8 +30,8 @@ export function textOf({ printError }: Caller, bytes: Uint8Array): string {
 }
 
 /**
- * Reads a secret: from a terminal one line that is not shown, from a pipe all of it. A single line loses the end that `echo` adds.
- * Several keep theirs, without which OpenSSH refuses a key.
+ * Reads a secret: one hidden line from a terminal, or all input from a pipe. Strips the newline that `echo` adds to a single
+ * line. Multiline input keeps its final newline, because OpenSSH rejects a key without it.
  */
 export async function readSecret(caller: Caller, name: string): Promise<string> {
   const { terminal, input, printError } = caller;
@@ -47,7 +47,7 @@ export async function readSecret(caller: Caller, name: string): Promise<string> 
   try {
     let typed = "";
     for await (const text of keys as AsyncIterable<string>) {
-      // What is pasted arrives at once.
+      // Pasted text arrives in a single chunk.
       if (/[\r\n][^\r\n]/.test(text))
         throw new UsageError(
           "That has several lines. Pipe it in, or add < FILE to the command. Nothing was changed.",

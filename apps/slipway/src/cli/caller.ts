@@ -5,23 +5,23 @@ import { programOf } from "../platform/installation.ts";
 import { printable } from "../text/printable.ts";
 import { openTerminal, type Terminal } from "./terminal.ts";
 
-/** Who called a command, and what it may use of the process. */
+/** The context in which a command was invoked, and the process resources that it may use. */
 export interface Caller {
   readonly environment: Environment;
-  /** The folder of the user's shell. */
+  /** The working directory of the user's shell. */
   readonly folder: string;
   /** What the user typed before the command, such as "npx slipway". */
   readonly program: string;
   readonly terminal: Terminal;
   readonly input: NodeJS.ReadStream;
-  /** For bytes that are passed on as they are. */
+  /** The output streams, for passing bytes through unchanged. */
   readonly outputs: Readonly<Record<"stdout" | "stderr", Writable>>;
   readonly printError: (text: string) => void;
 }
 
 export function callerOf(process: NodeJS.Process): Caller {
   const { env: environment, stdin: input, stdout: output, stderr } = process;
-  stderr.on("error", () => undefined); // Its reader has gone.
+  stderr.on("error", () => undefined); // The reader has closed the stream.
   return {
     environment,
     folder: userFolder(environment, process.cwd()),

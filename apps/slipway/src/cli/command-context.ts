@@ -9,11 +9,11 @@ export interface SharedOptions extends ConnectionOptions {
   readonly json?: boolean;
 }
 
-/** What a command works with. */
+/** Gives a command access to its caller, its options and the Slipway server. */
 export class CommandContext {
   readonly caller: Caller;
   readonly options: SharedOptions;
-  /** The words of the command line, as they were given. */
+  /** The command-line arguments, as given. */
   readonly line: readonly string[];
   #found: Found | undefined = undefined;
 
@@ -23,12 +23,12 @@ export class CommandContext {
     this.options = options;
   }
 
-  /** The Slipway that the command is for. Throws `NotRunningError`. */
+  /** The Slipway server that the command targets. Throws `NotRunningError`. */
   get slipway(): Found {
     return (this.#found ??= findSlipway(this.options, this.caller.environment, this.caller.folder));
   }
 
-  /** It may have been started again since. */
+  /** Discards the cached connection, because Slipway may have restarted. */
   lookAgain(): void {
     this.#found = undefined;
   }
@@ -41,7 +41,7 @@ export class CommandContext {
     return { program: this.caller.program, flags: connectionFlags(this.options, this.caller.folder) };
   }
 
-  /** Another command, as the user can type it. */
+  /** Formats another command so that the user can copy and run it. */
   command(text: string): string {
     return commandText(this.words, text);
   }
@@ -50,7 +50,7 @@ export class CommandContext {
     this.caller.terminal.screen.write(`${text}\n`);
   }
 
-  /** Prints a result: for programs with --json, else for people. */
+  /** Prints a result as JSON with --json, and as text otherwise. */
   answer(value: unknown, text: () => string): void {
     this.print(this.options.json === true ? JSON.stringify(value, null, 2) : text());
   }

@@ -6,7 +6,7 @@ import { styleOf } from "../text/style.ts";
 import { commandsDocument } from "./commands-document.ts";
 import { createProgram } from "./program.ts";
 
-it("the page of commands has them all, with their options", () => {
+it("the command reference lists all commands and their options", () => {
   const terminal = {
     screen: { isTerminal: false, columns: 80, write: () => undefined },
     style: styleOf(false),

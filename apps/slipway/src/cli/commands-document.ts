@@ -1,6 +1,6 @@
 import type { Command, Option } from "commander";
 
-/** All commands as tables, for docs/slipway/commands.md. */
+/** Renders all commands as Markdown for docs/slipway/commands.md. */
 export function commandsDocument(program: Command): string {
   const shared = ["## Options of all commands", "", ...optionTable(program.options)];
   const parts = program.commands.flatMap((command) =>

@@ -22,7 +22,7 @@ const SAMPLE = new URL("../../sample-app", import.meta.url).pathname;
 const BROKEN = new URL("../testing/broken-app", import.meta.url).pathname;
 
 describe("npm start", () => {
-  it("--once deploys the sample, has it answer through the edge, and leaves nothing running", async () => {
+  it("--once deploys the sample, serves it through the edge proxy, and leaves nothing running", async () => {
     await using data = new TestData();
     const slipway = data.start("--once");
     const exitCode = await slipway.exited;
@@ -34,7 +34,7 @@ describe("npm start", () => {
     await untilNothingRuns(data);
   });
 
-  it("serves, deploys again, rolls back, and goes on after kill -9", async () => {
+  it("serves, redeploys, rolls back, and recovers after kill -9", async () => {
     await using data = new TestData();
     const { slipway, port } = await startLive(data);
     const where = async (): Promise<unknown> =>
@@ -76,14 +76,14 @@ describe("npm start", () => {
     assert.deepEqual([samePort, ...new Set(answers)], [port, 200], "no visitor notices");
     assert.doesNotMatch(next.output, /deploying|resuming/);
     assert.equal(data.deployments().length, count);
-    // Processes are found in /proc.
+    // Finding processes requires /proc.
     if (process.platform === "linux") assert.deepEqual(findInstances(data.directory), before);
     assert.equal(await next.terminate(), 0);
     await untilNothingRuns(data);
   });
 });
 
-it("git push deploys, says how it goes on, and fails with its deployment", async (t) => {
+it("git push deploys, reports progress, and fails if the deployment fails", async (t) => {
   if (!hasGit()) {
     t.skip("there is no git: apt-get install git");
     return;
@@ -106,7 +106,7 @@ it("git push deploys, says how it goes on, and fails with its deployment", async
   await git("remote", "add", "slipway", `${controlOf(data)}/git/shop`);
   const server = 'require("http").createServer((_, answer) => answer.end("open")).listen(process.env.PORT);';
   await commit({ "server.js": server });
-  // What is committed is deployed, whatever .gitignore says by now.
+  // Committed files are deployed even if .gitignore now lists them.
   await commit({ ".gitignore": "*.js" });
   const pushed = await git("push", "slipway", "main");
   assert.match(pushed.stderr, /remote: .*shop is live: http:\/\/shop\.localhost/);
@@ -114,7 +114,7 @@ it("git push deploys, says how it goes on, and fails with its deployment", async
 
   await git("checkout", "--quiet", "-b", "next");
   await commit({ "package.json": '{"scripts":{"build":"echo no wood; exit 3","start":"node server.js"}}' });
-  // The second time, too: what has failed is tried again.
+  // Push twice: a failed commit is deployed again on the second push.
   for (let pushes = 0; pushes < 2; pushes++) {
     await assert.rejects(git("push", "slipway", "next"), ({ stderr }: { readonly stderr: string }) => {
       assert.equal(stderr.match(/remote: +│ no wood/g)?.length, 1, stderr);

@@ -10,30 +10,33 @@ import {
 import { isAlive, readRunFacts } from "../platform/data-lock.ts";
 import { SlipwayClient, SlipwayError } from "../web/api/client.ts";
 
-/** Another process has the port by now. */
+/** The status returned when a different process now owns the port. */
 const STATUS_SOMEBODY_ELSE = 421;
 
 export interface ConnectionOptions {
   readonly data?: string;
   readonly url?: string;
   readonly token?: string;
-  /** As it was given to the Slipway that is meant. */
+  /** The control port that the target Slipway was started with. */
   readonly controlPort?: string;
 }
 
 export interface Found {
   readonly client: SlipwayClient;
   readonly url: string;
-  /** It runs on this machine, and sees the same files. */
+  /** True if Slipway runs on this machine and sees the same files. */
   readonly isHere: boolean;
 }
 
-/** No Slipway runs where the command looked for one. */
+/** Thrown when Slipway is not running where the command expected it. */
 export class NotRunningError extends Error {
   override readonly name = "NotRunningError";
 }
 
-/** The Slipway at --url, else the one of this machine at --control-port, else the one that runs on the data directory. */
+/**
+ * Finds the target Slipway: at --url, otherwise on this machine at --control-port, otherwise the one that runs on the data
+ * directory.
+ */
 export function findSlipway(options: ConnectionOptions, environment: Environment, folder: string): Found {
   const token = options.token ?? environment["SLIPWAY_TOKEN"] ?? "";
   const access = token === "" ? {} : { token };
@@ -55,7 +58,10 @@ export function findSlipway(options: ConnectionOptions, environment: Environment
   };
 }
 
-/** Flags with which another command reaches the same Slipway. What the environment says holds for that one, too. */
+/**
+ * Returns the flags that make another command target the same Slipway. Omits settings from the environment, which apply to
+ * that command too.
+ */
 export function connectionFlags(options: ConnectionOptions, folder: string): string {
   if (options.url !== undefined) return ` --url ${addressOf(options.url)}`;
   if (options.data !== undefined)
@@ -63,14 +69,17 @@ export function connectionFlags(options: ConnectionOptions, folder: string): str
   return portAddress(options) === undefined ? "" : ` --control-port ${options.controlPort}`;
 }
 
-/** The address at which the user expects it, unless the data directory says it. */
+/** Returns the address that the user specified, or undefined if the data directory determines it. */
 export function namedAddress(options: ConnectionOptions, environment: Environment): string | undefined {
   const usual = options.data === undefined ? environment["SLIPWAY_URL"] : undefined;
   const url = options.url ?? portAddress(options) ?? usual ?? "";
   return url === "" ? undefined : addressOf(url);
 }
 
-/** Whoever names the data directory or an address means that. The port is then one that a start would take. */
+/**
+ * Returns the local address for --control-port. --data and --url take precedence, in which case the port is only a startup
+ * setting.
+ */
 function portAddress({ url, data, controlPort = "" }: ConnectionOptions): string | undefined {
   if (url !== undefined || data !== undefined || controlPort === "") return undefined;
   const port = readSetting(SETTINGS.controlPort, controlPort);
@@ -87,7 +96,7 @@ export function isConnectionLost(error: unknown): boolean {
 export function isNotRunning(error: unknown): boolean {
   if (error instanceof NotRunningError) return true;
   if (error instanceof SlipwayError) return error.status === STATUS_SOMEBODY_ELSE;
-  // What `fetch` throws when there is no connection.
+  // `fetch` throws this when it cannot connect.
   return error instanceof TypeError && error.cause !== undefined;
 }
 

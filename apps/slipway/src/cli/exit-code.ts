@@ -1,15 +1,15 @@
 /** Exit codes of all commands. Scripts may rely on them; docs/slipway/commands.md lists them. */
 export const ExitCode = {
-  /** Done. Of a deployment: it is live. */
+  /** Success. For a deployment, this means that it is live. */
   ok: 0,
   failed: 1,
-  /** The command line is not valid. Nothing was done. */
+  /** The command line is invalid. Nothing was changed. */
   usage: 2,
   /** The deployment, rollback or promotion was cancelled, or a later request has taken effect instead. */
   overtaken: 3,
-  /** No Slipway runs there. */
+  /** Slipway is not running at the target address or data directory. */
   notRunning: 4,
-  /** Ctrl-C. A deployment that was watched goes on. */
+  /** Interrupted with Ctrl-C. A deployment that was being watched continues. */
   interrupted: 130,
 } as const;
 

@@ -9,7 +9,7 @@ import type { CommandContext } from "./command-context.ts";
 import { isConnectionLost, isNotRunning, namedAddress, NotRunningError } from "./connection.ts";
 import { ExitCode } from "./exit-code.ts";
 
-/** Prints why a command could not be carried out, and what helps. */
+/** Prints why a command failed, with suggested fixes. Returns the exit code. */
 export async function explainFailure(error: unknown, context: CommandContext): Promise<ExitCode> {
   const { caller, options } = context;
   const { printError } = caller;
@@ -49,7 +49,7 @@ export async function explainFailure(error: unknown, context: CommandContext): P
     say(message, error.code, lines);
     return ExitCode.failed;
   }
-  // A folder that this command has read itself. By its name, because most commands do not load the SDK.
+  // An error about a directory that this command read locally. Matched by name, because most commands do not load the SDK.
   if (error instanceof Error && error.name === "TerminalError" && "code" in error) {
     say(error.message, String(error.code));
     return ExitCode.failed;
@@ -57,7 +57,7 @@ export async function explainFailure(error: unknown, context: CommandContext): P
   throw error;
 }
 
-/** A line about the applications that go on without a Slipway, if there are any. */
+/** Returns a notice if applications are still running without Slipway. */
 export async function leftRunning(context: CommandContext): Promise<readonly string[]> {
   const { isServing } = await import("../platform/left-running.ts");
   const { options, caller } = context;

@@ -27,19 +27,22 @@ import type { RegistryServer } from "../web/registry/registry-server.ts";
 import { watchKeys } from "./keys.ts";
 import type { Terminal } from "./terminal.ts";
 
-/** Time limit for an instance that was live before to be healthy again, ms. */
+/** How long to wait for a previously live instance to become healthy again. */
 const SERVED_TIMEOUT_MS = 60_000;
-/** Deployments whose steps are shown at the same time. */
+/** The maximum number of deployments whose steps are shown concurrently. */
 const FOLLOWED_MAX = 20;
 
 export interface StartCommand {
-  /** What to deploy at the start. "sample": the sample, unless something is live. "nothing": for a service manager. */
+  /**
+   * What to deploy at startup. "sample" deploys the sample unless something is already live. "nothing" is for service
+   * managers.
+   */
   readonly deploy: "sample" | "nothing" | { readonly directory: string };
-  /** Stop when the deployment has come to its end. */
+  /** Whether to exit when the deployment finishes. */
   readonly once: boolean;
-  /** Leave the edge and the applications to the next Slipway. */
+  /** Whether to leave the edge proxy and the applications running for the next Slipway process. */
   readonly keepApps: boolean;
-  /** How it was called: "npm start --". */
+  /** The command that invoked Slipway, such as "npm start --". */
   readonly program: string;
 }
 
@@ -57,13 +60,13 @@ interface Parts {
 
 const TOKEN_BYTES = 24;
 
-/** Slipway in a terminal: starts, shows all deployments, whoever begins them, and ends on request. */
+/** Runs Slipway in a terminal. Shows every deployment, regardless of who started it, and shuts down on request. */
 export class Foreground {
   readonly #parts: Parts;
   readonly #words: CallingWords;
   readonly #quit = new AbortController();
   readonly #startedAt = Date.now();
-  /** What `d` deploys and `r` rolls back. */
+  /** The target of the `d` (deploy) and `r` (roll back) keys. */
   #latest: { readonly directory: string | undefined; readonly project: string } | undefined = undefined;
   readonly #shown = new Map<string, Promise<boolean>>();
   #isWelcome = false;
@@ -73,14 +76,14 @@ export class Foreground {
     this.#words = { program: parts.command.program, flags: commandFlags(parts.config) };
   }
 
-  /** Runs until it is done or told to quit. Returns the exit code. Throws `DataLockedError`. */
+  /** Runs until the work is done or the user quits. Returns the exit code. Throws `DataLockedError`. */
   static async run(config: Config, command: StartCommand, terminal: Terminal): Promise<number> {
-    flushCompileCache(); // This process may be killed, and would not write it then.
+    flushCompileCache(); // Node would not write the cache if this process were killed.
     const facts = { pid: process.pid, startedAt: new Date().toISOString() };
     const lock = lockData(config.dataDirectory, facts);
     const view = new ProgressView({ screen: terminal.screen, style: terminal.style, now: () => Date.now() });
     const onWarning = (message: string): void => view.print(`  ${terminal.style.dim(message)}`);
-    // What is interrupted goes on while the platform opens, before there is anybody to show it.
+    // Interrupted deployments resume while the platform opens, before they can be displayed. Buffer them until then.
     const early: BegunDeployment[] = [];
     let onDeployment = (deployment: BegunDeployment): void => void early.push(deployment);
     let isStarting = true;
@@ -133,7 +136,7 @@ export class Foreground {
     }
   }
 
-  /** Continues interrupted deployments, and starts the requested one. Resolves with true if all of them are live. */
+  /** Resumes interrupted deployments and starts the requested one. Resolves with true if all of them go live. */
   async #deployWhatIsDue(): Promise<boolean> {
     const { platform, view, address, terminal } = this.#parts;
     view.print(`Slipway: visitors on port ${platform.edgePort}, dashboard and commands on ${address}`);
@@ -159,7 +162,7 @@ export class Foreground {
     return (await Promise.all(resumed)).every(Boolean);
   }
 
-  /** Directory to deploy at the start: the requested one, or the sample if it is new or has changed. */
+  /** Returns the directory to deploy at startup: the requested one, or the sample if it is new or has changed. */
   async #directoryDue(): Promise<string | undefined> {
     const { platform, config, command } = this.#parts;
     if (command.deploy === "nothing") return undefined;
@@ -177,7 +180,10 @@ export class Foreground {
     return isUnchanged ? undefined : directory;
   }
 
-  /** Resolves with true when it is live, and with false when it will not be. `run` has it shown, as every deployment. */
+  /**
+   * Deploys a directory. Resolves with whether the deployment went live. `run` arranges its display, as for every
+   * deployment.
+   */
   async #deploy(directory: string): Promise<boolean> {
     const { platform } = this.#parts;
     const deployment = await platform.deploy({ directory, trigger: "command", actor: "local" });
@@ -186,7 +192,7 @@ export class Foreground {
     return (await shown) === true;
   }
 
-  /** Shows a deployment until it has ended. Resolves with true if it is live. */
+  /** Shows a deployment until it finishes. Resolves with true if it is live. */
   #show(deployment: Shown, verb: string): Promise<boolean> {
     const shown = this.#follow(deployment, verb).finally(() => this.#shown.delete(deployment.id));
     this.#shown.set(deployment.id, shown);
@@ -214,17 +220,17 @@ export class Foreground {
     return ended.isLive;
   }
 
-  /** Without its steps: nobody reads those of so many. */
+  /** Waits for a deployment without showing its steps, because too many deployments are already on screen. */
   async #untilEnd(id: string): Promise<boolean> {
     try {
       const workflow = await this.#parts.platform.deployments.begin(id);
       return (await workflow.result()).outcome === "live";
     } catch {
-      return false; // Its status has the reason.
+      return false; // The deployment's status reports the reason.
     }
   }
 
-  /** Nothing to deploy: shows what was live before, once it is healthy again. */
+  /** Shows the previously live deployments once they are healthy again. Used when there is nothing to deploy. */
   async #showWhatIsLive(): Promise<boolean> {
     const { platform, view, terminal } = this.#parts;
     const projects = await platform.views.projects();
@@ -255,7 +261,7 @@ export class Foreground {
 
   #welcome(project: string): void {
     const { command, view, terminal, address } = this.#parts;
-    // There is nothing to try with a program that ends at once.
+    // With --once, Slipway exits immediately, so suggestions would be useless.
     if (this.#isWelcome || command.once) return;
     this.#isWelcome = true;
     const dashboard = address.replace("127.0.0.1", "localhost");
@@ -265,7 +271,7 @@ export class Foreground {
     );
   }
 
-  /** Listens to signals and, in a terminal, to keys. Returns a function that stops it. */
+  /** Listens for signals and, in a terminal, for key presses. Returns a function that stops listening. */
   #watch(): () => void {
     const { terminal, command } = this.#parts;
     const quit = (): void => this.#quit.abort();
@@ -316,7 +322,7 @@ export class Foreground {
   }
 }
 
-/** It is loaded at its first request. */
+/** Returns the registry's request handler. The registry module is loaded on the first request. */
 function openRegistry(
   { images, deployments }: Platform,
   { previewTags }: Pick<Config, "previewTags">,

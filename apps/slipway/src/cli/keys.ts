@@ -2,7 +2,7 @@ import type { ReadStream } from "node:tty";
 
 const CONTROL_C = "\u0003";
 
-/** Calls back for each key that is pressed, with Control-C as "q". Returns a function that stops it. */
+/** Calls `onKey` for each key press, reporting Ctrl-C as "q". Returns a function that stops listening. */
 export function watchKeys(input: ReadStream, onKey: (key: string) => void): () => void {
   const onData = (text: string): void => {
     for (const key of text) onKey(key === CONTROL_C ? "q" : key.toLowerCase());

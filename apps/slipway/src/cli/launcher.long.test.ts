@@ -10,19 +10,19 @@ import { TestData } from "../testing/slipway-process.ts";
 
 const LAUNCHER = join(import.meta.dirname, "../../bin/slipway.mjs");
 
-test("kill -9 of the launcher ends Slipway, and leaves the data directory to the next start", async () => {
+test("kill -9 of the launcher stops Slipway and releases the data directory", async () => {
   await using data = new TestData();
   const args = [LAUNCHER, "serve", "--data", data.directory, "--edge-port", "0", "--control-port", "0"];
   const launcher = new Child({ command: process.execPath, args, environment: { TMPDIR: data.temporary } });
   await launcher.says(/visitors on port/);
   assert.notEqual(readRunFacts(data.directory).pid, launcher.pid);
   launcher.signal("SIGKILL");
-  await launcher.ended; // Not before Slipway, which has the same output open.
+  await launcher.ended; // Resolves only after Slipway exits, because Slipway holds the same output open.
   await data.start("serve").says(/visitors on port/);
 });
 
 test(
-  "the process list shows no secret of the command line",
+  "the process list does not show secrets from the command line",
   { skip: process.platform !== "linux" },
   async () => {
     await using data = new TestData();
@@ -40,7 +40,7 @@ test(
 );
 
 test(
-  "kill -9 of npm start ends Slipway too",
+  "kill -9 of npm start also stops Slipway",
   { skip: process.platform !== "linux" && "needs /proc" },
   async () => {
     await using data = new TestData();

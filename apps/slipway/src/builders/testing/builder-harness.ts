@@ -11,14 +11,14 @@ import type { BuildLimits } from "../build-limits.ts";
 import { FolderCaches } from "../folder-caches.ts";
 import { LocalBuilder } from "../local-builder.ts";
 
-/** Begins a stage that has sh, cat and sleep. */
+/** Starts a Dockerfile stage that has sh, cat and sleep. */
 export const BASE = "FROM scratch\nCOPY shell/ /\n";
 
 type Files = Readonly<Record<string, string | object>>;
 
 const roots: string[] = [];
 
-/** Without root, only buildah can delete what buildah has stored. */
+/** Deletes the buildah storages. In rootless mode, only buildah can delete its files. */
 export function deleteStorages(): void {
   for (const root of roots.splice(0))
     if (process.getuid?.() !== 0) spawnSync("buildah", ["unshare", "rm", "-rf", join(root, "buildah")]);

@@ -19,7 +19,7 @@ import type { Runner } from "../runner.ts";
 
 const BYTES_PER_MB = 1024 * 1024;
 
-/** Most commands need neither the engine nor the database, so these two load them when they run. */
+/** Adds the `backup` command. Backup and restore load the engine and the database lazily, because most commands need neither. */
 export function addBackup(program: Command, run: Runner): void {
   program
     .command("backup")
@@ -45,7 +45,7 @@ async function backUp(context: CommandContext, given: string): Promise<ExitCode>
     const partial = `${file}.partial`;
     using _ = removedAtSignal(partial);
     const checked = Promise.withResolvers<Manifest>();
-    // The file gets its name when these pieces have ended, so it is read once more before that.
+    // The file is renamed to its final name when this generator finishes, so verify it before returning.
     async function* contents(): AsyncGenerator<Uint8Array, void, undefined> {
       yield* backup.contents;
       await using written = createReadStream(partial, { highWaterMark: BYTES_PER_MB });
@@ -66,7 +66,10 @@ async function backUp(context: CommandContext, given: string): Promise<ExitCode>
   return lacks.length === 0 ? ExitCode.ok : ExitCode.failed;
 }
 
-/** Half a backup is of no use, and has the secrets all the same. The signal ends the process afterwards. */
+/**
+ * Deletes the file on a termination signal, then re-raises the signal. A partial backup is useless but still contains
+ * secrets.
+ */
 function removedAtSignal(path: string): Disposable {
   const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
   const stop = (): void => {
@@ -97,7 +100,7 @@ function newFile({ caller }: CommandContext, given: string): string {
   return file;
 }
 
-/** From the Slipway that runs, or else from its data directory. */
+/** Opens a backup from the running Slipway, or from the data directory if Slipway is not running. */
 async function openBackup(context: CommandContext): Promise<PackedBackup> {
   const { options, caller } = context;
   try {
@@ -106,13 +109,14 @@ async function openBackup(context: CommandContext): Promise<PackedBackup> {
       try {
         yield* body ?? [];
       } catch {
-        // The connection has broken. The check says that the end is missing.
+        // The connection broke. The verification reports the truncated backup.
       }
     }
     const bytes = Number(headers.get("x-slipway-bytes"));
     return { bytes, contents: contents(), [Symbol.asyncDispose]: () => Promise.resolve() };
   } catch (error) {
-    // It was there. If it has crashed, a backup of its directory would keep a service manager from starting it again.
+    // These errors mean that Slipway was running. If it crashed, backing up its directory would prevent a service manager
+    // from restarting it.
     const { code } = properties(properties(error)["cause"]);
     if (code === "UND_ERR_HEADERS_TIMEOUT")
       throw new BackupError(
@@ -141,7 +145,10 @@ async function checkFile(context: CommandContext, given: string | undefined): Pr
   );
 }
 
-/** The name of a project has neither dot nor slash. A file may be called like one, so its beginning decides then. */
+/**
+ * Returns whether the argument is a backup file rather than a project. Project names contain no dots or slashes. If a file
+ * is named like a project, its first bytes decide.
+ */
 export async function meansBackup({ caller }: CommandContext, given: string): Promise<boolean> {
   if (/[./\\]/.test(given)) return true;
   const path = resolve(caller.folder, given);
@@ -187,7 +194,10 @@ function existingFile({ caller }: CommandContext, given: string): string {
   throw new BackupError("not_a_backup", `${file} is not a backup of Slipway: a backup is one file.`);
 }
 
-/** Gives failures of disks and locks a sentence. Those that have their own stay as they are. */
+/**
+ * Wraps low-level errors, such as disk and lock failures, in a `BackupError`. Rethrows errors that already have a
+ * user-facing message.
+ */
 async function explained<Result>(
   code: BackupError["code"],
   outcome: string,

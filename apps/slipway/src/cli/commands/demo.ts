@@ -13,7 +13,7 @@ const DEMOS = new URL("../../../demos/run-demos.ts", import.meta.url);
 /** Runs the demo with this name, or lists the demos if `name` is undefined. */
 export type RunDemos = (context: CommandContext, name: string | undefined, seed: number) => Promise<ExitCode>;
 
-/** `demo`: what Slipway promises, shown on a real one. */
+/** Adds the `demo` command, which demonstrates Slipway's guarantees on a real instance. */
 export function addDemo(program: Command, run: Runner): void {
   program
     .command("demo")

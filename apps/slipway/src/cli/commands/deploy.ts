@@ -70,7 +70,10 @@ async function begin(
   );
 }
 
-/** If the database goes away while it is recorded, this asks again until it is back: the same key is the same deployment. */
+/**
+ * Requests the deployment. If the database becomes unavailable during the request, retries until it is back. The key makes
+ * the retries idempotent.
+ */
 async function send(
   context: CommandContext,
   wanted: Parameters<SlipwayClient["deploy"]>[0],

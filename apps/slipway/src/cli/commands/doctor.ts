@@ -17,11 +17,11 @@ import { ExitCode } from "../exit-code.ts";
 import type { Runner } from "../runner.ts";
 
 const BYTES_PER_GB = 1024 ** 3;
-/** A build of a larger application needs about this much. */
+/** The approximate disk space that the build of a large application needs. */
 const FREE_GB_MIN = 2;
 const TOOL_TIMEOUT_MS = 10_000;
 
-/** Programs that builds use, with what is missing without them. */
+/** The programs that builds use, each with the advice to show if it is missing. */
 const TOOLS = [
   { subject: "Node, sites", command: ["npm", "--version"], without: "install Node.js with npm" },
   {
@@ -80,7 +80,10 @@ async function examine({ caller, options }: CommandContext): Promise<readonly Fi
   ];
 }
 
-/** Nothing can be wrong with the embedded one. A Slipway that runs may have been given settings that this command lacks. */
+/**
+ * Checks the external database. The embedded database needs no check. A running Slipway may have settings that this command
+ * was not given.
+ */
 async function findDatabase(config: Config, isRunning: boolean): Promise<readonly Finding[]> {
   const subject = "database";
   const rows = findRows(config.dataDirectory);
@@ -120,7 +123,7 @@ function freeSpace(directory: string): Finding {
   return { subject: "disk", isFine, text };
 }
 
-/** Slipway takes one of the next ports if this one is in use. */
+/** Checks whether a port is free. If it is in use, Slipway picks one of the following ports. */
 async function freePort(what: string, port: number): Promise<Finding> {
   const server = createServer();
   const isFree = (await listen(server, port, "127.0.0.1")) !== undefined;

@@ -19,7 +19,7 @@ import { addressOfPlace } from "../places.ts";
 import type { Runner } from "../runner.ts";
 import { findPlace, findTarget } from "../target.ts";
 
-/** Commands that show something and change nothing. */
+/** Adds the read-only commands. */
 export function addLook(program: Command, run: Runner): void {
   program
     .command("status")
@@ -73,10 +73,10 @@ export function addLook(program: Command, run: Runner): void {
 
 async function showAll(context: CommandContext): Promise<void> {
   const { options, caller, client } = context;
-  // First, because the route of the status tells a refusal in an older form, without a code or a hint.
+  // Request this first, because the status route rejects requests in an older format that has no code or hint.
   const projects = await client.projects();
   const status = await client.status();
-  // Programs have always got this.
+  // Piped output is JSON, for backward compatibility.
   if (options.json === true || !caller.terminal.screen.isTerminal) {
     context.print(JSON.stringify(status, null, 2));
     return;
@@ -152,7 +152,7 @@ function deploymentTable({ caller }: CommandContext, deployments: readonly Deplo
   return formatTable(["DEPLOYMENT", "ENVIRONMENT", "STATUS", "BEGUN", "BY", "FROM"], rows, caller.terminal);
 }
 
-/** Where there is no browser, the address has been printed. No shell sees it. */
+/** Opens the URL in a browser, without using a shell. Ignores failures, because the URL has already been printed. */
 function openBrowser(url: string): void {
   const programs: Readonly<Record<string, readonly [string, ...string[]]>> = {
     darwin: ["open"],

@@ -17,7 +17,7 @@ interface DeleteOptions {
   readonly yes?: boolean;
 }
 
-/** Commands for the end of a project. */
+/** Adds the commands that delete and restore a project. */
 export function addProjectCommands(program: Command, run: Runner): void {
   program
     .command("delete")
@@ -82,7 +82,7 @@ async function removePreview(
   return ExitCode.ok;
 }
 
-/** In the time zone of the reader. */
+/** Formats a time in the user's time zone. */
 function dateText(at: number): string {
   return new Date(at).toLocaleString("en-GB", { dateStyle: "full", timeStyle: "short" });
 }

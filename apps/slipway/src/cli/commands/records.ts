@@ -18,7 +18,7 @@ interface LogOptions {
   readonly lines: string;
 }
 
-/** Commands that read what was written down: logs, and what people did. */
+/** Adds the commands that read logs and the audit log. */
 export function addRecords(program: Command, run: Runner): void {
   program
     .command("logs")
@@ -62,7 +62,7 @@ async function showLog(
   if (id === undefined) throw new UsageError(`Nothing is live there. See ${context.command("list")}`);
   const detail = await client.deployment(id);
   const region = options.region ?? detail.regions[0];
-  // What has never been started has only the log of its build.
+  // A deployment that has never started has only a build log.
   const { process: label = "web" } = options;
   const source =
     options.build === true || region === undefined

@@ -9,9 +9,9 @@ import { ExitCode } from "../exit-code.ts";
 import type { Runner } from "../runner.ts";
 import { findPlace } from "../target.ts";
 
-/** Sent at once. In Base64 it fits into the body of a request. */
+/** The maximum input chunk size. Encoded as Base64, a chunk fits in one request body. */
 const INPUT_BYTES = 512 * 1024;
-/** As a shell reports a program that is not there, and one whose reader has gone. */
+/** The exit codes that a shell uses for a missing program and for a broken pipe. */
 const EXIT_NOT_FOUND = 127;
 const EXIT_BROKEN_PIPE = 141;
 
@@ -56,7 +56,7 @@ async function follow(
   const leave = new AbortController();
   let begun: { readonly id: string; readonly deployment: string } | undefined;
   let isInterrupted = false;
-  // After the first Ctrl-C, what it writes while it ends is still shown. The second one does not wait for that.
+  // After the first Ctrl-C, keep showing the command's output while it shuts down. A second Ctrl-C exits immediately.
   const interrupt = (): void => {
     if (isInterrupted || begun === undefined) leave.abort();
     else client.stopCommand(begun.id).catch(() => leave.abort());
@@ -67,7 +67,7 @@ async function follow(
     for await (const event of begin(leave.signal)) {
       if (event.kind === "begun") {
         begun = event;
-        // A command must not take half of its input for all of it.
+        // Abort if sending fails, so that the command does not mistake partial input for complete input.
         sendInput(context, event.id).catch(() => leave.abort());
       } else if (event.kind === "ended") {
         if (event.isCutOff)
@@ -94,7 +94,7 @@ async function follow(
 
 async function sendInput({ client, caller }: CommandContext, id: string): Promise<void> {
   const send = async (data: Buffer, isLast: boolean): Promise<void> => {
-    while (!(await client.writeToCommand(id, { data: data.toString("base64"), isLast }))); // The server waits.
+    while (!(await client.writeToCommand(id, { data: data.toString("base64"), isLast }))); // The server delays its response, so this is not a busy loop.
   };
   try {
     for await (const chunk of caller.input as AsyncIterable<Buffer>) {
@@ -103,7 +103,7 @@ async function sendInput({ client, caller }: CommandContext, id: string): Promis
     }
     await send(Buffer.alloc(0), true);
   } catch (error) {
-    // It has ended, or wants no more.
+    // The command has exited or closed its input.
     if (!(error instanceof SlipwayError && error.code === "not_found")) throw error;
   }
 }

@@ -29,7 +29,7 @@ interface OwnerOptions extends PlaceOptions {
 
 const SECRET = "(secret)";
 
-/** Commands for the variables and domains of an environment. */
+/** Adds the commands for an environment's variables and domains. */
 export function addSettings(program: Command, run: Runner): void {
   addVariables(program, run);
   const domain = program.command("domain").description("Host names of your own.");
@@ -174,7 +174,7 @@ function withOwner(command: Command): Command {
   return withPlace(command).option("--previews", "for all previews of the project, also future ones");
 }
 
-/** Neither the project nor the environment has to exist. */
+/** Returns the project and environment that own the variables. Neither has to exist yet. */
 async function ownerOf(
   { client }: CommandContext,
   { project, env, previews }: OwnerOptions,

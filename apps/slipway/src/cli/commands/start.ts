@@ -32,7 +32,7 @@ const KEEP_APPS = [
   "when it is stopped, leave the applications running for the next start",
 ] as const;
 
-/** Slipway itself: without a command, and as `serve`. */
+/** Adds the commands that run the Slipway server: the default command and `serve`. */
 export function addStart(program: Command, run: Runner): void {
   program
     .argument("[folder]", "an application to deploy at the start; without one, the sample")
@@ -98,7 +98,7 @@ async function start(
   const { once = false, keepApps = false } = options;
   const command = { deploy, once, keepApps, program: caller.program };
   try {
-    // Most commands ask a running Slipway, and need none of its parts.
+    // Load the server lazily. Most commands only call a running Slipway.
     const { Foreground } = await import("../foreground.ts");
     return (await Foreground.run(config, command, caller.terminal)) === 0 ? ExitCode.ok : ExitCode.failed;
   } catch (error) {

@@ -23,7 +23,7 @@ interface ReasonOptions {
 const ENV = ["--env <name>", "another environment than production"] as const;
 const REASON = ["--reason <text>", "for the history"] as const;
 
-/** Commands that lead visitors to another deployment, and those that end or start one. */
+/** Adds the commands that switch traffic to another deployment, and that stop or start a deployment. */
 export function addSwitches(program: Command, run: Runner): void {
   program
     .command("promote")
@@ -150,7 +150,7 @@ function addStopAndWake(program: Command, run: Runner): void {
     );
 }
 
-/** If the version was started for this switch, prints the result of its first request, which has the warnings. */
+/** If the version was started for this switch, prints the result of its first request, including any warnings. */
 async function printStart({ client, caller }: CommandContext, deployment: string): Promise<void> {
   const { steps } = await client.deployment(deployment);
   const visit = steps.findLast(({ name }) => name === "visit");
@@ -173,7 +173,10 @@ async function answerSwitch(context: CommandContext, made: Activation): Promise<
   return outcome === "superseded" ? ExitCode.overtaken : ExitCode.ok;
 }
 
-/** `word` is a deployment or a project. For a project, or without `word`, exactly one deployment has to be starting. */
+/**
+ * Finds the deployment to cancel. `word` is a deployment or a project. For a project, or without `word`, exactly one
+ * deployment must be starting.
+ */
 async function toCancel(
   { client }: CommandContext,
   word: string | undefined,

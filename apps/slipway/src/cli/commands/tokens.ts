@@ -6,7 +6,7 @@ import { formatWhen } from "../../text/elapsed.ts";
 import { formatTable } from "../../text/table.ts";
 import type { Runner } from "../runner.ts";
 
-/** Commands for the tokens that let others in. */
+/** Adds the commands that manage access tokens. */
 export function addTokens(program: Command, run: Runner): void {
   const tokens = program.command("tokens").description("Tokens with which others use this Slipway.");
   tokens
