@@ -12,7 +12,7 @@ const HOST = "sample-app.localhost";
 const OPTIONS = { skip: process.platform !== "linux" && "processes are found in /proc" };
 
 it(
-  "the next Slipway takes over what --keep-apps has left, and ends programs whose supervisors were killed",
+  "a restart adopts the processes left by --keep-apps, and kills programs whose supervisors were killed",
   OPTIONS,
   async () => {
     await using data = new TestData();
@@ -23,7 +23,7 @@ it(
     const { slipway: updated } = await startLive(data);
     assert.deepEqual(findInstances(data.directory), { supervisors, programs });
 
-    process.kill(updated.pid, "SIGSTOP"); // It would start again what we kill.
+    process.kill(updated.pid, "SIGSTOP"); // Otherwise Slipway would restart the processes that the test kills.
     for (const pid of supervisors) process.kill(pid, "SIGKILL");
     await updated.kill();
     const { slipway: last } = await startLive(data);
@@ -35,7 +35,7 @@ it(
 );
 
 it(
-  "applications go on after a crash until end-apps, or until the data directory is deleted",
+  "applications keep running after a crash until end-apps runs or the data directory is deleted",
   OPTIONS,
   async () => {
     await using data = new TestData();
@@ -60,7 +60,7 @@ it(
   },
 );
 
-it("a start does not miss a project that is to be deleted", OPTIONS, async () => {
+it("startup does not report a project that is pending deletion as missing", OPTIONS, async () => {
   await using data = new TestData();
   const { slipway } = await startLive(data);
   assert.equal(await data.start("delete", "sample-app", "--yes").exited, 0);
@@ -71,7 +71,7 @@ it("a start does not miss a project that is to be deleted", OPTIONS, async () =>
 });
 
 it(
-  "what a killed backup has left paused goes on at the next start, and ends with end-apps",
+  "processes left paused by a killed backup resume at the next start, and end-apps stops them",
   OPTIONS,
   async () => {
     await using data = new TestData();
@@ -89,20 +89,24 @@ it(
   },
 );
 
-it("a stop that is killed while it waits for a request still ends everything", OPTIONS, async () => {
-  await using data = new TestData();
-  const { slipway, port } = await startLive(data, "--linger", "");
-  const visitor = connect(port, "127.0.0.1").on("error", () => undefined);
-  visitor.write("GET / HTTP/1.1\r\n");
-  await fetchPage(port, HOST);
-  void slipway.terminate();
-  await until(() =>
-    fetchPage(port, HOST).then(
-      () => false,
-      () => true,
-    ),
-  );
-  await slipway.kill();
-  visitor.destroy();
-  await untilNothingRuns(data);
-});
+it(
+  "all processes exit even if Slipway is killed while its shutdown waits for a request",
+  OPTIONS,
+  async () => {
+    await using data = new TestData();
+    const { slipway, port } = await startLive(data, "--linger", "");
+    const visitor = connect(port, "127.0.0.1").on("error", () => undefined);
+    visitor.write("GET / HTTP/1.1\r\n");
+    await fetchPage(port, HOST);
+    void slipway.terminate();
+    await until(() =>
+      fetchPage(port, HOST).then(
+        () => false,
+        () => true,
+      ),
+    );
+    await slipway.kill();
+    visitor.destroy();
+    await untilNothingRuns(data);
+  },
+);

@@ -1,7 +1,7 @@
 import type { DeploymentView } from "../operations/views.ts";
 import type { CommandContext } from "./command-context.ts";
 
-/** Address at which visitors reach the environment of a deployment. */
+/** Returns the public URL of a deployment's environment. */
 export async function addressOfPlace(
   { client }: CommandContext,
   { project, environment }: Pick<DeploymentView, "project" | "environment">,

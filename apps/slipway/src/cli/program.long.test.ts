@@ -16,7 +16,7 @@ import { watchDeployment } from "./watch-deployment.ts";
 const SOURCE = { digest: "sha256:source", files: 1, bytes: 1 };
 
 describe("the command line", () => {
-  it("says what it does not understand, and what was meant", async () => {
+  it("reports invalid arguments and suggests corrections", async () => {
     await using harness = await CommandHarness.open();
     const cases = [
       [["deplyo"], /neither a command nor a folder "deplyo"\. Did you mean "deploy"\?/],
@@ -38,7 +38,7 @@ describe("the command line", () => {
     assert.match(output, /--detach/);
   });
 
-  it("says what is wrong with the folder that it reads for an image", async () => {
+  it("reports an invalid settings directory when deploying an image", async () => {
     await using harness = await CommandHarness.open();
     const { code, errors } = await harness.run("deploy", import.meta.filename, "--image", "r.example/api");
     assert.match(errors, /is a file\. Name the directory/);
@@ -59,7 +59,7 @@ describe("the command line", () => {
     assert.match(errors, /Warning: slipway.json, line 1: the duplicate key "port"/);
   });
 
-  it("says that Slipway does not run", async () => {
+  it("reports that Slipway is not running", async () => {
     await using harness = await CommandHarness.open();
     const url = `http://127.0.0.1:${await freePort()}`;
     const { code, errors } = await harness.run("list", "--url", url);
@@ -69,7 +69,7 @@ describe("the command line", () => {
     assert.equal(JSON.parse(forPrograms).code, "not_running");
   });
 
-  it("says that a request may be in flight when the connection is lost", async () => {
+  it("reports that a request may be in flight when the connection is lost", async () => {
     await using harness = await CommandHarness.open();
     await using server = createServer((request) => request.socket.destroy()).listen(0, "127.0.0.1");
     await once(server, "listening");
@@ -79,13 +79,13 @@ describe("the command line", () => {
     assert.match(errors, /was lost.*had accepted continues.*slipway status --url/);
   });
 
-  it("says that a token is missing", async () => {
+  it("reports a missing token", async () => {
     await using harness = await CommandHarness.open({ host: "127.0.0.1" });
     for (const command of ["status", "list"])
       assert.match((await harness.run(command)).errors, /token is needed/);
   });
 
-  it("finds the Slipway at the port that it was started with", async () => {
+  it("finds Slipway at the port that it was started with", async () => {
     await using harness = await CommandHarness.open();
     await using other = await CommandHarness.open();
     const id = await other.api.world.deploy();
@@ -100,7 +100,7 @@ describe("the command line", () => {
     assert.equal((await harness.run("list", "--control-port", "http")).code, 2);
   });
 
-  it("follows a deployment to its end, good or bad", async () => {
+  it("follows a deployment until it succeeds or fails", async () => {
     await using harness = await CommandHarness.open();
     const { world } = harness.api;
     const deploy = async (...words: readonly string[]) => {
@@ -142,7 +142,7 @@ describe("the command line", () => {
     assert.equal(held.code, 3);
   });
 
-  it("warns of the files that a rollback to an image leaves behind", async () => {
+  it("warns about files that a rollback to an image leaves behind", async () => {
     await using harness = await CommandHarness.open();
     const { world } = harness.api;
     const { builder, recorder, regions } = world.machine;
@@ -164,7 +164,7 @@ describe("the command line", () => {
     assert.doesNotMatch((await harness.run("promote", folder)).errors, /Warning/);
   });
 
-  it("waits for a Slipway that starts again, but not for ever", async () => {
+  it("waits a limited time for Slipway to restart", async () => {
     await using harness = await CommandHarness.open();
     const begun = await harness.api.client.deployment(await harness.api.world.begin());
     const context = new CommandContext(harness.caller(), { url: `http://127.0.0.1:${await freePort()}` });
@@ -174,7 +174,7 @@ describe("the command line", () => {
     });
   });
 
-  it("says that an application with a new name is another project, and what can be done", async () => {
+  it("explains that a renamed application is a new project, and suggests next steps", async () => {
     await using harness = await CommandHarness.open();
     const { world } = harness.api;
     const failure = { code: "source_invalid", message: "It has a link that leads out." } as const;
@@ -245,7 +245,7 @@ describe("the command line", () => {
     }
   });
 
-  it("says what is true of a project in which nothing has been live", async () => {
+  it("prints accurate messages for a project that has never been live", async () => {
     await using harness = await CommandHarness.open();
     await harness.run("env", "set", "A=1", "--project", "shop");
     assert.match((await harness.run("stop")).output, /^Nothing was live in shop/);
@@ -293,7 +293,7 @@ describe("the command line", () => {
     assert.match((await harness.run("tokens", "list")).output, /team +deploy +never +blog, shop/);
   });
 
-  it("imports a file as Windows saves it, and says what it has guessed and left out", async () => {
+  it("imports a file in Windows encodings, and reports guessed encodings and skipped variables", async () => {
     await using harness = await CommandHarness.open();
     const file = "PORT=3000\r\nTOWN=Köln\r\n";
     for (const [project, bytes] of [
@@ -308,7 +308,7 @@ describe("the command line", () => {
     }
   });
 
-  it("keeps the end of a piped key, and quotes no key that is in the wrong place", async () => {
+  it("keeps the final newline of a piped key, and never prints a misplaced key", async () => {
     await using harness = await CommandHarness.open();
     const key = "-----BEGIN KEY-----\nhush\nhush==\n-----END KEY-----\n";
     await harness.runWith(key, "env", "set", "KEY", "--plain", "--project", "shop", "--previews");
@@ -325,7 +325,7 @@ describe("the command line", () => {
     }
   });
 
-  it("asks before it deletes, and does nothing where nobody can answer", async () => {
+  it("asks for confirmation before deleting, and deletes nothing without a terminal", async () => {
     await using harness = await CommandHarness.open();
     await harness.api.world.deploy();
     const { code, errors } = await harness.run("delete", "shop");
@@ -334,7 +334,7 @@ describe("the command line", () => {
     assert.equal((await harness.api.client.projects())[0]?.deletion, undefined);
   });
 
-  it("shows tables to people, and to programs what they have always got", async () => {
+  it("prints tables in a terminal, and backward-compatible JSON when piped", async () => {
     await using harness = await CommandHarness.open();
     const id = await harness.api.world.deploy();
     assert.equal(JSON.parse((await harness.run("status")).output).apps[0].live, id);

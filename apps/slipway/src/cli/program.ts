@@ -23,7 +23,7 @@ import type { Runner, Work } from "./runner.ts";
 
 const KEY_AS_OPTION = "error: a key is no option. To set it as a variable: env set NAME < FILE";
 
-/** Runs a command line. Resolves with the exit code; what went wrong has been printed. */
+/** Runs a command line and prints any errors. Resolves with the exit code. */
 export async function runCommandLine(words: readonly string[], own: Caller): Promise<number> {
   const caller = { ...own, printError: (text: string) => own.printError(withoutPasswords(text, words)) };
   let code: number = ExitCode.ok;
@@ -53,13 +53,13 @@ export async function runCommandLine(words: readonly string[], own: Caller): Pro
   }
 }
 
-/** An error may quote a word that is in the wrong place, such as the address of a database. */
+/** Redacts passwords, because an error may quote a misplaced argument such as a database URL. */
 function withoutPasswords(text: string, words: readonly string[]): string {
   const passwords = words.flatMap((word) => /:\/\/[^:/]*(:.+@)/s.exec(word)?.[1] ?? []);
   return passwords.reduce((rest, password) => rest.replaceAll(password, ":…@"), text);
 }
 
-/** All commands with their options and texts. docs/slipway/commands.md is made from it. */
+/** Defines all commands with their options and help texts. docs/slipway/commands.md is generated from this definition. */
 export function createProgram(
   run: Runner,
   caller: Pick<Caller, "program" | "printError" | "terminal">,
@@ -73,7 +73,7 @@ export function createProgram(
     .configureOutput({
       writeOut: (text) => caller.terminal.screen.write(text),
       writeErr: (text) => caller.printError(text.trimEnd()),
-      // A key begins with dashes, so one that is given as an argument would be quoted as an unknown option.
+      // A PEM key starts with dashes. If passed as an argument, it would be printed as an unknown option.
       outputError: (text, write) =>
         write(text.startsWith("error: unknown option '-----") ? KEY_AS_OPTION : text),
       getOutHelpWidth: () => Math.min(100, caller.terminal.screen.columns),
@@ -101,7 +101,7 @@ export function createProgram(
   return program;
 }
 
-/** They may stand before and after a command. */
+/** Adds the global options, which may appear before or after a command. */
 function addSharedOptions(program: Command): void {
   program
     .optionsGroup("Which Slipway:")

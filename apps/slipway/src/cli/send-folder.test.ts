@@ -5,7 +5,7 @@ import { it } from "node:test";
 import { sendFolder } from "./send-folder.ts";
 import { CommandHarness } from "./testing/command-harness.ts";
 
-it("says what it leaves out of a folder, which the other machine cannot know", async () => {
+it("reports omitted files locally, because the remote Slipway cannot know about them", async () => {
   await using harness = await CommandHarness.open();
   for (const name of [".gitignore", ".env"]) writeFileSync(harness.folder.file(`shop/${name}`), ".env");
   const notices: string[] = [];

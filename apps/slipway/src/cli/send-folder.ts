@@ -11,13 +11,13 @@ import { packInto } from "../storage/archive-file.ts";
 import { isOfBucket, SlipwayError, type SlipwayClient, type UploadedSource } from "../web/api/client.ts";
 
 const TRIES_MAX = 3;
-/** With their pauses, half an hour. */
+/** The maximum number of attempts while the store is unavailable. With backoff, they take about half an hour. */
 const TRIES_WHILE_AWAY_MAX = 65;
 const PAUSE_S_MAX = 30;
 
 /**
- * Sends the source of an application to a Slipway on another machine. `deploy` is called before the source is on its way: so the
- * deployment shows what it waits for. `onNotice` is told what the user may not expect.
+ * Uploads an application's source to a remote Slipway. Calls `deploy` before the upload, so that the deployment shows what
+ * it is waiting for. `onNotice` receives notices for the user.
  */
 export async function sendFolder<Result>(
   directory: string,
@@ -52,13 +52,16 @@ async function sendToSlipway(client: SlipwayClient, upload: NewUpload, file: str
     try {
       return await client.upload(upload, await openAsBlob(file));
     } catch (error) {
-      // What `fetch` throws when the connection broke. Sending it again does no harm.
+      // `fetch` throws a TypeError when the connection breaks. Retrying the upload is safe.
       if (!(error instanceof TypeError) || tries === TRIES_MAX) throw error;
     }
   }
 }
 
-/** Waits for a store that is away. One that refuses may take a new address, which is signed with Slipway's newest credentials. */
+/**
+ * Uploads to the bucket, retrying while the store is unavailable. After a rejection, a new URL signed with Slipway's latest
+ * credentials may succeed.
+ */
 async function sendToBucket(
   client: SlipwayClient,
   first: NewUpload,
@@ -68,7 +71,7 @@ async function sendToBucket(
   for (let upload = first, tries = 1, refusals = 0; ; tries++) {
     try {
       await client.upload(upload, await openAsBlob(file));
-      // If this gets lost, the store's event says it, or Slipway looks for itself.
+      // If this call is lost, Slipway learns of the upload from the store's event or by polling.
       return await client.completeUpload(upload.upload).catch(() => undefined);
     } catch (error) {
       if (!(error instanceof SlipwayError)) throw error;

@@ -4,7 +4,7 @@ import { UsageError } from "../platform/config.ts";
 import type { PlaceName } from "../web/api/client.ts";
 import type { CommandContext } from "./command-context.ts";
 
-/** What a word of the command line stands for: an environment, or one deployment. */
+/** The target that a command-line argument refers to: an environment or a single deployment. */
 export type Target =
   | {
       readonly kind: "environment";
@@ -14,7 +14,7 @@ export type Target =
     }
   | { readonly kind: "deployment"; readonly id: string };
 
-/** The word is a project or a deployment. Without one, the only project there is. */
+/** Resolves an argument that names a project or a deployment. Without an argument, selects the only project. */
 export async function findTarget(
   context: CommandContext,
   word: string | undefined,
@@ -50,14 +50,14 @@ export async function findPlace(
 }
 
 /**
- * Names the deployment that is replacing a version that keeps files, and the command that cancels it. A switch has to wait until its
- * release command and its instances have stopped.
+ * If a deployment is replacing a version that keeps files, prints its ID and the command that cancels it. A switch has to
+ * wait until that deployment's release command and instances have stopped.
  */
 export async function sayWhatComesFirst(context: CommandContext, target: Target): Promise<void> {
   const { client, caller, options } = context;
   if (options.json === true) return;
   const place =
-    target.kind === "environment" ? target.place : await client.deployment(target.id).catch(() => undefined); // The command itself says that there is none.
+    target.kind === "environment" ? target.place : await client.deployment(target.id).catch(() => undefined); // The command itself reports a missing deployment.
   const project = (await client.projects()).find(({ name }) => name === place?.project);
   const awaited = project?.environments.find(({ name }) => name === place?.environment)?.awaited;
   if (awaited === undefined) return;

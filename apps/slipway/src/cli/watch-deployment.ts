@@ -11,12 +11,12 @@ import { ExitCode } from "./exit-code.ts";
 import { addressOfPlace } from "./places.ts";
 
 const RECONNECT_MS = 500;
-/** An update or a restart takes seconds. Scripts should not hang when nobody starts Slipway again. */
+/** How long to wait for Slipway to come back. A restart takes seconds, and scripts should not hang if Slipway stays down. */
 const PATIENCE_MS = 30_000;
-/** More than a build has written when somebody begins to watch it. */
+/** The number of earlier build log lines to show. This exceeds what a build writes before watching starts. */
 const BUILD_LINES = 500;
 
-/** The deployment goes on by itself: says how to see what becomes of it. */
+/** Prints how to check on a deployment that continues in the background. */
 export function answerBegun(context: CommandContext, begun: DeploymentDetail): void {
   context.answer(begun, () =>
     [
@@ -27,7 +27,10 @@ export function answerBegun(context: CommandContext, begun: DeploymentDetail): v
   );
 }
 
-/** Shows a deployment until it has ended, also beyond a restart of Slipway. Throws `NotRunningError` if that does not come. */
+/**
+ * Shows a deployment until it finishes, even across a Slipway restart. Throws `NotRunningError` if Slipway does not come
+ * back.
+ */
 export async function watchDeployment(
   context: CommandContext,
   begun: DeploymentDetail,
@@ -50,7 +53,7 @@ export async function watchDeployment(
     });
     view.close();
     if (ended === undefined) return leftAlone(context, begun.id, signal);
-    // The report repeats nothing that was printed, so nothing may be printed any more.
+    // The report omits lines that were already printed, so stop the build output first.
     stopOutput.abort();
     await output;
     await answerEnd(context, ended, view.recentOutput);
@@ -63,7 +66,7 @@ export async function watchDeployment(
   }
 }
 
-/** Beside the steps: a log that cannot be read is no reason not to show them. */
+/** Streams the build log alongside the steps. An unreadable log does not stop the steps from being shown. */
 async function showBuild(
   { client }: CommandContext,
   id: string,
@@ -74,7 +77,7 @@ async function showBuild(
     for await (const lines of client.followLog(id, { source: "build", lines: BUILD_LINES, signal }))
       for (const line of lines) view.printOutput(line);
   } catch {
-    // Another Slipway runs by now. `follow` says so.
+    // Slipway has restarted in the meantime. `follow` reports that.
   }
 }
 
@@ -108,7 +111,7 @@ interface Patience {
   readonly patienceMs: number;
 }
 
-/** Reads it from the Slipway that runs. While none does, the deployment waits, and so does this: for a while, or for its database. */
+/** Reads the deployment, retrying during outages. Waits up to `patienceMs` for Slipway, and indefinitely for its database. */
 async function readPatiently(
   context: CommandContext,
   id: string,
@@ -137,12 +140,12 @@ async function readPatiently(
     if (awaySince !== undefined && Date.now() - awaySince >= patienceMs)
       throw new NotRunningError(`Slipway has stopped. ${id} goes on at its next start.`);
     await new Promise((resolve) => setTimeout(resolve, RECONNECT_MS));
-    // It has another process then, and may have another port.
+    // After a restart, Slipway has a new PID and possibly a new port.
     context.lookAgain();
   }
 }
 
-/** Why the database is away, if that is what the error says. */
+/** Returns the reason if the error reports a database outage. */
 function outageIn(error: unknown): string | undefined {
   if (error instanceof DatabaseError) return error.reason;
   return error instanceof SlipwayError && error.code === "database_away" ? error.message : undefined;

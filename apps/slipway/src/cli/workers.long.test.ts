@@ -13,7 +13,10 @@ import { SlipwayClient } from "../web/api/client.ts";
 
 const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));
 
-/** The worker and commands write into a diary outside of the application. The worker does not end while there is a file "busy". */
+/**
+ * Creates an application whose worker and commands log to a file outside it. The worker does not exit while the file "busy"
+ * exists.
+ */
 function application(settings) {
   const notes = new TemporaryDirectory();
   const folder = new TemporaryDirectory();
@@ -48,7 +51,7 @@ async function open(data, ...args) {
   return { slipway, client, served, first: await served() };
 }
 
-/** Its standard input stays open unless there is `input`. */
+/** Runs `slipway run`. Standard input stays open unless `input` is given. */
 function run(data, words, input) {
   const child = spawn(process.execPath, [MAIN, "--data", data.directory, "run", "--", ...words]);
   if (input !== undefined) child.stdin.end(input);
@@ -60,8 +63,8 @@ function run(data, words, input) {
   };
 }
 
-describe("programs beside the web process", { concurrency: 2 }, () => {
-  it("a worker never runs twice, whether its region changes or Slipway is killed", async () => {
+describe("workers and one-off commands", { concurrency: 2 }, () => {
+  it("a worker never runs twice concurrently, even if its region changes or Slipway is killed", async () => {
     await using data = new TestData();
     // The old worker has to outlast a restart of Slipway, however long that takes.
     const app = application({
@@ -96,7 +99,7 @@ describe("programs beside the web process", { concurrency: 2 }, () => {
     );
   });
 
-  it("a command has the files of what is live, passes bytes and words on, and ends with its caller", async () => {
+  it("a command sees the live files, receives bytes and arguments unchanged, and exits with its caller", async () => {
     await using data = new TestData();
     const app = application({ drain: "0s" });
     const { slipway, client, first } = await open(data, app.path);
@@ -125,7 +128,7 @@ describe("programs beside the web process", { concurrency: 2 }, () => {
     assert.match((await late.ended).stderr, new RegExp(`ended with ${first}`));
 
     const orphan = run(data, ["sh", "long.sh", "orphan"]);
-    await once(orphan.child.stdout, "data"); // Its caller knows by then that it has begun.
+    await once(orphan.child.stdout, "data"); // By then, the caller knows that the command has started.
     await slipway.kill();
     await app.untilNoted(`orphan ${second} ends`);
     assert.equal((await orphan.ended).code, 1);

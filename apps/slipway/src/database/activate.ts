@@ -17,7 +17,7 @@ import {
 import { transition } from "./transition.ts";
 
 export interface ActivationRequest {
-  /** The same id is the same switch, however often it is asked for. */
+  /** The idempotency key. Requests with the same ID are the same switch. */
   readonly id: string;
   readonly kind: ActivationKind;
   readonly deployment: string;
@@ -26,34 +26,34 @@ export interface ActivationRequest {
   /** See `ActivationFacts`. */
   readonly seen?: string;
   /**
-   * It has a row in the table `request`. Restarts that no user asked for have none, nor do requests that an earlier version of Slipway
-   * accepted. They come before all others, and do not resume after they have yielded.
+   * True if the request has a row in the `request` table. Automatic restarts have no row, nor do requests that an earlier
+   * Slipway version accepted. Such requests count as earlier than all others, and do not resume after yielding.
    */
   readonly isRecorded?: boolean;
 }
 
 export interface Standing {
-  /** "behind": it has to yield to a later request. "over": it will not switch traffic. */
+  /** "first": the request may proceed. "behind": it must yield to a later request. "over": it will not switch traffic. */
   readonly state: "first" | "behind" | "over";
-  /** With "behind". */
+  /** The request to yield to. Set if `state` is "behind". */
   readonly later?: RequestRow;
-  /** With "first": when it will be behind, unless something changes. */
+  /** The time at which the request will have to yield, unless something changes. Set only if `state` is "first". */
   readonly recheckAt?: number;
 }
 
 export interface Activation {
-  /** "not running": it has stopped since somebody looked. It has to be started first. */
+  /** The decision. "not running" means that the deployment has stopped since the last check and must be started first. */
   readonly outcome: Decision | "not running";
-  /** What was live before. */
+  /** The previously live deployment. */
   readonly from?: string;
   readonly to: string;
-  /** Of the environment, after a switch. */
+  /** The environment's route version after the switch. */
   readonly routeVersion?: number;
 }
 
 /**
- * Has to be the first statement of a change that decides by what is live. Some databases let transactions run beside each other: then
- * this one waits for the others, and reads what they have written.
+ * Locks the environment's row. Must be the first statement of any transaction whose decision depends on the live deployment.
+ * In databases that run transactions concurrently, this waits for the others, so that later reads see their writes.
  */
 async function lockEnvironment(change: Change, environment: string): Promise<void> {
   await change
@@ -63,7 +63,7 @@ async function lockEnvironment(change: Change, environment: string): Promise<voi
     .execute();
 }
 
-/** What `activate` would decide at this moment. */
+/** Returns the decision that `activate` would make now. */
 export async function foresee(
   reader: Reader,
   environment: string,
@@ -81,7 +81,7 @@ export async function foresee(
   });
 }
 
-/** Whether a request may continue. */
+/** Determines whether a request may continue. */
 export async function standingOf(
   reader: Reader,
   environment: string,
@@ -111,7 +111,7 @@ async function isObsolete(reader: Reader, environment: string, request: Activati
     .where("deployment.id", "=", request.deployment)
     .executeTakeFirst();
   if (row === undefined || isFinal(row.status)) return true;
-  // Only a user starts what a user has stopped.
+  // Only a user may restart an environment that a user has stopped.
   if (request.kind === "wake" && request.isRecorded !== true && row.isStopped === 1) return true;
   const decision = await foresee(reader, environment, request);
   if (request.kind === "deploy") return decision !== "switch" || !UNDER_WAY.includes(row.status);
@@ -126,7 +126,7 @@ export function interrupted(): TerminalError {
 }
 
 /**
- * Returns the result of a request that is "over". A deployment gets its last status.
+ * Returns the result of a request that is "over". For a deploy request, also sets the deployment's final status.
  *
  * @throws TerminalError if the request was cancelled or its deployment has ended.
  */
@@ -160,10 +160,10 @@ export async function conclude(
 }
 
 /**
- * Leads the visitors of an environment to a deployment that runs: pointer, route, status and record in one transaction. This is the
- * point of no return. Nothing that comes after it may fail a deployment.
+ * Routes an environment's traffic to a running deployment. Updates the live pointer, route, status and history in one
+ * transaction. This is the point of no return: no later error may fail the deployment.
  *
- * @throws TerminalError "interrupted", unless the request is first.
+ * @throws TerminalError "interrupted", unless the request's standing is "first".
  */
 export async function activate(
   change: Change,
@@ -217,7 +217,7 @@ export async function activate(
     kind: "activation",
     detail: { kind, outcome, from: row.liveId, actor },
   });
-  // A deployment was recorded when it began. What visitors or a restored project start again, nobody has asked for.
+  // Deployments are audited when they start. Restarts caused by traffic or by restoring a project are not user actions.
   const isDeed = kind === "wake" ? row.isStopped === 1 : kind !== "deploy" && outcome !== "unchanged";
   if (isDeed) {
     const { reason } = request;
@@ -227,14 +227,14 @@ export async function activate(
   return { ...result, outcome, routeVersion: routeVersion + 1 };
 }
 
-/** Stops a deployment that runs, unless visitors are or will be led to it. */
+/** Stops a running deployment, unless it receives traffic or is about to. */
 export async function stopUnvisited(
   change: Change,
   environment: string,
   deployment: string,
   at: number,
 ): Promise<"stopped" | "not running" | "visited"> {
-  // Locked in the transaction of the stop, because an activation may send visitors to the deployment at the same time.
+  // Lock in the same transaction as the stop, because a concurrent activation may route traffic to the deployment.
   await lockEnvironment(change, environment);
   const { liveId, replacingId } = await environmentRow(change, environment);
   if (liveId === deployment || replacingId === deployment) return "visited";
@@ -242,7 +242,7 @@ export async function stopUnvisited(
   return isStopped ? "stopped" : "not running";
 }
 
-/** A rollback holds the deployments that were accepted before it. Any other switch ends the hold. */
+/** Updates the hold. A rollback holds back the deployments that were accepted before it. Any other switch releases the hold. */
 async function noteHold(
   change: Change,
   environment: string,

@@ -7,14 +7,17 @@ const ID_BYTES = 9;
 export interface Deed {
   readonly at: number;
   readonly actor: string;
-  /** "promote", "variable set". */
+  /** The action, such as "promote" or "variable set". */
   readonly action: string;
-  /** What it was done to, by the name that people know. It can be gone by the time somebody reads this. */
+  /** The user-visible name of the affected object. The object may no longer exist when the entry is read. */
   readonly target: string;
   readonly detail?: Readonly<Record<string, unknown>>;
 }
 
-/** Records what a person did, in the transaction that does it. So every change has one record, and nothing else has any. */
+/**
+ * Writes an audit entry for a user's action, in the transaction that performs it. Every committed action therefore has
+ * exactly one entry, and there are no other entries.
+ */
 export async function recordDeed(change: Change, { detail = {}, ...deed }: Deed): Promise<void> {
   const id = `audit_${randomBytes(ID_BYTES).toString("hex")}`;
   await change
@@ -23,7 +26,7 @@ export async function recordDeed(change: Change, { detail = {}, ...deed }: Deed)
     .execute();
 }
 
-/** "shop/production". */
+/** Returns an environment's display name, such as "shop/production". */
 export async function nameOfEnvironment(reader: Reader, id: string): Promise<string> {
   const row = await reader
     .selectFrom("environment")

@@ -1,15 +1,15 @@
-/** Copies all rows between two databases with the schema of this version, of whatever kind each is. */
+/** Copies all rows between two databases that have this version's schema. The databases may be of different kinds. */
 
 import { sql, type Kysely } from "kysely";
 
 import { Database, sqliteDialect, type Reader } from "./database.ts";
 
 const PAGE_ROWS = 200;
-/** Of one statement, unless a single row has more. */
+/** The maximum size of one INSERT statement, unless a single row is larger. */
 const STATEMENT_CHARACTERS_MAX = 250_000;
 
 type Row = Record<string, unknown>;
-/** With the names that tables and columns have in the database. */
+/** A query builder that uses the database's own table and column names. */
 type Plain = Kysely<Record<string, Row>>;
 
 interface Table {
@@ -17,7 +17,7 @@ interface Table {
   readonly key: readonly string[];
 }
 
-/** Replaces all rows of `to`, and returns their number. The caller keeps other writers out of both databases. */
+/** Replaces all rows of `to` and returns the number of rows copied. The caller must prevent other writes to both databases. */
 export async function copyRows(from: Reader, to: Reader): Promise<number> {
   const tables = await allTables();
   const target = plain(to);
@@ -47,7 +47,7 @@ export async function findDifference(one: Reader, other: Reader): Promise<string
   return undefined;
 }
 
-/** As the migrations make them, so none is forgotten, and each comes behind those that it refers to. */
+/** Lists the tables by running the migrations. No table can be missed, and each comes after the tables that it references. */
 async function allTables(): Promise<readonly Table[]> {
   await using empty = await Database.open(sqliteDialect(":memory:"));
   const { rows } = await sql<{ name: string; column: string }>`
@@ -61,7 +61,7 @@ async function allTables(): Promise<readonly Table[]> {
   }));
 }
 
-/** In the order of their keys, which is that of bytes in every database. */
+/** Yields a table's rows in pages, in key order. Every supported database orders keys bytewise. */
 async function* pagesOf(reader: Reader, { name, key }: Table): AsyncGenerator<readonly Row[], undefined> {
   let all = plain(reader).selectFrom(name).selectAll().limit(PAGE_ROWS);
   for (const column of key) all = all.orderBy(column);
@@ -71,7 +71,7 @@ async function* pagesOf(reader: Reader, { name, key }: Table): AsyncGenerator<re
     const last = page.at(-1) ?? {};
     const [columns, values] = [key.map((each) => sql.ref(each)), key.map((each) => last[each])];
     page = await all
-      .where(first, ">=", last[first]) // MariaDB uses no index for the next line.
+      .where(first, ">=", last[first]) // MariaDB does not use an index for the tuple comparison below.
       .where(sql<boolean>`(${sql.join(columns)}) > (${sql.join(values)})`)
       .execute();
   }
@@ -96,7 +96,7 @@ function plain(reader: Reader): Plain {
   return reader.withoutPlugins() as unknown as Plain;
 }
 
-/** Writes the rows into a new file of SQLite, which has no files beside it afterwards. */
+/** Copies the rows into a new SQLite file. Leaves no WAL or shared-memory files behind. */
 export async function copyRowsToFile(from: Reader, path: string): Promise<number> {
   await using file = await Database.open(sqliteDialect(path));
   return await file.change((change) => copyRows(from, change));

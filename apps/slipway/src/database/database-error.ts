@@ -1,7 +1,10 @@
-/** The database cannot be used. The first line says why, and further lines what helps. None has a password. */
+/**
+ * Thrown when the database cannot be used. The first line of the message gives the cause, and later lines suggest fixes. The
+ * message never contains a password.
+ */
 export class DatabaseError extends Error {
   override readonly name = "DatabaseError";
-  /** "database_away": a retry may succeed. "database_refused": an operator has to mend the cause. */
+  /** "database_away": a retry may succeed. "database_refused": an operator must fix the cause. */
   readonly code: "database_away" | "database_refused";
 
   constructor(code: DatabaseError["code"], ...lines: readonly string[]) {
@@ -9,7 +12,7 @@ export class DatabaseError extends Error {
     this.code = code;
   }
 
-  /** Its first line. */
+  /** The first line of the message. */
   get reason(): string {
     return this.message.split("\n")[0] ?? "";
   }

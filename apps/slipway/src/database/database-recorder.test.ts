@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { World } from "../testing/world.ts";
 import { DatabaseRecorder } from "./database-recorder.ts";
 
-it("a step that had ended before a crash is not executed again", async () => {
+it("a step that finished before a crash is not executed again", async () => {
   await using world = await World.open();
   const deployment = await world.deploy();
   const open = () => new DatabaseRecorder(world.machine);

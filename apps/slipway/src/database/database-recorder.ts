@@ -10,8 +10,8 @@ export interface DatabaseRecorderOptions {
 }
 
 /**
- * Records each execution of a step as a row, with its result. It knows what the engine may have missed: that a step had ended right
- * before a crash. And people see that something is tried for the third time.
+ * Records each execution of a step as a row, with its result. The row shows that a step finished just before a crash, even
+ * if the engine did not record it. The rows also show users how often a step was attempted.
  */
 export class DatabaseRecorder implements StepRecorder {
   readonly #options: DatabaseRecorderOptions;
@@ -99,7 +99,7 @@ export class DatabaseRecorder implements StepRecorder {
     });
   }
 
-  /** For pages that show the deployment. */
+  /** Appends an event for the dashboard pages that show the deployment. */
   async #appendEvent(change: Change, { deployment, name }: StepExecution, status: string): Promise<void> {
     const place = await change
       .selectFrom("deployment")
@@ -107,7 +107,7 @@ export class DatabaseRecorder implements StepRecorder {
       .select(["deployment.environmentId", "environment.projectId"])
       .where("deployment.id", "=", deployment)
       .executeTakeFirst();
-    if (place === undefined) return; // Deleted meanwhile.
+    if (place === undefined) return; // The deployment has been deleted.
     const at = this.#options.clock.now();
     const detail = { name, status };
     await appendEvent(change, { at, ...place, deploymentId: deployment, kind: "step", detail });

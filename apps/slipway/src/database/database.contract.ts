@@ -14,10 +14,13 @@ import { recordDeed } from "./audit.ts";
 import { copyRows, findDifference } from "./copy-rows.ts";
 import { Database, sqliteDialect } from "./database.ts";
 
-/** What Slipway does with its database, on an empty one each time. Queries and migrations are the same for all of them. */
+/**
+ * Defines the contract tests for a database. Each test gets an empty database. All databases use the same queries and
+ * migrations.
+ */
 export function testDatabase(name: string, open: () => Promise<Dialect>): void {
   describe(name, () => {
-    it("has deployments from their begin to their end, and switches between them", async () => {
+    it("tracks deployments through their lifecycle and switches between them", async () => {
       await using world = await World.open(await open());
       const first = await world.deploy();
       const second = await world.deploy({ clientKey: "two" });
@@ -44,7 +47,7 @@ export function testDatabase(name: string, open: () => Promise<Dialect>): void {
       );
     });
 
-    it("has what belongs to an environment, and who changed it", async () => {
+    it("stores an environment's variables, domains and tokens, and audits changes", async () => {
       await using world = await World.open(await open());
       await world.deploy();
       const { id } = await world.production();
@@ -84,7 +87,7 @@ export function testDatabase(name: string, open: () => Promise<Dialect>): void {
       assert.ok(deeds.length >= 4 && deeds.every(({ actor }) => actor === "ada"));
     });
 
-    it("gives each branch an environment of its own, and production to main for good", async () => {
+    it("gives each branch its own environment, and permanently assigns production to main", async () => {
       await using world = await World.open(await open());
       const push = async (branch: string) => {
         const source = { kind: "git", repository: "shop", branch, commit: "1" } as const;
@@ -131,9 +134,9 @@ export function testDatabase(name: string, open: () => Promise<Dialect>): void {
   });
 }
 
-/** Where databases differ by their defaults. */
+/** Tests behavior that differs between databases by default. */
 function testValues(open: () => Promise<Dialect>): void {
-  it("keeps every text as it is, and tells names apart by their bytes", async () => {
+  it("stores strings unchanged and compares names bytewise", async () => {
     await using database = await Database.open(await open());
     const { read } = database;
     const names = ["A", "a", "a ", "a'; --\\?", "e", "\u00e9", "\u{1F680}".repeat(191), "\u{1F681}"];
@@ -166,7 +169,7 @@ function testValues(open: () => Promise<Dialect>): void {
     assert.deepEqual(row, { ...deed, detail: JSON.stringify(detail) });
   });
 
-  it("refuses a row that refers to nothing, and keeps nothing of a change that fails", async () => {
+  it("rejects a foreign key violation and rolls back the whole transaction", async () => {
     await using database = await Database.open(await open());
     const change = database.change(async (change) => {
       await change.insertInto("counter").values({ name: "a", value: 1 }).execute();
@@ -176,7 +179,7 @@ function testValues(open: () => Promise<Dialect>): void {
     assert.deepEqual(await database.read.selectFrom("counter").selectAll().execute(), []);
   });
 
-  it("makes one change after another", async () => {
+  it("runs transactions serially", async () => {
     await using database = await Database.open(await open());
     await database.read.insertInto("counter").values({ name: "a", value: 0 }).execute();
     const count = (): Promise<number> =>
@@ -191,7 +194,7 @@ function testValues(open: () => Promise<Dialect>): void {
     assert.equal(new Set(await Promise.all(Array.from({ length: 20 }, count))).size, 20);
   });
 
-  it("gives all its rows to another database, and takes them back", async () => {
+  it("copies all rows to another database and back", async () => {
     await using world = await World.open(await open());
     const { database } = world.machine;
     const deploymentId = await world.deploy();

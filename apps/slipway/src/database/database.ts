@@ -16,15 +16,15 @@ import { migrations } from "./migrations.ts";
 import { Presence } from "./presence.ts";
 import type { Tables } from "./tables.ts";
 
-/** Somebody may look at the file with another program. */
+/** The SQLite busy timeout. An operator may open the file with another program. */
 const BUSY_MS = 10_000;
 
-/** Statements that take effect together, or not at all. */
+/** A database transaction. */
 export type Change = Transaction<Tables>;
-/** For statements that only read: inside of a change or beside it. */
+/** A handle for read-only statements, inside or outside a transaction. */
 export type Reader = Kysely<Tables>;
 
-/** Slipway's domain model: which projects there are, and what has become of their deployments. */
+/** Stores Slipway's domain model: the projects and the state of their deployments. */
 export class Database implements AsyncDisposable {
   readonly read: Reader;
   readonly presence: Presence;
@@ -48,8 +48,8 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Commits what `work` does, or nothing of it. Changes run one after another. A step of a workflow may repeat a change whose commit
-   * it has not heard of, so every change looks first whether it has been made.
+   * Runs `work` in a transaction. Transactions run serially. A workflow step may retry a transaction that has already
+   * committed, so every transaction must first check whether its change was already made.
    */
   async change<Result>(work: (change: Change) => Promise<Result>): Promise<Result> {
     const result = await this.read.transaction().execute(work);
@@ -57,7 +57,7 @@ export class Database implements AsyncDisposable {
     return result;
   }
 
-  /** Calls `listener` after every change. Returns a function that ends it. */
+  /** Calls `listener` after every transaction. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -73,7 +73,7 @@ export class Database implements AsyncDisposable {
   }
 }
 
-/** A database in a file, or in memory for ":memory:". What is committed is on the disk. */
+/** Opens a SQLite database in a file, or in memory for ":memory:". Commits are synced to disk. */
 export function sqliteDialect(path: string): Dialect {
   const file = new DatabaseSync(path, { timeout: BUSY_MS });
   if (path !== ":memory:") chmodSync(path, 0o600);
@@ -82,8 +82,8 @@ export function sqliteDialect(path: string): Dialect {
 }
 
 /**
- * Commits each migration as a whole. Kysely does not do that with SQLite by itself, and a crash in the middle of one would leave tables
- * that the next start cannot create again.
+ * Runs each migration in a transaction, which Kysely does not do for SQLite by default. Otherwise a crash during a migration
+ * would leave tables that the next start fails to create again.
  */
 class WholeMigrations extends SqliteDialect {
   override createAdapter(): DialectAdapter {
@@ -93,7 +93,7 @@ class WholeMigrations extends SqliteDialect {
   }
 }
 
-/** Node's SQLite in the form that Kysely expects. */
+/** Adapts Node's SQLite to the interface that Kysely expects. */
 function forKysely(file: DatabaseSync): SqliteDatabase {
   return {
     close: () => file.close(),

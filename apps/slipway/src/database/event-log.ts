@@ -18,8 +18,8 @@ export interface NewEvent {
 }
 
 /**
- * Appends an event. Its number comes from a row that stays locked until the commit. So numbers have no gaps, and who has seen one has
- * seen all before it.
+ * Appends an event. Its sequence number comes from a row that stays locked until the commit. The numbers therefore have no
+ * gaps, and a reader that sees an event can also see all earlier ones.
  */
 export async function appendEvent(change: Change, event: NewEvent): Promise<void> {
   const seq = await nextNumber(change, "event");

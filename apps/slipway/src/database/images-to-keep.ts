@@ -2,10 +2,13 @@ import { RUNNING, UNDER_WAY } from "../model/deployment-status.ts";
 import { parsePlan } from "../model/plan.ts";
 import type { Reader } from "./database.ts";
 
-/** So many earlier versions of each environment can be rolled back to without a registry. */
+/** The number of earlier versions per environment that can be rolled back to without a registry. */
 const EARLIER_VERSIONS = 2;
 
-/** The images that a container engine has to keep: of deployments that run, are in flight, are live, or were live most recently. */
+/**
+ * Returns the images that a container engine must keep: those of deployments that are running, in flight, live or most
+ * recently live.
+ */
 export async function imagesToKeep(reader: Reader): Promise<ReadonlySet<string>> {
   const rows = await reader
     .selectFrom("deployment")

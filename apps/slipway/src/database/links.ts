@@ -1,6 +1,6 @@
 import type { Reader } from "./database.ts";
 
-/** Where an application reaches the other projects: SHOP_API_URL for the project shop-api. */
+/** Returns the variables that give an application the URLs of other projects, such as SHOP_API_URL for the project shop-api. */
 export async function linksFor(
   reader: Reader,
   environmentId: string,

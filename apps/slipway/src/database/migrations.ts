@@ -1,23 +1,26 @@
 /**
- * The schema, step by step. What has been released is never changed: a change is another step.
+ * The schema migrations. Never edit a released migration; add a new one instead.
  *
- * Types and statements are those that SQLite, MySQL 8 and MariaDB take alike: keys are short texts, times and truth values whole
- * numbers, documents JSON as text. There are no automatic numbers, no enumerations and no `RETURNING`. Each table has a primary key.
+ * Types and statements must work in SQLite, MySQL 8 and MariaDB. Keys are short strings, times and booleans are integers,
+ * and documents are JSON text. Do not use auto-increment, enums or `RETURNING`. Every table has a primary key.
  *
- * In MySQL a step that was cut off begins again, and its changes of the schema find their own work (`mysql/link.ts`). What it does to rows
- * has to be harmless when it is done twice.
+ * In MySQL, an interrupted migration starts over, and schema changes that were already applied are detected
+ * (`mysql/link.ts`). A migration's row changes must be idempotent.
  */
 
 import { sql, type ColumnDefinitionBuilder, type Kysely } from "kysely";
 import type { Migration } from "kysely/migration";
 
 const ID = "varchar(80)";
-/** SQLite ignores lengths. This one holds every name, also with others around it, and fits into a key of MySQL beside an `ID`. */
+/**
+ * SQLite ignores lengths. This length holds any name, including composite names, and fits in a MySQL key together with an
+ * `ID`.
+ */
 const NAME = "varchar(600)";
 const HOST = "varchar(253)";
 const TIME = "bigint";
 const FLAG = "integer";
-/** Up to 16 MB, where "text" of MySQL ends at 64 kB. */
+/** Holds up to 16 MB. MySQL's "text" type is limited to 64 kB. */
 const LONG_TEXT = sql`mediumtext`;
 
 type Column = ColumnDefinitionBuilder;
@@ -91,7 +94,10 @@ const branch: Migration = {
   },
 };
 
-/** An environment belongs to the branch that was pushed to it last. Production stays with "main", even if "master" has taken it. */
+/**
+ * Assigns each environment to the branch that was last pushed to it. Production stays with "main", even if "master" was
+ * pushed later.
+ */
 const earlierBranches: Migration = {
   async up(db: Kysely<unknown>): Promise<void> {
     const { rows } = await sql<{ id: string; source: string }>`
@@ -150,7 +156,10 @@ const requests: Migration = {
   },
 };
 
-/** Null means "not limited". An older Slipway rejects a database with this step, so it never reads a limited token as unlimited. */
+/**
+ * A null scope means unrestricted. An older Slipway rejects a database with this migration, so it never treats a restricted
+ * token as unrestricted.
+ */
 const tokenScopes: Migration = {
   async up({ schema }: Kysely<unknown>): Promise<void> {
     await schema.alterTable("token").addColumn("scope", LONG_TEXT).execute();

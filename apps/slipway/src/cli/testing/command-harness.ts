@@ -14,10 +14,10 @@ export interface Outcome {
   readonly errors: string;
 }
 
-/** Commands in this process, for a Slipway without processes. */
+/** Runs CLI commands in-process against a Slipway that starts no real processes. */
 export class CommandHarness implements AsyncDisposable {
   readonly api: ApiHarness;
-  /** Where the caller is. It has an application, "shop". */
+  /** The caller's working directory. It contains the application "shop". */
   readonly folder = new TemporaryDirectory();
   isTerminal = false;
 
@@ -35,7 +35,7 @@ export class CommandHarness implements AsyncDisposable {
     return this.runWith("", ...words);
   }
 
-  /** With a text on the standard input. */
+  /** Runs a command with `input` on standard input. */
   async runWith(input: string, ...words: readonly string[]): Promise<Outcome> {
     let output = "";
     let errors = "";

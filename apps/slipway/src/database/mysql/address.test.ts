@@ -8,7 +8,7 @@ import { readMysqlAddress, shownAddress } from "./address.ts";
 
 const read = (text, folder = "/") => readMysqlAddress(text, folder);
 
-it("takes a password as it is, or percent-encoded", () => {
+it("accepts a literal or percent-encoded password", () => {
   for (const password of ["p@ss:w/rd?x=1#&", "100%", "a b\\'\"ü", "@db/other"]) {
     for (const written of [password, encodeURIComponent(password)]) {
       const address = read(`mysql://ada:${written}@db.example/rows?tls=unverified`);
@@ -32,7 +32,7 @@ it("verifies TLS unless the server is on this machine", () => {
   );
 });
 
-it("refuses what it does not understand, and repeats nothing of it", () => {
+it("rejects an invalid URL without quoting it", () => {
   const wrong = [
     "hush",
     "postgres://a:hush@db/x",

@@ -1,4 +1,7 @@
-/** Reads `mysql://USER:PASSWORD@HOST:PORT/NAME?OPTIONS`. No message repeats any part of the text: each may be a piece of the password. */
+/**
+ * Parses `mysql://USER:PASSWORD@HOST:PORT/NAME?OPTIONS`. Error messages never quote the input, because any part of it may
+ * belong to the password.
+ */
 
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
@@ -9,9 +12,9 @@ export interface MysqlAddress {
   readonly user: string;
   readonly password: string;
   readonly database: string;
-  /** "verified": the server's certificate has to name the host. */
+  /** The TLS mode. With "verified", the server's certificate must match the host. */
   readonly tls: (typeof TLS_MODES)[number];
-  /** Certificates that are trusted in the place of the usual ones, as PEM. */
+  /** PEM certificates to trust instead of the default certificate authorities. */
   readonly ca?: string;
 }
 
@@ -19,12 +22,12 @@ const TLS_MODES = ["verified", "unverified", "off"] as const;
 const OPTIONS = ["tls", "ca", "password-file"];
 const PORT = 3_306;
 const PORT_MAX = 65_535;
-/** The password ends at the last "@", so it may have any character. */
+/** The password ends at the last "@", so it may contain any character. */
 const FORM =
   /^(?:mysql|mariadb):\/\/(?<user>[^:]+)(?::(?<password>.*))?@(?<host>\[[\da-f:.]+\]|[\w.-]+)(?::(?<port>\d+))?\/(?<database>[\w$%-]+)(?:\?(?<query>[^@]*))?$/is;
 const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|::1)$/i;
 
-/** Files are looked for from `folder`. Throws an error that completes "--database …". */
+/** Parses a MySQL URL. File paths are relative to `folder`. Error messages complete the sentence "--database …". */
 export function readMysqlAddress(text: string, folder: string): MysqlAddress {
   const parts = FORM.exec(text)?.groups ?? {};
   const { user = "", password = "", database = "", query = "" } = parts;
@@ -59,12 +62,12 @@ export function isLoopback(host: string): boolean {
   return LOOPBACK.test(host);
 }
 
-/** Without password and options. */
+/** Formats the address without the password and options. */
 export function shownAddress({ user, host, port, database }: MysqlAddress): string {
   return `mysql://${user}@${host.includes(":") ? `[${host}]` : host}:${port}/${database}`;
 }
 
-/** A text that is no valid percent-encoding is meant as it stands. */
+/** Decodes percent-encoding. Returns the text unchanged if its encoding is invalid. */
 function decoded(text: string): string {
   try {
     return decodeURIComponent(text);

@@ -1,4 +1,7 @@
-/** MySQL and MariaDB in the form that Kysely expects, behaving as SQLite does: one connection, so one statement or change at a time. */
+/**
+ * A Kysely dialect for MySQL and MariaDB. Like SQLite, it uses one connection and runs one statement or transaction at a
+ * time.
+ */
 
 import {
   ForeignKeyConstraintNode,
@@ -15,7 +18,7 @@ import {
 
 import { Link, type LinkOptions, type Statement } from "./link.ts";
 
-/** So an outage is known before anybody asks, and the server keeps the session, ms. */
+/** The health check interval. The checks detect an outage early and keep the session alive. */
 const CHECK_MS = 2_000;
 
 export function mysqlDialect(options: LinkOptions): Dialect {
@@ -28,7 +31,10 @@ export function mysqlDialect(options: LinkOptions): Dialect {
   };
 }
 
-/** The link has a lock on the whole database. Kysely's would be lost with a connection, and hold up all databases of the server. */
+/**
+ * Disables Kysely's migration lock, because the link already locks the whole database. Kysely's lock would be lost on
+ * reconnect, and would block all databases on the server.
+ */
 class LockedAdapter extends MysqlAdapter {
   override acquireMigrationLock(): Promise<void> {
     return Promise.resolve();
@@ -39,7 +45,7 @@ class LockedAdapter extends MysqlAdapter {
   }
 }
 
-/** Makes tables mean what they mean in SQLite, whatever the defaults of server and database are. */
+/** Creates tables with SQLite's semantics, regardless of the server's and the database's defaults. */
 class TableCompiler extends MysqlQueryCompiler {
   readonly #link: Link;
 
@@ -49,7 +55,7 @@ class TableCompiler extends MysqlQueryCompiler {
   }
 
   protected override visitCreateTable(node: CreateTableNode): void {
-    // MySQL 8 reads a `references` behind a column, and ignores it.
+    // MySQL 8 parses an inline `references` on a column but ignores it.
     const keys = node.columns.flatMap(({ column, references }) =>
       references === undefined
         ? []
@@ -65,8 +71,8 @@ class TableCompiler extends MysqlQueryCompiler {
       return column;
     });
     super.visitCreateTable({ ...node, columns, constraints: [...(node.constraints ?? []), ...keys] });
-    // These compare bytes. To "utf8mb4_bin", names are the same that differ in spaces at their end. The migrator has asked the server
-    // for its tables by now, so its version is known.
+    // These collations compare bytes. "utf8mb4_bin" would ignore trailing spaces. The server version is known here, because
+    // the migrator has already queried the tables.
     const collation = this.#link.version.includes("MariaDB") ? "utf8mb4_nopad_bin" : "utf8mb4_0900_bin";
     this.append(` engine = InnoDB row_format = dynamic character set utf8mb4 collate ${collation}`);
   }
@@ -74,7 +80,7 @@ class TableCompiler extends MysqlQueryCompiler {
 
 class LinkDriver implements Driver, DatabaseConnection {
   readonly #link: Link;
-  /** Resolves when the last one who has asked for the connection gives it back. */
+  /** Resolves when the last caller in the queue releases the connection. */
   #turn: Promise<void> = Promise.resolve();
   #giveBack: () => void = () => undefined;
   #users = 0;
@@ -137,7 +143,7 @@ class LinkDriver implements Driver, DatabaseConnection {
   async #check(): Promise<void> {
     if (this.#users > 0) return;
     await this.acquireConnection();
-    // A link that does not wait tells the next statement.
+    // A link that does not wait for the server reports the error on the next statement.
     await this.#link.check().catch(() => undefined);
     await this.releaseConnection();
   }
