@@ -55,7 +55,7 @@ describe("the capacity of a worker with an autoscaler", () => {
     isAwaited: () => false,
   });
 
-  it("outlasts its predecessor and a restart of Slipway, and is reserved for a minute", () => {
+  it("is remembered after its predecessor stops and Slipway restarts, and is reserved for a minute", () => {
     const { namespace, capacity, open } = scaledTo(4);
     capacity.follow(input("shop-1"), 0);
     const restarted = open(capacity.memory);
@@ -84,7 +84,7 @@ describe("the capacity of a worker with an autoscaler", () => {
   });
 });
 
-it("an autoscaler gets its own minimum back when a reservation ends, and keeps changes by hand", () => {
+it("an autoscaler gets its own minimum back when a reservation ends, and keeps manual changes", () => {
   const wanted = { kind: "HorizontalPodAutoscaler", metadata: {}, spec: { minReplicas: 1, maxReplicas: 9 } };
   const size = { replicas: 4, isReserved: true };
   const there = sized({ ...wanted, spec: { minReplicas: 1, maxReplicas: 20 } }, size);

@@ -1,14 +1,14 @@
-/** Names what others have changed of Slipway's objects. No sentence has a value. */
+/** Describes manual changes to Slipway's objects. The messages name fields but never include their values. */
 
 import { PATCH_FILE } from "../../model/cluster-patch.ts";
 import { annotationOf, FIELD_MANAGER, isFields, type ClusterObject, type Fields } from "./kinds.ts";
 import type { WantedObject } from "./objects.ts";
 
 const FIELDS_SHOWN = 4;
-/** Kubernetes' own controllers, the autoscaler among them. */
+/** Field managers whose changes are not manual: Slipway and the Kubernetes controllers, including the autoscaler. */
 const CONTROLLERS = new Set([FIELD_MANAGER, "kube-controller-manager", "k3s"]);
 
-/** The cluster records who has set each field, but not who has removed one. */
+/** Describes the manual changes to an object. The cluster records who set each field, but not who removed one. */
 export function changesByHand(wanted: WantedObject, there: ClusterObject): readonly string[] {
   const { kind, metadata } = wanted;
   const say = (deed: string, fields: readonly string[]): readonly string[] => {
@@ -38,7 +38,10 @@ export function changesByHand(wanted: WantedObject, there: ClusterObject): reado
   return [...set, ...say("somebody has removed", removed)];
 }
 
-/** Values are not compared, since the cluster spells many anew. It also leaves out those that are empty. */
+/**
+ * Returns the paths in `wanted` that are missing from `there`. Values are not compared, because the cluster normalizes many
+ * of them. Empty values are skipped, because the cluster omits them.
+ */
 export function missingIn(there: unknown, wanted: unknown, path: string): readonly string[] {
   if (isEmpty(wanted)) return [];
   if (there === undefined) return [path];
@@ -64,7 +67,7 @@ function isEmpty(value: unknown): boolean {
   return !value || (typeof value === "object" && Object.values(value).every(isEmpty));
 }
 
-/** The format has "f:NAME" for a field, and "k:{…}" for the item of a list with these fields. */
+/** Converts `fieldsV1` to paths. In that format, "f:NAME" is a field, and "k:{…}" is the list item with the given key fields. */
 function pathsIn(fields: Fields, above: string): readonly string[] {
   return Object.entries(fields).flatMap(([key, inner]) => {
     if (inner === undefined || key === ".") return [];

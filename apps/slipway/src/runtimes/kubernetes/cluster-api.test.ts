@@ -7,7 +7,7 @@ import { WebSocketServer } from "ws";
 
 import { ClusterApi } from "./cluster-api.ts";
 
-/** A client of a server that gives these responses in order. */
+/** Creates a client for a server that sends these responses in order. */
 async function clientOf(t, ...responses) {
   const queries = [];
   const server = createServer((request, response) => {
@@ -24,7 +24,7 @@ async function clientOf(t, ...responses) {
 
 const busy = (after, status = 429) => [status, { message: "too many requests" }, { "retry-after": after }];
 
-describe("the client of the API server", () => {
+describe("the API server client", () => {
   it("reads every page of a list", async (t) => {
     const { api, queries } = await clientOf(
       t,
@@ -54,7 +54,7 @@ describe("the client of the API server", () => {
     assert.deepEqual(await once(peer, "message"), [Buffer.of(0, 1), true]);
   });
 
-  it("handles the response to a declined WebSocket like any other response", async (t) => {
+  it("handles a rejected WebSocket upgrade like any other response", async (t) => {
     const { api } = await clientOf(
       t,
       busy("0"),

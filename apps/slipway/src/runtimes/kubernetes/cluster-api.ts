@@ -8,23 +8,26 @@ import { outboundRequest, routedOptions } from "../../network/outbound-request.t
 import type { AccessSource } from "./access.ts";
 import { FIELD_MANAGER, type ClusterObject } from "./kinds.ts";
 
-/** How long the API server may say nothing when an answer is due, ms. */
+/** The idle timeout while waiting for a response from the API server, in milliseconds. */
 const SILENCE_MS = 20_000;
 const MESSAGE_LETTERS = 600;
 const DETAILS_LETTERS = 4_000;
 const PAGE_ITEMS = 500;
-/** A request waits this long at most for a `Retry-After`, ms. During a longer pause it fails, so that users see the reason. */
+/**
+ * The longest `Retry-After` that a request waits for, in milliseconds. With a longer one, the request fails so that users
+ * see the reason.
+ */
 const RETRY_WAIT_MS_MAX = 10_000;
 const RETRY_AFTER_MS_MAX = 600_000;
 const ATTEMPTS_MAX = 4;
 
-/** The API server has answered with an error. Every other error means that it has not answered. */
+/** An error response from the API server. Any other error means that the server did not respond. */
 export class ApiError extends Error {
   override readonly name = "ApiError";
   readonly status: number;
-  /** The message with a higher limit on its length, for lists of validation errors. */
+  /** A less truncated version of the message, for long lists of validation errors. */
   readonly details: string;
-  /** Set if the API server asks for a pause before the next request. */
+  /** Set if the API server asks for a delay before the next request. */
   readonly retryAfterMs: number | undefined;
 
   constructor(status: number, message: string, retryAfterMs?: number) {
@@ -51,12 +54,12 @@ export interface Call {
   readonly method?: "GET" | "POST" | "PATCH" | "DELETE";
   readonly query?: Readonly<Record<string, string | number | boolean>>;
   readonly body?: object;
-  /** The body of a PATCH is a merge patch, not a server-side apply. */
+  /** If true, the body of a PATCH is a merge patch instead of a server-side apply. */
   readonly isMerge?: boolean;
-  /** Zero: no limit. */
+  /** The idle timeout in milliseconds, or 0 for none. */
   readonly silenceMs?: number;
   readonly signal?: AbortSignal;
-  /** Gets the text of each Warning header of the response. */
+  /** Called with the text of each Warning header in the response. */
   readonly onWarning?: (text: string) => void;
 }
 
@@ -65,11 +68,11 @@ export interface ObjectList {
   readonly items: readonly ClusterObject[];
 }
 
-/** Requests to the API server of a cluster. Its errors' messages are sentences without their end, for people. */
+/** A client for a cluster's API server. Its error messages are user-facing sentences without a final period. */
 export class ClusterApi {
   readonly #source: AccessSource;
   readonly #closing: AbortSignal;
-  /** The latest response with `Retry-After`. No request is sent before `until`, by `performance.now()`. */
+  /** The latest response with `Retry-After`. No request is sent before `until`, a `performance.now()` time. */
   #throttle: { readonly until: number; readonly error: ApiError } | undefined = undefined;
 
   constructor(source: AccessSource, closing: AbortSignal) {
@@ -81,7 +84,10 @@ export class ClusterApi {
     return JSON.parse(await text(await this.stream(path, call))) as Answer;
   }
 
-  /** Reads all pages of a list. They form one snapshot; if it expires between two pages, this fails with the status 410. */
+  /**
+   * Reads all pages of a list. The pages form one snapshot. If the snapshot expires between pages, this fails with status
+   * 410.
+   */
   async list(path: string, labelSelector: string): Promise<ObjectList> {
     const items: ClusterObject[] = [];
     for (let token = ""; ;) {
@@ -93,7 +99,7 @@ export class ClusterApi {
     }
   }
 
-  /** Server-side apply. It takes no field from another manager: that is an error with the status 409. */
+  /** Performs a server-side apply without forcing. A conflict with another field manager fails with status 409. */
   apply<Answer>(path: string, body: object): Promise<Answer> {
     const query = { fieldManager: FIELD_MANAGER, fieldValidation: "Strict" };
     return this.call(path, { method: "PATCH", query, body });
@@ -170,7 +176,7 @@ export class ClusterApi {
     if (status < 300) return answer;
     const said = await text(answer.response).catch(() => "");
     const message = messageIn(said) ?? `the API server answers ${status}`;
-    // Each request would name another resource.
+    // Use a generic message, because the original names a different resource for each request.
     const [, who, where] = /User (".*") cannot \w+ resource .* in the namespace (".*")/.exec(message) ?? [];
     if (status === 403 && who !== undefined)
       throw new ApiError(
@@ -217,7 +223,7 @@ function openWebSocket(url: URL, protocol: string, options: ClientOptions): Prom
   });
 }
 
-/** The API server sends seconds. A proxy in front of it may send a date. */
+/** Parses `Retry-After`. The API server sends seconds, but a proxy in front of it may send a date. */
 function retryAfterOf({ statusCode = 0, headers }: IncomingMessage): number | undefined {
   if (statusCode !== 429 && statusCode < 500) return undefined;
   const value = headers["retry-after"] ?? "";
@@ -230,13 +236,13 @@ function messageIn(body: string): string | undefined {
     const { message } = JSON.parse(body) as { readonly message?: unknown };
     return typeof message === "string" ? message : undefined;
   } catch {
-    return undefined; // The page of a proxy.
+    return undefined; // Probably a proxy's error page.
   }
 }
 
 /**
- * The whole lines of an answer, each with its end. A last one without an end counts only if the answer is complete.
- * Of a line with far more than `bytesMax`, the middle is left out.
+ * Yields the complete lines of a response, including their line breaks. A final unterminated line is yielded only if the
+ * response is complete. If a line is much longer than `bytesMax`, its middle is omitted.
  */
 export async function* linesOf(
   response: AsyncIterable<Buffer>,

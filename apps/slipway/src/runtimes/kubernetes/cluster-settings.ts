@@ -1,4 +1,4 @@
-/** The setting `kubernetes`: regions that are namespaces of clusters. */
+/** One entry of the `kubernetes` setting: a region that is a namespace in a cluster. */
 
 import { homedir } from "node:os";
 import { resolve } from "node:path";
@@ -6,14 +6,14 @@ import { resolve } from "node:path";
 import { closestName } from "../../model/closest-name.ts";
 
 export interface ClusterSettings {
-  /** Of the region. */
+  /** The region's name. */
   readonly name: string;
   readonly namespace: string;
-  /** Undefined: the cluster in which Slipway runs, with the service account of its pod. */
+  /** If undefined, Slipway uses the cluster that it runs in, with its pod's service account. */
   readonly kubeconfig?: string;
-  /** Undefined: the only one of the kubeconfig. */
+  /** Defaults to the kubeconfig's only context. */
   readonly context?: string;
-  /** Seconds in which a pod has to find a node and get its image. */
+  /** The time a pod has to be scheduled and pull its image, in seconds. */
   readonly rolloutTimeout?: number;
 }
 
@@ -24,9 +24,11 @@ const ROLLOUT_S_MAX = 86_400;
 const EXAMPLE = '{ "eu": { "kubeconfig": "eu.yaml", "namespace": "apps" } }';
 
 /**
- * Paths are taken from the folder `from`, or with "~/" from the home folder: no shell does that inside JSON.
+ * Parses the `kubernetes` setting. Relative paths are resolved against `from`. A leading "~/" is expanded here, because a
+ * shell does not expand it inside JSON.
  *
- * @throws Error whose message follows the setting's name. It quotes no value: that may be a token in the wrong place.
+ * @throws Error whose message is meant to follow the setting's name. It never quotes a value, which could be a misplaced
+ * token.
  */
 export function readClusters(value: unknown, from: string): readonly ClusterSettings[] {
   if (!isObject(value)) throw new Error(`has to be an object of regions, such as ${EXAMPLE}`);
@@ -61,7 +63,7 @@ export function readClusters(value: unknown, from: string): readonly ClusterSett
   });
 }
 
-/** As a flag or a variable has them. */
+/** Serializes the settings in the format of the flag and the environment variable. */
 export function clustersText(clusters: readonly ClusterSettings[]): string {
   return JSON.stringify(Object.fromEntries(clusters.map(({ name, ...others }) => [name, others])));
 }

@@ -27,7 +27,7 @@ export class CredentialPlugin {
   readonly #environment: Environment;
   #cached: { readonly key: string; readonly credential: Promise<Credential>; until: number } | undefined;
 
-  /** `folder` is that of the kubeconfig. */
+  /** `folder` is the directory that contains the kubeconfig. */
   constructor(folder: string, environment: Environment) {
     this.#folder = folder;
     this.#environment = environment;

@@ -20,7 +20,10 @@ const specOf = (deployment, more) => ({
   ...more,
 });
 
-/** A region whose API server stores nothing. `api.pods` is its response to a new pod, and `api.isAway` drops all connections. */
+/**
+ * Opens a region whose API server stores nothing. `api.pods` is its response to a new pod, and `api.isAway` drops all
+ * connections.
+ */
 async function open(t, options) {
   const api = { isAway: false, pods: undefined, budgets: [] };
   const respond = async (request, response) => {
@@ -65,7 +68,7 @@ async function open(t, options) {
 }
 
 describe("a dry run", { concurrency: true }, () => {
-  it("waits for an unreachable region, and says so", async (t) => {
+  it("waits for an unreachable region, and reports the wait", async (t) => {
     const { api, check, noted } = await open(t);
     api.isAway = true;
     const result = check();
@@ -74,7 +77,7 @@ describe("a dry run", { concurrency: true }, () => {
     assert.deepEqual(await result, { problems: [], warnings: [] });
   });
 
-  it("skips an unreachable or full region that the deployment can do without, with a warning", async (t) => {
+  it("skips an unreachable or full region with a warning if the deployment does not need it", async (t) => {
     const resultOf = async (state, condition) => {
       const { api, check } = await open(t);
       Object.assign(api, condition);
@@ -152,7 +155,7 @@ describe("a dry run", { concurrency: true }, () => {
     assert.deepEqual(await check({ replacesLive: true }), { problems: [], warnings: lines });
   });
 
-  it("does not wait for the room that a stuck request for the same environment holds", async (t) => {
+  it("does not wait for quota that is held by a stuck request for the same environment", async (t) => {
     const { api, region, check, noted } = await open(t);
     api.pods = FULL;
     region.apply({ generation: 1, instances: [specOf("shop-2"), specOf("blog-1", { files: "blog" })] });

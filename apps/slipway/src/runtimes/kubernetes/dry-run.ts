@@ -1,4 +1,4 @@
-/** Submits the objects of a version to the API server as a dry run, which stores nothing. It needs only the right to create them. */
+/** Submits a version's objects to the API server as a dry run, which stores nothing. It needs only permission to create them. */
 
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -18,9 +18,9 @@ import { objectsOf, programOf, type Program, type Site, type WantedObject } from
 import { overrideFindings } from "./overrides.ts";
 
 const RETRY_MS = 2_000;
-/** Admission has rejected the object. Other responses with status 403 are about Slipway's rights or the namespace. */
+/** Matches a rejection by admission control. Other 403 responses concern Slipway's permissions or the namespace. */
 const REJECTED = /denied the request|denied request|is forbidden(?!.*being terminated)/;
-/** The cluster sets up the default account and the quota's status shortly after the namespace. */
+/** The cluster sets up the default service account and the quota's status shortly after it creates the namespace. */
 const NOT_SET_UP = /serviceaccount "default" not found|status unknown for quota/;
 const QUOTA = /exceeded quota/;
 const NO_DRY_RUN = /does not support dry run/;
@@ -31,9 +31,12 @@ export interface DryRunOptions {
   readonly images: Images;
   /** How long a quota may block the pods. */
   readonly rolloutMs: number;
-  /** How long a deployment that can do without the region waits for it. */
+  /** How long a deployment waits for this region if it can proceed without it. */
   readonly dispensableMs: number;
-  /** Whether an unfinished request for the same environment uses part of the quota. It yields only after this dry run. */
+  /**
+   * Whether an unfinished request for the same environment is using part of the quota. That request releases it only after
+   * this dry run.
+   */
   readonly hasRival: () => boolean;
   readonly signal: AbortSignal;
   /** Called with the reason for each wait. */
@@ -41,13 +44,16 @@ export interface DryRunOptions {
   readonly onWarning: (message: string) => void;
 }
 
-/** Maps each message to the objects that it is about, because the programs of a version share most of their patch. */
+/**
+ * Maps each message to the objects that it applies to. Messages repeat because a version's programs share most of their
+ * patch.
+ */
 type Messages = Map<string, string[]>;
 
 interface Findings {
   readonly problems: Messages;
   readonly warnings: Messages;
-  /** Rejections that may end without a change to the version. */
+  /** Rejections that may resolve without a change to the version. */
   readonly delays: Messages;
 }
 
@@ -87,7 +93,7 @@ export async function dryRun(request: CheckRequest, options: DryRunOptions): Pro
   }
 }
 
-/** Throws if the cluster gives no verdict. */
+/** Runs the dry run once. Throws if the cluster neither accepts nor rejects the objects. */
 async function attempt(
   wanted: ReadonlyMap<Program, readonly WantedObject[]>,
   { web, replacesLive }: CheckRequest,
@@ -120,7 +126,7 @@ async function attempt(
       const report = reporter(findings, object, owner, role === "web" && !mayGetRoom);
       const verdict = await submit(object, options);
       report(object.kind, verdict);
-      // The pods of an invalid object would repeat its errors. The pods of an existing object have been admitted.
+      // The pods of an invalid object would repeat its errors. The pods of an existing object have already been admitted.
       if (object.spec?.["template"] === undefined || verdict.isSettled) continue;
       const sample = podOf(object, lacksAccount);
       if (role === "web" && !replacesLive && repelsOtherVersions(sample))
@@ -150,7 +156,10 @@ async function budgetWarnings(
     );
 }
 
-/** `needsRoom`: the pods must fit into the quota now. Other pods may get the room of the pods that they replace. */
+/**
+ * `needsRoom` is true if the pods must fit into the quota now. Otherwise they may use the quota freed by the pods that they
+ * replace.
+ */
 function reporter(findings: Findings, { metadata }: WantedObject, owner: string, needsRoom: boolean) {
   return (kind: string, { errors, warnings }: Verdict): void => {
     const add = (messages: Messages, message: string): void => {
@@ -174,7 +183,10 @@ function linesOf(messages: Messages): readonly string[] {
   );
 }
 
-/** A missing service account is reported already, and would hide the verdicts of later admission plugins. */
+/**
+ * Builds a sample pod. A missing service account is omitted, because it is already reported and would hide the results of
+ * later admission plugins.
+ */
 function podOf({ kind, metadata: { name }, spec }: WantedObject, lacksAccount: boolean): WantedObject {
   const template = spec?.["template"] as Required<ClusterObject>;
   // Some policies reject pods without a controller.
@@ -188,7 +200,7 @@ function podOf({ kind, metadata: { name }, spec }: WantedObject, lacksAccount: b
 interface Verdict {
   readonly errors: readonly string[];
   readonly warnings: readonly string[];
-  /** The object is invalid, or exists already. */
+  /** True if the object is invalid or already exists. */
   readonly isSettled: boolean;
 }
 
@@ -229,7 +241,7 @@ async function submit(
     const [, unknown] = /strict decoding error: (.*)/.exec(details) ?? [];
     if (unknown === undefined || fieldValidation !== "Strict")
       return { errors: [details], warnings, isSettled: true };
-    // Unknown fields end the request before validation and admission.
+    // Unknown fields fail the request before validation and admission, so resubmit with them ignored.
     const rest = await submit(object, options, "Ignore");
     return { ...rest, errors: [`${unknown}. Check the spelling`, ...rest.errors] };
   }

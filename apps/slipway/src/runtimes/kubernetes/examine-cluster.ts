@@ -5,7 +5,7 @@ import { GRANTED_KINDS, KINDS } from "./kinds.ts";
 
 type Right = readonly [version: string, resource: string, verb: string];
 
-/** What a region needs in its namespace. */
+/** The permissions that a region needs in its namespace. */
 const RIGHTS: readonly Right[] = [
   ...Object.values(KINDS).flatMap((kind) =>
     ["list", "watch", "create", "patch", "delete"].map((verb): Right => [...kind, verb]),
@@ -16,7 +16,10 @@ const RIGHTS: readonly Right[] = [
   ["v1", "pods/attach", "create"],
 ];
 
-/** Asks the API server whether Slipway has the rights that it needs. Changes nothing. Throws with those that are missing. */
+/**
+ * Asks the API server whether Slipway has the permissions that it needs, without changing anything. Throws an error that
+ * lists the missing ones.
+ */
 export async function examineCluster(
   settings: ClusterSettings,
   environment: Readonly<Record<string, string | undefined>>,

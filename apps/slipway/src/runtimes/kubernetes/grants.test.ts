@@ -8,7 +8,7 @@ import { checkGrants } from "./grants.ts";
 const ofPods = (spec) => ({ kind: "Deployment", spec: { template: { spec } } });
 const inApp = (fields) => ofPods({ containers: [{ name: "app", ...fields }] });
 
-it("an optional object needs a grant only if it exists, and no pod keeps the name of an absent one", async () => {
+it("an optional object needs a grant only if it exists, and references to an absent one are renamed", async () => {
   const call = async (path) =>
     path === "Secret foreign" ? { metadata: {} } : Promise.reject(new ApiError(404, ""));
   const namespace = { name: "apps", pathOf: (kind, name) => `${kind} ${name}`, api: { call } };

@@ -1,4 +1,4 @@
-/** A patch may use an object of the namespace only if the cluster's administrator has granted it to the project. */
+/** A patch may use an object in the namespace only if the cluster administrator has granted it to the project. */
 
 import { shellWord } from "@holdfast/ui/text";
 
@@ -9,21 +9,21 @@ import { hasStatus } from "./cluster-api.ts";
 import { annotationOf, ANNOTATIONS, type ClusterObject } from "./kinds.ts";
 import type { Namespace } from "./namespace.ts";
 
-/** No other name can exist. In particular, no name looks like an option of kubectl. */
+/** Matches every possible object name. In particular, a matching name cannot be mistaken for a kubectl option. */
 const OBJECT_NAME = /^[a-z0-9][a-z0-9.-]{0,252}$/;
 
 export interface MissingGrant extends Reference {
-  /** Usually ends with a command, and therefore without a period. */
+  /** Usually ends with a command, so it has no final period. */
   readonly reason: string;
 }
 
 export interface Grants {
   readonly missing: readonly MissingGrant[];
-  /** Optional objects that do not exist. They need no grant, provided that the pods get `withAbsentRenamed`. */
+  /** Optional objects that do not exist. They need no grant, provided that `withAbsentRenamed` is applied to the pods. */
   readonly absent: readonly Reference[];
 }
 
-/** `grant` is the annotation of an object: a comma-separated list of projects, environments ("shop/production") or "*". */
+/** Parses an object's grant annotation: a comma-separated list of projects, environments ("shop/production") or "*". */
 function granteesOf(grant: string | undefined): readonly string[] {
   return grant?.match(/[^\s,]+/g) ?? [];
 }

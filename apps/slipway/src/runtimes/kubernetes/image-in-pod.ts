@@ -1,4 +1,4 @@
-/** The parts of a pod that follow from the configuration of its image. */
+/** The parts of a pod that are derived from its image's configuration. */
 
 import { SUBSTITUTE_ID } from "../../model/image-user.ts";
 import type { ImageConfig } from "../../model/interfaces/builder.ts";
@@ -6,10 +6,10 @@ import { signalNumber, SIGTERM } from "../../model/stop-signal.ts";
 import { CONTAINER, type Fields } from "./kinds.ts";
 
 /**
- * The kubelet signals only a container's first process, and kills all others when that one exits. A shell or npm exits without
- * waiting for its program. This hook runs before the kubelet's signal. It suspends these launchers, signals the programs below
- * them, and waits for the programs. It does nothing if the first process is not a launcher. $1 is the signal's number,
- * and $2 an optional delay in seconds.
+ * The kubelet signals only a container's first process, and kills all others when that one exits. A shell or npm exits
+ * without waiting for its child. This hook runs before the kubelet's signal. It suspends such launchers, signals their child
+ * programs, and waits for those programs to exit. It does nothing if the first process is not a launcher. $1 is the signal
+ * number, and $2 is an optional delay in seconds.
  */
 const PRE_STOP = `
 field() { value=; while read -r key rest; do [ "$key" = "$2:" ] && value=$rest; done <"/proc/$1/status"; }
@@ -44,7 +44,10 @@ done
 [ -n "$held" ] && kill -TERM $held && kill -CONT $held
 exit 0`;
 
-/** Adds the hook to the application's container in a patched pod. A container has one such hook, so that of a patch is kept. */
+/**
+ * Adds the preStop hook to the application's container in a patched pod. A container can have only one, so a hook from the
+ * patch takes precedence.
+ */
 export function withStopHook(pod: Fields, { hasShell, stopSignal = SIGTERM }: ImageConfig = {}): Fields {
   if (hasShell !== true) return pod;
   type Container = { readonly name: string; readonly lifecycle?: Fields };
@@ -66,11 +69,11 @@ export function withHookDelay(preStop: unknown, seconds: number): unknown {
     : preStop;
 }
 
-/** Fields of the pod's security context. */
+/** Returns the user fields of the pod's security context. */
 export function podUserOf({ user = "", account }: ImageConfig = {}): object {
   if (account !== undefined) return { runAsUser: account.uid, runAsGroup: account.gid, runAsNonRoot: true };
   if (/^(root|0+)?(:|$)/.test(user))
     return { runAsUser: SUBSTITUTE_ID, runAsGroup: SUBSTITUTE_ID, runAsNonRoot: true };
-  // The kubelet cannot verify that a name is not root, and would start nothing.
+  // The kubelet cannot verify that a user name is not root, so with `runAsNonRoot` it would not start the container.
   return /^\d+(:|$)/.test(user) ? { runAsNonRoot: true } : {};
 }

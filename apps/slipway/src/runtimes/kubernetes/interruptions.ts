@@ -1,9 +1,12 @@
-/** Tells whether the cluster interrupted a command. The exit code cannot tell: a program may exit with 0 on SIGTERM. */
+/**
+ * Determines whether the cluster interrupted a command. The exit code is not enough, because a program may exit with 0 on
+ * SIGTERM.
+ */
 
 import { conditionOf, containerOf, type ClusterObject, type Condition } from "./kinds.ts";
 import { trimmed } from "./reasons.ts";
 
-/** By the reason of the condition `DisruptionTarget`, or of the pod's status. */
+/** Messages keyed by the reason in the `DisruptionTarget` condition or in the pod's status. */
 const CAUSES: Readonly<Record<string, string>> = {
   EvictionByEvictionAPI: "its pod was evicted, for example by a node drain",
   Evicted: "its pod was evicted by its node",
@@ -17,20 +20,29 @@ const CAUSES: Readonly<Record<string, string>> = {
 };
 
 export interface Interruption {
-  /** A sentence without its end. */
+  /** A sentence without a final period. */
   readonly reason: string;
-  /** The earliest sign of it by the cluster's clocks, ms since the Unix epoch. Zero: the command was certainly still running. */
+  /**
+   * The time of the earliest evidence, in epoch milliseconds on the cluster's clocks. Zero if the command was definitely
+   * still running.
+   */
   readonly at: number;
 }
 
-/** Set as soon as the Job controller has decided. `Failed` itself waits until the pod has terminated. */
+/**
+ * Returns the Job's failure condition as soon as the Job controller has decided. `Failed` itself is set only after the pod
+ * has terminated.
+ */
 export function failureOfJob(job: ClusterObject | undefined): Condition | undefined {
   return [conditionOf(job, "FailureTarget"), conditionOf(job, "Failed")].find(
     (each) => each?.status === "True",
   );
 }
 
-/** `earlier` is the previous result for the same pod. It preserves the time, which the final deletion of a pod overwrites. */
+/**
+ * `earlier` is the previous result for the same pod. It preserves the original time, which the pod's final deletion
+ * overwrites.
+ */
 export function interruptionOf(
   pod: ClusterObject | undefined,
   job?: ClusterObject,
@@ -64,7 +76,10 @@ export function interruptionOf(
   return first && { reason: first.reason, at: times.length === 0 ? 0 : Math.min(...times) };
 }
 
-/** The cluster's times have whole seconds. A command that exits in the second of the interruption counts as interrupted. */
+/**
+ * Cluster timestamps have one-second resolution. A command that exits in the same second as the interruption counts as
+ * interrupted.
+ */
 export function hasFinishedBefore(pod: ClusterObject, { at }: Interruption): boolean {
   return Date.parse(containerOf(pod)?.state?.terminated?.finishedAt ?? "") < at;
 }

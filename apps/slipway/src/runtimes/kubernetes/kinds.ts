@@ -1,10 +1,10 @@
-/** The kinds of objects that Slipway keeps in a namespace, and the fields of them that it reads. */
+/** The kinds of objects that Slipway manages in a namespace, and the fields that it reads from them. */
 
 import { APP_CONTAINER, type Fields } from "../../model/cluster-patch.ts";
 
 export { APP_CONTAINER as CONTAINER, isFields, type Fields } from "../../model/cluster-patch.ts";
 
-/** The group and the name of each in paths. Objects are applied in this order. */
+/** The API version and resource name of each kind, as used in URL paths. Objects are applied in this order. */
 export const KINDS = {
   Secret: ["v1", "secrets"],
   Deployment: ["apps/v1", "deployments"],
@@ -16,7 +16,7 @@ export const KINDS = {
 export type Kind = keyof typeof KINDS;
 export const ALL_KINDS = Object.keys(KINDS) as readonly Kind[];
 
-/** What a patch may refer to. Slipway only reads these, and the Secrets that are not its own. */
+/** The kinds that a patch may refer to. Slipway only reads these objects, except for the Secrets that it owns. */
 export const GRANTED_KINDS = {
   Secret: KINDS.Secret,
   ConfigMap: ["v1", "configmaps"],
@@ -28,25 +28,25 @@ export type GrantedKind = keyof typeof GRANTED_KINDS;
 export const FIELD_MANAGER = "slipway";
 
 export const LABELS = {
-  /** The Slipway and its region. Nothing without it is changed or deleted. */
+  /** Identifies the Slipway installation and region. Objects without this label are never changed or deleted. */
   owner: "slipway/owner",
   deployment: "slipway/deployment",
-  /** Name of the Deployment, Job or single pod that it belongs to. */
+  /** The name of the Deployment, Job or standalone pod that the object belongs to. */
   program: "slipway/program",
   /** "web", "worker", "release" or "run". */
   role: "slipway/role",
 } as const;
 
 export const ANNOTATIONS = {
-  /** Of the object as Slipway has applied it. */
+  /** A digest of the object as Slipway applied it. */
   digest: "slipway/digest",
-  /** Of what a pod runs. */
+  /** A digest of the pod's image, command and variables. */
   version: "slipway/version",
   worker: "slipway/worker",
   environment: "slipway/environment",
-  /** On an autoscaler whose minimum is raised until its version has traffic: that minimum. */
+  /** The raised minimum of an autoscaler, set until its version receives traffic. */
   reserved: "slipway/reserved",
-  /** By the cluster's administrator: the projects whose patches may refer to an object. */
+  /** The projects whose patches may refer to the object. Set by the cluster administrator. */
   grant: "slipway/for",
 } as const;
 
@@ -61,7 +61,7 @@ export interface Condition {
 export interface Terminated {
   readonly exitCode: number;
   readonly reason?: string;
-  /** The end of its log, if it has failed. */
+  /** The tail of the container's log, if the container failed. */
   readonly message?: string;
   readonly startedAt?: string;
   readonly finishedAt?: string;
@@ -70,7 +70,7 @@ export interface Terminated {
 export interface ContainerStatus {
   readonly name: string;
   readonly ready?: boolean;
-  /** Its startup probe has succeeded. */
+  /** True once the container's startup probe has succeeded. */
   readonly started?: boolean;
   readonly restartCount: number;
   readonly state?: {
@@ -88,7 +88,7 @@ export interface ClusterObject {
     readonly resourceVersion?: string;
     readonly labels?: Readonly<Record<string, string>>;
     readonly annotations?: Readonly<Record<string, string>>;
-    /** When its time to end is over. */
+    /** The time at which the deletion grace period ends. */
     readonly deletionTimestamp?: string;
     readonly deletionGracePeriodSeconds?: number;
     readonly ownerReferences?: readonly object[];

@@ -35,7 +35,7 @@ it("shows the installation hint of a missing plugin", async (t) => {
   await assert.rejects(new AccessSource({ kubeconfig }, {}).get(), /\(ENOENT\)\. Install it first$/);
 });
 
-it("accepts YAML 1.1, and warns about fields without effect", () => {
+it("accepts YAML 1.1, and warns about fields that have no effect", () => {
   const { cluster, warnings } = selectContext(
     `contexts: [{ name: one, context: { cluster: c, user: u } }]
 clusters:

@@ -5,7 +5,7 @@ import { z } from "zod";
 
 export const ONE_FILE = 'Slipway reads one file, which "kubectl config view --flatten" makes of several';
 
-/** An empty string means the same as a missing field. */
+/** An empty string is treated as a missing field. */
 const text = z
   .string()
   .nullish()
@@ -64,11 +64,11 @@ export type Plugin = z.infer<typeof plugin>;
 export interface KubeContext {
   readonly cluster: z.infer<typeof cluster>;
   readonly user: z.infer<typeof user>;
-  /** Fields that have no effect, as sentences. */
+  /** Messages about fields that have no effect. */
   readonly warnings: readonly string[];
 }
 
-/** Ignores the file's `current-context`, or `kubectl config use-context` would move the region to another cluster. */
+/** Ignores the file's `current-context`. Otherwise `kubectl config use-context` would move the region to another cluster. */
 export function selectContext(content: string, path: string, wanted: string | undefined): KubeContext {
   const { contexts, clusters, users } = parseFile(content, path);
   const [found, other] = contexts?.filter(({ name }) => wanted === undefined || name === wanted) ?? [];
@@ -112,7 +112,7 @@ function parseFile(content: string, path: string): z.infer<typeof file> {
     const [first] = parseAllDocuments(content, { logLevel: "error", merge: true, uniqueKeys: false });
     if (first?.errors.length === 0) return file.parse(first.toJS());
   } catch {
-    // The parser's message quotes the line, which may have a key.
+    // Discard the parser's message. It quotes the offending line, which may contain a key.
   }
   throw new Error(`${path} is no kubeconfig with clusters and contexts`);
 }

@@ -44,33 +44,36 @@ import { rolloutTermsOf } from "./rollout-terms.ts";
 import { WorkerReadinessTracker } from "./worker-readiness.ts";
 
 const ROLLOUT_S = 600;
-/** Between two looks at everything, ms. A change is looked at without delay. */
+/** The interval between periodic checks, in milliseconds. Changes are handled immediately. */
 const TICK_MS = 250;
-/** Between two passes of the reconciler while nothing changes, ms. */
+/** The interval between reconciler passes while nothing changes, in milliseconds. */
 const IDLE_MS = 1_000;
-/** How long a deployment that can do without this region waits for its cluster, ms. */
+/** How long a deployment waits for the cluster if it can proceed without this region, in milliseconds. */
 const DISPENSABLE_MS = 10_000;
-/** How long the last lines of a command that has ended are waited for, ms. */
+/** How long to wait for a command's remaining log lines after it exits, in milliseconds. */
 const LAST_LINES_MS = 5_000;
-/** Pods of one program that are listed although they do not exist yet. An autoscaler's `minReplicas` can be any number. */
+/** The maximum number of not yet created pods listed per program. An autoscaler's `minReplicas` can be arbitrarily large. */
 const MISSING_PODS_MAX = 100;
 
 export interface KubernetesRegionOptions extends Omit<ClusterSettings, "name"> {
   /** See `Site`. */
   readonly identity: string;
   readonly images: Images;
-  /** File for its `Memory`. */
+  /** The file that stores the region's `Memory`. */
   readonly memory: string;
   readonly logPath: (name: string, deployment: string) => string;
-  /** Slipway's own, for the commands of a kubeconfig. */
+  /** Slipway's own environment variables, for a kubeconfig's `exec` plugin. */
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly healthTimeoutMs: number;
-  /** The other regions in clusters. A worker waits for those of the version before in any of them. */
+  /** The other Kubernetes regions. A worker waits until the previous version's workers have exited in all of them. */
   readonly peers?: () => readonly KubernetesRegion[];
   readonly onWarning: (message: string) => void;
 }
 
-/** A region that is a namespace of a cluster. Each program of a deployment is a Deployment there, and each instance a pod. */
+/**
+ * A region that is a namespace in a cluster. Each program of a deployment is a Kubernetes Deployment, and each instance is a
+ * pod.
+ */
 export class KubernetesRegion implements Region {
   readonly name: string;
   readonly takes = "images";
@@ -96,14 +99,14 @@ export class KubernetesRegion implements Region {
   readonly #listeners = new Set<() => void>();
   /** Called after each change and each tick. */
   readonly #waiters = new Set<() => void>();
-  /** Release commands and those of `slipway run`, with the ends of the latter. */
+  /** Release commands and `slipway run` commands. The latter map to a promise of their exit. */
   readonly #commands = new Map<Program, Promise<unknown> | undefined>();
-  /** What the dry run of each deployment waits for. */
+  /** The reason each deployment's dry run is waiting. */
   readonly #checkNotes = new Map<string, string>();
   #desired: DesiredInstances | undefined = undefined;
   /** The web processes and workers of `#desired`. */
   #programs: readonly Program[] = [];
-  /** When the last pass of the reconciler began, unless something has changed since. */
+  /** The start time of the last reconciler pass. Reset to 0 when something changes. */
   #passedAt = 0;
   #isPassing = false;
   #shown = "";
@@ -139,7 +142,7 @@ export class KubernetesRegion implements Region {
   apply(desired: DesiredInstances): void {
     const { signal } = this.#closing;
     if (desired.generation <= (this.#desired?.generation ?? -1) || signal.aborted) return;
-    // Neither of them fails.
+    // Neither promise rejects.
     if (this.#desired === undefined) void Promise.all([this.#namespace.run(signal), this.#tick(signal)]);
     this.#desired = desired;
     this.#firstApply.resolve();
@@ -197,7 +200,7 @@ export class KubernetesRegion implements Region {
     return this.#workers.of(deployment, worker);
   }
 
-  /** It waits for a cluster that is away only if the deployment has been there. */
+  /** Waits for an unreachable cluster only if the deployment was placed in it. */
   async whenStopped(deployment: string): Promise<void> {
     await this.#until(() => (this.#desired === undefined || this.#isLeaving(deployment) ? undefined : true));
   }
@@ -250,12 +253,15 @@ export class KubernetesRegion implements Region {
   }
 
   onChange(listener: () => void): () => void {
-    const own = (): void => listener(); // So that a listener may be added twice.
+    const own = (): void => listener(); // Wrapped so the same listener can be added twice.
     this.#listeners.add(own);
     return () => this.#listeners.delete(own);
   }
 
-  /** Its Job has the same name each time. So after a restart of Slipway this waits for the command that was begun, or finds its end. */
+  /**
+   * The Job's name is deterministic. After Slipway restarts, this therefore waits for the command that was already started,
+   * or reads its result.
+   */
   async runOnce(spec: InstanceSpec, command: string, signal: AbortSignal): Promise<void> {
     const { deployment } = spec;
     const program = programOf(this.#site, { ...spec, start: command }, "release", command);
@@ -313,7 +319,7 @@ export class KubernetesRegion implements Region {
           return null;
         const wait = this.#waitOf(program);
         const reason = patience.judge(wait, Date.now());
-        // A user waits for this command, so it fails when the cluster is away for long.
+        // A user is waiting for this command, so fail if the cluster stays unreachable.
         if (reason !== undefined || (pod === undefined && patience.awayMs > DISPENSABLE_MS))
           throw new Error(reason ?? wait?.reason);
         return undefined;
@@ -338,7 +344,7 @@ export class KubernetesRegion implements Region {
     );
   }
 
-  /** Each node gets the image when it gets a pod. */
+  /** Pulls nothing in advance. Each node pulls the image when a pod is scheduled on it. */
   prepare({ image }: VersionSpec): Promise<void> {
     return image === undefined ? Promise.reject(needsImage(this.name)) : Promise.resolve();
   }
@@ -366,9 +372,12 @@ export class KubernetesRegion implements Region {
     }
   }
 
-  /** Most volumes are for one node at a time, and most programs want their files for themselves. */
+  /**
+   * Returns true if the version uses a volume claim. Most volumes attach to one node at a time, and most programs need
+   * exclusive access to their files.
+   */
   async keepsFiles(deployment: string): Promise<boolean> {
-    // After a restart, a workflow can ask before the region knows its programs.
+    // After a restart, a workflow can call this before the region has received its programs.
     await this.#firstApply.promise;
     const references = referencesOf(this.#webOf(deployment)?.spec.cluster?.patch ?? []);
     return references.some(({ kind }) => kind === "PersistentVolumeClaim");
@@ -378,7 +387,10 @@ export class KubernetesRegion implements Region {
     return Promise.resolve([]);
   }
 
-  /** Pods go on in any case: they follow the rows, and not Slipway's process. The next Slipway ends those of `slipway run`. */
+  /**
+   * Pods keep running, because they follow the stored state and not Slipway's process. The next Slipway deletes the pods of
+   * `slipway run`.
+   */
   close(): Promise<void> {
     if (this.#closing.signal.aborted) return Promise.resolve();
     this.#remember();
@@ -401,7 +413,7 @@ export class KubernetesRegion implements Region {
     return [...this.#awaited].some((each) => each.deployment === deployment);
   }
 
-  /** Whether another version of the environment is starting, or runs its release command. */
+  /** Returns true if another version of the environment is starting or running its release command. */
   #hasRival({ files, deployment }: InstanceSpec): boolean {
     const isInFlight = (program: Program): boolean =>
       program.role === "release" ||
@@ -417,7 +429,7 @@ export class KubernetesRegion implements Region {
     const refusal = this.#reconciler.refusals.get(name);
     if (role === "release" || role === "run")
       return waitOfCommand(this.#namespace, this.#namespace.podsOf(name)[0], refusal);
-    // A live version that starts again has requests waiting, and no switch to delay.
+    // Skip `minReadySeconds` for a live version that restarts. Requests are waiting for it, and there is no switch to delay.
     const isBeforeSwitch =
       role === "web" && this.#isAwaited(spec.deployment) && !this.#capacity.isLive(program);
     return waitOfInstances(this.#namespace, program, this.#currentOf(program), refusal, {
@@ -459,7 +471,10 @@ export class KubernetesRegion implements Region {
       .some((pod) => labelOf(pod, "deployment") === deployment && !hasEnded(pod) && isSurplus(pod));
   }
 
-  /** A worker of another version of the environment has not ended yet, or the release command of one that was given up. */
+  /**
+   * Returns true if the program must wait for another version's worker in the same environment, or for an abandoned release
+   * command, to exit.
+   */
   #isEarly({ role, name, spec }: Program): boolean {
     if (role === "web" || role === "run" || spec.files === undefined) return false;
     if (this.#namespace.get(role === "worker" ? "Deployment" : "Job", name) !== undefined) return false;
@@ -488,7 +503,10 @@ export class KubernetesRegion implements Region {
     });
   }
 
-  /** Resolves with the first answer that is not undefined. `ask` sees every state of the namespace, also a pod's last one. */
+  /**
+   * Resolves with the first result of `ask` that is not undefined. `ask` sees every state of the namespace, including a
+   * pod's final state.
+   */
   #until<Answer>(ask: () => Answer | undefined, signal?: AbortSignal): Promise<Answer> {
     return new Promise((resolve, reject) => {
       const look = (): void => {
@@ -522,7 +540,7 @@ export class KubernetesRegion implements Region {
     }
   }
 
-  /** What is wanted has changed, or what is there. */
+  /** Called when the desired state or the observed state changes. */
   #changed(): void {
     this.#look();
     this.#passedAt = 0;
@@ -534,12 +552,12 @@ export class KubernetesRegion implements Region {
     this.#passedAt = Date.now();
     const programs = [...this.#programs, ...this.#commands.keys()];
     const early = new Set(programs.filter((program) => this.#isEarly(program)).map(({ name }) => name));
-    await this.#reconciler.pass({ programs, early, releasing: new Set(this.#desired?.releasing) }); // It handles its errors.
+    await this.#reconciler.pass({ programs, early, releasing: new Set(this.#desired?.releasing) }); // `pass` handles its own errors.
     this.#isPassing = false;
     this.#look();
   }
 
-  /** Brings instances and logs up to date, and tells those who wait or listen. */
+  /** Updates instances and logs, and notifies waiters and listeners. */
   #look(): void {
     if (this.#closing.signal.aborted || this.#desired === undefined) return;
     const { logPath } = this.#options;
