@@ -23,7 +23,10 @@ if (!skip) await enterOwnNetwork();
 
 const { signal } = new AbortController();
 const MEGABYTE = 1024 * 1024;
-/** A pod has no DATA_DIR, no link and one output, and goes on for as long as it is wanted. The tests below have the rest of these. */
+/**
+ * Contract tests that do not apply to pods. A pod has no DATA_DIR and no links, has a single output stream, and runs for as
+ * long as it is desired. The tests below cover the applicable parts.
+ */
 const OF_ONE_MACHINE =
   /files|by its link|when no Slipway comes back|while no Slipway is there|input, outputs|an accident/;
 
@@ -40,10 +43,10 @@ describe("a region in a cluster", { skip }, () => {
   before(async () => (site = await startCluster()));
   after(() => site?.servers.disposeAsync());
 
-  describe("on good days", { concurrency: 6 }, () => {
+  describe("in normal operation", { concurrency: 6 }, () => {
     regionContract(async (t) => openClusterHarness(t, site), OF_ONE_MACHINE);
 
-    it("applies USER and ENTRYPOINT, and delivers STOPSIGNAL to a program behind two shells", async (t) => {
+    it("applies USER and ENTRYPOINT, and delivers STOPSIGNAL to a program that runs under two shells", async (t) => {
       const images = await openTestImages();
       t.after(images.close);
       const { image, imageConfig } = await images.publish({
@@ -68,7 +71,7 @@ describe("a region in a cluster", { skip }, () => {
       );
     });
 
-    it("runs the image's own command without rights, and says that it was killed for memory", async (t) => {
+    it("runs the image's default command without privileges, and reports an out-of-memory kill", async (t) => {
       const { region, appOf, kubectl } = openClusterHarness(t, site);
       const variables = { PASSWORD: "$(PORT) é" };
       region.apply({
@@ -177,7 +180,7 @@ describe("a region in a cluster", { skip }, () => {
       ]);
     });
 
-    it("merges a patch, gives it only what is meant for it, and leaves nothing behind", async (t) => {
+    it("merges a patch, exposes only the objects granted to it, and leaves nothing behind", async (t) => {
       const { region, appOf, kubectl, namespace, untilNothingRuns } = openClusterHarness(t, site);
       await kubectl(`create namespace ${namespace}`);
       await kubectl(`label namespace ${namespace} pod-security.kubernetes.io/enforce=restricted`);
@@ -209,7 +212,7 @@ describe("a region in a cluster", { skip }, () => {
       assert.equal(await kubectl("get secrets --output=name"), "secret/bank\n");
     });
 
-    it("names a change by hand and keeps it, and makes again what was deleted", async (t) => {
+    it("reports and keeps a manual change, and recreates a deleted object", async (t) => {
       const { region, openRegion, appOf, kubectl, namespace, warnings } = openClusterHarness(t, site);
       const instances = [await appOf("shop-1", "serve")];
       region.apply({ generation: 1, instances });
@@ -255,7 +258,7 @@ describe("a region in a cluster", { skip }, () => {
       assert.match(states()[1].reason, /readinessProbe of its container "app"/);
     });
 
-    it("starts a worker when that of the version before has ended", async (t) => {
+    it("starts a worker after the previous version's worker has exited", async (t) => {
       const { region, appOf, logOf, kubectl } = openClusterHarness(t, site);
       const workerOf = async (deployment) => ({
         ...(await appOf(deployment, "deaf say=at-work idle")),
@@ -281,7 +284,7 @@ describe("a region in a cluster", { skip }, () => {
       );
     });
 
-    it("runs a release command once, however often Slipway starts meanwhile", async (t) => {
+    it("runs a release command once, however often Slipway restarts in the meantime", async (t) => {
       const { region, openRegion, appOf, logOf, kubectl, untilNothingRuns } = openClusterHarness(t, site);
       const spec = await appOf("shop-1", "serve");
       const desired = { generation: 1, instances: [], releasing: ["shop-1"] };
@@ -305,7 +308,7 @@ describe("a region in a cluster", { skip }, () => {
       await untilNothingRuns();
     });
 
-    it("does not repeat a release command whose Job was deleted while no Slipway ran", async (t) => {
+    it("does not repeat a release command whose Job was deleted while Slipway was down", async (t) => {
       const { region, openRegion, appOf, logOf, kubectl } = openClusterHarness(t, site);
       const spec = await appOf("shop-1", "serve");
       const desired = { generation: 1, instances: [], releasing: ["shop-1"] };
@@ -324,7 +327,7 @@ describe("a region in a cluster", { skip }, () => {
       assert.equal(await kubectl("get jobs --output=name"), "");
     });
 
-    it("starts a release command when that of a deployment which was given up has ended", async (t) => {
+    it("starts a release command after the release command of an abandoned deployment has exited", async (t) => {
       const { region, appOf, logOf, kubectl } = openClusterHarness(t, site);
       const specOf = async (name) => ({ ...(await appOf(name, "serve")), files: "shop", graceMs: 20_000 });
       const cancel = new AbortController();
@@ -343,7 +346,7 @@ describe("a region in a cluster", { skip }, () => {
       );
     });
 
-    it("gives up a release command whose pod the cluster does not admit", async (t) => {
+    it("fails a release command whose pod the cluster does not admit", async (t) => {
       const { region, appOf } = openClusterHarness(t, site, { rolloutTimeout: 25 });
       const spec = patched(await appOf("shop-1", "serve"), ofPods({ priorityClassName: "urgnet" }));
       region.apply({ generation: 1, instances: [], releasing: ["shop-1"] });
@@ -381,7 +384,7 @@ describe("a region in a cluster", { skip }, () => {
       assert.ok(existsSync(join(path, "orders")));
     });
 
-    it("passes on input, output and exit code of a command, and ends one with its deployment", async (t) => {
+    it("forwards a command's input, output and exit code, and stops a command when its deployment stops", async (t) => {
       const { region, appOf, untilNothingRuns } = openClusterHarness(t, site);
       region.apply({ generation: 1, instances: [await appOf("shop-1", "serve")] });
       const command = await region.startCommand("shop-1", "exec /app say=first echo exit=5");
@@ -407,7 +410,7 @@ describe("a region in a cluster", { skip }, () => {
       assert.equal(await region.startCommand("shop-1", "/app idle"), undefined);
     });
 
-    it("is told by the doctor which rights it lacks", async () => {
+    it("has its missing permissions reported by slipway doctor", async () => {
       const { cluster } = site;
       assert.match(
         await examineCluster({ namespace: "default", kubeconfig: cluster.kubeconfig }, {}),
@@ -425,7 +428,7 @@ describe("a region in a cluster", { skip }, () => {
     });
   });
 
-  it("keeps what is live while the API server is away, also over a restart of Slipway, and then catches up", async (t) => {
+  it("keeps the live version while the API server is down, even across a Slipway restart, and then catches up", async (t) => {
     const { region, openRegion, appOf, kubectl } = openClusterHarness(t, site, { rolloutTimeout: 90 });
     const [shop, blog, wiki] = await Promise.all(
       ["shop-1", "blog-1", "wiki-1"].map((name) => appOf(name, "serve")),

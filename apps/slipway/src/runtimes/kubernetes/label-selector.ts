@@ -1,4 +1,4 @@
-/** Evaluates the label selectors of Kubernetes. */
+/** Evaluates Kubernetes label selectors. */
 
 import { fieldsAt, itemsOf } from "../../model/cluster-patch.ts";
 import type { Fields } from "./kinds.ts";

@@ -74,7 +74,7 @@ describe("an existing manifest", () => {
     assert.equal(podOf(plan, "release").spec.initContainers, undefined);
   });
 
-  it("configures the web process, and gives other processes only what is not about the server", () => {
+  it("configures the web process, and passes only non-server settings to the other processes", () => {
     const plan = planWith(read(TEAM_MANIFESTS), { ...MAIL, imageConfig: { port: 80 } });
     assert.partialDeepStrictEqual(objects(plan).Deployment.spec, {
       replicas: 2,
@@ -137,7 +137,7 @@ describe("an existing manifest", () => {
     assert.doesNotMatch(warningsWith("web"), /in front/);
   });
 
-  it("keeps an env entry after those that it refers to, and warns about a repeated name", () => {
+  it("keeps an env entry after the entries that it refers to, and warns about a duplicate name", () => {
     const env = [
       ["AWS", "eu"],
       ["REGION", "$(AWS)"],
@@ -153,7 +153,7 @@ describe("an existing manifest", () => {
     assert.deepEqual(warningsOf(plan).match(/"\w+" more than once/g), ['"P" more than once']);
   });
 
-  it("applies the image's user and group only where it chooses no user", () => {
+  it("applies the image's user and group only where the manifest specifies no user", () => {
     const usersWith = (securityContext) => {
       const containers = [
         { name: "shop", image: "old" },
@@ -197,7 +197,7 @@ describe("an existing manifest", () => {
     assert.throws(() => planWith(patch), /2 problems:\n- Deployment shop-mail: .*"processes"/);
   });
 
-  it("is rejected with all problems, and with the grants that it will need", () => {
+  it("is rejected with a list of all its problems and the grants that it will need", () => {
     const containers = [
       { name: "a", image: "a", ports: [{ containerPort: 1, hostPort: 1 }] },
       { name: "b", image: "b", envFrom: [{ secretRef: { name: "bank" } }] },
@@ -273,7 +273,7 @@ describe("the traffic port of a manifest", () => {
 describe("the containers of a manifest", () => {
   const named = (name, fields) => complete(name, { containers: [{ name, image: "shop:1", ...fields }] });
 
-  it("run their args with the image's ENTRYPOINT, as process 1", () => {
+  it("run their args with the image's ENTRYPOINT, as PID 1", () => {
     const args = ["sleep", "9"];
     const summaryOf = (plan, role) => {
       const {
@@ -342,7 +342,7 @@ describe("the containers of a manifest", () => {
     }
   });
 
-  it("cannot give a worker unrelated software", () => {
+  it("cannot run an unrelated image as a worker", () => {
     const planFor = (image) => planWith([named("shop"), named("mail", { image })], MAIL);
     assert.throws(() => planFor("redis:7"), { code: "settings_invalid", message: /"redis:7" differs/ });
     assert.match(warningsOf(planFor("shop:assets")), /"shop:assets" differs/);
@@ -368,7 +368,7 @@ describe("the containers of a manifest", () => {
 });
 
 describe("a partial patch", () => {
-  it("keeps a sidecar with a warning, and lets it end with a command", () => {
+  it("keeps a sidecar with a warning, and stops it when a command exits", () => {
     const plan = planWith([ofPods({ containers: [{ name: "shop", image: "registry.example/shop:1" }] })]);
     assert.equal(podOf(plan).spec.containers.length, 2);
     assert.match(warningsOf(plan), /"shop" runs as a sidecar.*rename it to "app"/);
@@ -391,7 +391,7 @@ describe("a partial patch", () => {
     assert.match(warningsOf(other), /declares port 9090, but Slipway sends traffic to port 8080/);
   });
 
-  it("merges lists by the keys of Kubernetes", () => {
+  it("merges lists by their Kubernetes merge keys", () => {
     const forever = { key: "node.kubernetes.io/unreachable", operator: "Exists" };
     const valueFrom = { fieldRef: { fieldPath: "spec.nodeName" } };
     const twice = (extra) =>
@@ -456,7 +456,7 @@ describe("a partial patch", () => {
     assert.deepEqual(digests, ["95870b1eb11ea652", "5eeb5be8e59720e0"]);
   });
 
-  it("puts no unquoted text into the command for the administrator", async () => {
+  it("quotes all arguments of the command suggested to the administrator", async () => {
     const metadata = { annotations: { "slipway/for": "a;b" } };
     const namespace = { name: "apps", pathOf: () => "", api: { call: async () => ({ metadata }) } };
     const patch = [ofPods({ imagePullSecrets: [{ name: "a$(b)" }, { name: "--all" }, { name: "ok" }] })];
@@ -486,7 +486,7 @@ it("warns about the variables and pull secrets of referenced objects that Slipwa
 });
 
 describe("the patch file", () => {
-  it("is bounded", () => {
+  it("is limited in size and complexity", () => {
     const levels = Array.from({ length: 30 }, (_, n) => `a${n + 1}: &a${n + 1} { <<: [*a${n}, *a${n}] }`);
     for (const [yaml, message] of [
       ["#".repeat(2 ** 20 + 1), /larger than/],
@@ -501,7 +501,7 @@ describe("the patch file", () => {
       assert.throws(() => read(yaml), { code: "settings_invalid", message });
   });
 
-  it("has the booleans of YAML 1.1 in boolean fields, as for kubectl", () => {
+  it("accepts YAML 1.1 booleans in boolean fields, as kubectl does", () => {
     const app = "{ name: app, env: [{ name: A, value: yes }], volumeMounts: [{ readOnly: yes }] }";
     const pod = `{ enableServiceLinks: off, nodeSelector: { privileged: yes }, containers: [${app}] }`;
     assert.deepEqual(read(`kind: Job\nspec: { template: { spec: ${pod} } }`)[0].spec.template.spec, {
@@ -511,7 +511,7 @@ describe("the patch file", () => {
     });
   });
 
-  it("has octal file modes, as for kubectl", () => {
+  it("accepts octal file modes, as kubectl does", () => {
     const [{ spec }] = read(
       "kind: Job\nspec: { template: { spec: { volumes: [{ secret: { secretName: a, defaultMode: 0440 } }] } } }",
     );
@@ -541,7 +541,7 @@ describe("the table of accepted fields", () => {
     assert.deepEqual(listed.toSorted(), accepted.map((each) => each.join(" ")).toSorted());
   });
 
-  it("has only fields that reach the objects", () => {
+  it("lists only fields that appear in the resulting objects", () => {
     const mark = "marked";
     const samples = [
       mark,

@@ -1,4 +1,7 @@
-/** What a region has last seen of its cluster, for a Slipway that starts while the API server is away, or after objects were deleted. */
+/**
+ * Persists a region's last known cluster state. Slipway needs it when it starts while the API server is unreachable, or
+ * after objects were deleted.
+ */
 
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
@@ -7,7 +10,7 @@ import type { CapacityMemory } from "./capacity.ts";
 import type { ClusterObject } from "./kinds.ts";
 import type { ReleaseRecord } from "./releases.ts";
 
-/** The optional fields are absent in the files of an older Slipway. */
+/** The optional fields are absent in files written by older versions of Slipway. */
 export interface InstanceMemory {
   readonly index: number;
   readonly isServing: boolean;
@@ -18,15 +21,15 @@ export interface InstanceMemory {
 
 export interface Memory {
   readonly pods: readonly ClusterObject[];
-  /** By the pods' uids: see `PodInstance`. */
+  /** Instance state by pod UID. See `PodInstance`. */
   readonly instances: Readonly<Record<string, InstanceMemory>>;
-  /** By the pods' uids: the time of the last line that was copied from each log. */
+  /** The timestamp of the last copied log line, by pod UID. */
   readonly logs: Readonly<Record<string, string>>;
-  /** Deployments of which something may be in the namespace. */
+  /** Deployments that may have objects in the namespace. */
   readonly placed: readonly string[];
-  /** By their names: the deployments of the Jobs that were made. One that is deleted while no Slipway runs must not be made again. */
+  /** Maps the name of each created Job to its deployment. A Job that is deleted while Slipway is down must not be recreated. */
   readonly begun: Readonly<Record<string, string>>;
-  /** By Job name. */
+  /** Release command results by Job name. */
   readonly releases: Readonly<Record<string, ReleaseRecord>>;
   readonly capacity: CapacityMemory;
 }
@@ -62,7 +65,7 @@ export class MemoryFile {
       renameSync(`${this.#path}.new`, this.#path);
       this.#written = text;
     } catch {
-      // The disk is full. What runs must not depend on that, and the next write tries again.
+      // For example, the disk is full. Running applications must not depend on this file, and the next write retries.
     }
   }
 }

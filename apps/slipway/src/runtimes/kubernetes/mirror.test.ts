@@ -15,7 +15,7 @@ const list =
   (response) =>
     response.end(JSON.stringify({ metadata: { resourceVersion }, items }));
 
-it("a mirror resumes its watch, and lists again when that is forgotten, silent or refused", async (t) => {
+it("a mirror resumes its watch, and lists again when the watch expires, times out or is rejected", async (t) => {
   const answers = [
     list("1", pod("a")),
     (response) =>

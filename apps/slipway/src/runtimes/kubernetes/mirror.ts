@@ -4,7 +4,7 @@ import { reasonOf } from "../../model/error-reason.ts";
 import { ApiError, hasStatus, linesOf, type ClusterApi } from "./cluster-api.ts";
 import type { ClusterObject } from "./kinds.ts";
 
-/** The API server ends each watch after this time. One that outlasts it by far has lost its connection without a word. */
+/** The API server ends each watch after this time. A watch that lasts much longer has silently lost its connection. */
 const WATCH_MS = 20_000;
 const PAUSE_MS = 250;
 const PAUSE_MS_MAX = 5_000;
@@ -15,7 +15,7 @@ export interface MirrorOptions {
   readonly path: string;
   readonly labelSelector: string;
   readonly onChange: () => void;
-  /** What an earlier Slipway saw last. */
+  /** The objects that Slipway last saw before it restarted. */
   readonly known?: readonly ClusterObject[];
   readonly watchMs?: number;
 }
@@ -24,13 +24,13 @@ type WatchEvent =
   | { readonly type: "ADDED" | "MODIFIED" | "DELETED" | "BOOKMARK"; readonly object: ClusterObject }
   | { readonly type: "ERROR"; readonly object: { readonly code: number; readonly message: string } };
 
-/** A copy of Slipway's objects of one kind. While the API server is away, it has what was seen last. */
+/** A local cache of Slipway's objects of one kind. It keeps the last known state while the API server is unreachable. */
 export class Mirror {
-  /** By their names. */
+  /** Objects by name. */
   objects: Map<string, ClusterObject>;
-  /** It has been listed, and nothing has failed since. */
+  /** True if the objects have been listed and no request has failed since. */
   isCurrent = false;
-  /** Why the last list has failed. */
+  /** The reason the last list request failed. */
   failure: string | undefined = undefined;
   readonly #options: MirrorOptions;
 
@@ -39,7 +39,7 @@ export class Mirror {
     this.objects = byName(options.known ?? []);
   }
 
-  /** Resolves when the signal has aborted. */
+  /** Lists and watches the objects until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { api, path, labelSelector, onChange } = this.#options;
     for (let pauseMs = PAUSE_MS; !signal.aborted; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
@@ -52,7 +52,7 @@ export class Mirror {
         for (let version = list.metadata.resourceVersion; !signal.aborted; pauseMs = PAUSE_MS)
           version = await this.#watch(version, signal);
       } catch (error) {
-        // A watch that breaks off, or that the API server has forgotten, is no trouble if the next list succeeds.
+        // An interrupted or expired watch is not a failure, as long as the next list succeeds.
         if (!this.isCurrent || hasStatus(error, 403)) this.failure = reasonOf(error);
         this.isCurrent = false;
         if (!signal.aborted) onChange();
@@ -62,7 +62,7 @@ export class Mirror {
     }
   }
 
-  /** Returns the version from which the next watch goes on. */
+  /** Returns the resource version from which the next watch resumes. */
   async #watch(from: string, signal: AbortSignal): Promise<string> {
     const { api, path, labelSelector, onChange, watchMs = WATCH_MS } = this.#options;
     const timeoutSeconds = Math.ceil(watchMs / 1_000);
@@ -73,7 +73,7 @@ export class Mirror {
       resourceVersion: from,
       timeoutSeconds,
     };
-    const pause = sleep(PAUSE_MS); // For a proxy that ends each watch at once.
+    const pause = sleep(PAUSE_MS); // Avoids a busy loop if a proxy ends each watch immediately.
     let version = from;
     for await (const line of linesOf(await api.stream(path, { query, silenceMs: 1.5 * watchMs, signal }))) {
       const { type, object } = JSON.parse(line.toString()) as WatchEvent;

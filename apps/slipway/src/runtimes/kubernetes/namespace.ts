@@ -15,17 +15,17 @@ export interface NamespaceOptions {
   readonly name: string;
   /** See `LABELS.owner`. */
   readonly owner: string;
-  /** As an earlier Slipway saw them last. */
+  /** The pods that Slipway last saw before it restarted. */
   readonly pods: readonly ClusterObject[];
   readonly onChange: () => void;
 }
 
-/** What a region has in its namespace, as far as it knows. */
+/** A region's cached view of its objects in the namespace. */
 export class Namespace {
   readonly api: ClusterApi;
   readonly name: string;
   readonly selector: string;
-  /** Pods whose Deployment Slipway has begun to delete. The cluster shows it a moment later. */
+  /** Pods whose Deployment Slipway has started to delete. The cluster reflects the deletion slightly later. */
   readonly doomed = new WeakSet<ClusterObject>();
   readonly #mirrors: ReadonlyMap<Kind, Mirror>;
 
@@ -42,7 +42,7 @@ export class Namespace {
     );
   }
 
-  /** Resolves when the signal has aborted. */
+  /** Keeps the view up to date until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     await Promise.all([...this.#mirrors.values()].map((mirror) => mirror.run(signal)));
   }
@@ -51,7 +51,7 @@ export class Namespace {
     return [...this.#mirrors.values()].every(({ isCurrent }) => isCurrent);
   }
 
-  /** Why the cluster cannot be seen. */
+  /** The reason the cluster's state cannot be read, if any. */
   get failure(): string | undefined {
     return [...this.#mirrors.values()].find(({ failure }) => failure !== undefined)?.failure;
   }
@@ -88,7 +88,7 @@ export class Namespace {
     return this.all("Pod").filter((pod) => labelOf(pod, "program") === program);
   }
 
-  /** It has neither ended for good nor been asked to. */
+  /** Returns true if the pod has not terminated and is not being deleted. */
   isStaying(pod: ClusterObject): boolean {
     const objects = [pod, this.get("Deployment", labelOf(pod, "program"))];
     return (

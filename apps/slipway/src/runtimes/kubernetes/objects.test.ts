@@ -33,7 +33,7 @@ function patchIn(yaml) {
 }
 
 describe("the objects of a program", () => {
-  it("have names that Kubernetes takes, and that differ where the programs do", () => {
+  it("have valid Kubernetes names that differ between programs", () => {
     const deployment = `${"a".repeat(58)}-1`;
     const names = [{ worker: "a_" }, { worker: "a-" }, { worker: "web" }, {}].map(
       (each) => programOf(SITE, { ...SPEC, deployment, ...each }, each.worker ? "worker" : "web").name,
@@ -43,7 +43,7 @@ describe("the objects of a program", () => {
     for (const name of names) assert.match(name, /^[a-z0-9][a-z0-9-]{0,51}[a-z0-9]$/);
   });
 
-  it("have the command as it was written, and the image's port and user", () => {
+  it("contain the command verbatim, and the image's port and user", () => {
     const { spec } = made({ start: "run $(date) $$", cpus: 0.25, cluster: { port: 80, user: "1000:1000" } })
       .Deployment.spec.template;
     assert.partialDeepStrictEqual(spec.containers[0], {
@@ -58,7 +58,7 @@ describe("the objects of a program", () => {
     );
   });
 
-  it("restart no pod for another password of the registry", () => {
+  it("do not restart pods when the registry password changes", () => {
     const [one, other] = ["a", "b"].map((password) =>
       made({}, "web", { ...PULL, credentials: { username: "u", password } }),
     );
@@ -70,7 +70,7 @@ describe("the objects of a program", () => {
 });
 
 describe("a patch", () => {
-  it("does what its page says", () => {
+  it("behaves as its documentation describes", () => {
     const patch = patchIn(/```yaml\n(.*?)```/s.exec(readFileSync(PAGE, "utf8"))[1]);
     const spec = { cluster: { patch }, count: 2, cpus: 1 };
     const [web, mail, release] = [
@@ -102,7 +102,7 @@ describe("a patch", () => {
     assert.deepEqual(Object.keys(mail), ["Secret", "Deployment"]);
   });
 
-  it("gives a command no probe, and a container of its own no capability", () => {
+  it("adds no probes to a command, and no capabilities to its own containers", () => {
     const livenessProbe = { httpGet: { port: "web" } };
     const containers = [
       { name: "app", livenessProbe },
@@ -118,7 +118,7 @@ describe("a patch", () => {
     });
   });
 
-  it("is refused with the field that would give it the node, or objects of others", () => {
+  it("is rejected, naming the field, if it would gain access to the node or to other owners' objects", () => {
     const inApp = (fields) => ofPods({ containers: [{ name: "app", ...fields }] });
     for (const [patch, message] of [
       [ofPods({ hostNetwork: true }), /spec\.template\.spec\.hostNetwork is not allowed/],
@@ -153,7 +153,7 @@ describe("a patch", () => {
     assert.deepEqual(patchIn("# nothing yet\n---\n"), []);
   });
 
-  it("is refused if it is for a process that does not exist", () => {
+  it("is rejected if it targets a process that does not exist", () => {
     const planWith = (name) => {
       const settings = { kubernetes: [{ kind: "Deployment" }, { kind: "Deployment", metadata: { name } }] };
       const built = { artifact: {}, image: SPEC.image, workers: [{ name: "mail" }], settings };
@@ -166,7 +166,7 @@ describe("a patch", () => {
     });
   });
 
-  it("needs a grant for everything that it names", () => {
+  it("needs a grant for every object that it refers to", () => {
     const valueFrom = { secretKeyRef: { name: "a", key: "k" } };
     const sources = [{ secret: { name: "e" } }, { serviceAccountToken: { path: "t" } }];
     const patch = ofPods({

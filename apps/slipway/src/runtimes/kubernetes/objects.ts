@@ -1,4 +1,4 @@
-/** What Slipway applies for a program of a deployment. Nothing here asks the cluster. */
+/** Builds the objects that Slipway applies for each program of a deployment. This module makes no requests to the cluster. */
 
 import { createHmac } from "node:crypto";
 
@@ -21,25 +21,28 @@ import {
 import { mergeFor, patchedTemplate, patchesOfPod } from "./pod-patch.ts";
 import { withStopDelay } from "./stop-delay.ts";
 
-/** After this time on a node that is gone, a pod is replaced. Kubernetes would wait five minutes. */
+/** A pod on a lost node is replaced after this many seconds. The Kubernetes default is five minutes. */
 const LOST_NODE_S = 30;
-/** A Job's name becomes a label, and its pods' names get a few letters more. */
+/**
+ * The maximum length of a name prefix. A Job's name becomes a label value, and the names of its pods are a few characters
+ * longer.
+ */
 const NAME_LETTERS = 44;
 const PORTS = { from: 20_000, count: 10_000 };
 
-/** What all objects of a region have in common. */
+/** Settings shared by all objects of a region. */
 export interface Site {
   readonly region: string;
-  /** A secret that stays the same for a Slipway. Digests are made with it, so that none tells anything of a variable. */
+  /** A stable secret of this Slipway installation. It keys all digests, so that they reveal nothing about variables. */
   readonly identity: string;
   readonly graceMs: number;
 }
 
-/** Something to run: the web process, a worker, the release command, or a command of `slipway run`. */
+/** A runnable part of a deployment: the web process, a worker, the release command or a `slipway run` command. */
 export interface Program {
   readonly name: string;
   readonly role: "web" | "worker" | "release" | "run";
-  /** Its `start` is this program's command line. */
+  /** `spec.start` is this program's command line. */
   readonly spec: InstanceSpec;
 }
 
@@ -58,12 +61,15 @@ export function ownerOf(site: Site): string {
   return digestOf(site);
 }
 
-/** `mark` tells it from other programs of the deployment with that role. */
+/** `mark` distinguishes the program from others with the same deployment and role. */
 export function programOf(site: Site, spec: InstanceSpec, role: Program["role"], mark = ""): Program {
   return { name: nameOf(site, spec.deployment, spec.worker ?? role, role, mark), role, spec };
 }
 
-/** The digest keeps apart what is cut or changed to fit, and the objects of two Slipways in one namespace. */
+/**
+ * The digest suffix keeps names unique after truncation and sanitizing, and between two Slipway installations in one
+ * namespace.
+ */
 function nameOf(site: Site, deployment: string, what: string, ...more: readonly unknown[]): string {
   const words = `${deployment}-${what}`.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
   const digest = digestOf(site, deployment, what, ...more).slice(0, 8);
@@ -74,13 +80,16 @@ export function versionOf(site: Site, { image, start, variables }: InstanceSpec)
   return digestOf(site, image, start, variables);
 }
 
-/** Where it is free to choose, each deployment has another one: an address that has gone to another pod then leads to no other application. */
+/**
+ * Returns the configured port, or derives one from the deployment's name. With different ports, a reused pod IP address does
+ * not route requests to another application.
+ */
 export function portOf({ port, cluster, deployment }: InstanceSpec): number {
   const number = createHmac("sha256", "port").update(deployment).digest().readUInt32BE();
   return port ?? cluster?.port ?? PORTS.from + (number % PORTS.count);
 }
 
-/** In the order in which they are applied. */
+/** Returns a program's objects in the order in which they are applied. */
 export function objectsOf(site: Site, program: Program, pull: Pull): readonly WantedObject[] {
   const secrets = secretsOf(site, program.spec, pull);
   const template = templateOf(site, program, pull, secrets);
@@ -107,7 +116,7 @@ function objectOf(kind: Kind, metadata: ClusterObject["metadata"], content: obje
   return { apiVersion: KINDS[kind][0], kind, metadata, ...content } as WantedObject;
 }
 
-/** All programs of a deployment share them. */
+/** Builds the Secrets, which all programs of a deployment share. */
 function secretsOf(
   site: Site,
   { deployment, variables = {} }: InstanceSpec,
@@ -158,7 +167,7 @@ function templateOf(site: Site, program: Program, pull: Pull, secrets: ReturnTyp
     ...(secrets.pull && { imagePullSecrets: [{ name: secrets.pull.metadata.name }] }),
     restartPolicy: isLasting ? "Always" : "Never",
     terminationGracePeriodSeconds: Math.max(1, Math.ceil((spec.graceMs ?? site.graceMs) / 1_000)),
-    // So the program is not process 1, which would ignore SIGTERM unless it handles it.
+    // Keeps the program from being PID 1, which ignores SIGTERM unless it has a handler.
     shareProcessNamespace: true,
     enableServiceLinks: false,
     ...(!hasAccount && { automountServiceAccountToken: false }),
@@ -182,7 +191,7 @@ function templateOf(site: Site, program: Program, pull: Pull, secrets: ReturnTyp
 function containerOf({ region }: Site, { role, spec }: Program): object {
   const { deployment, start, memoryBytes, cpus, health, protocol, host } = spec;
   const port = portOf(spec);
-  // Kubernetes would put variables in the place of $(NAME), and makes one $ of two.
+  // Escape "$", because Kubernetes expands $(NAME) and turns $$ into $.
   const command = containerCommand(start, spec.cluster).map((word) => word.split("$").join("$$"));
   const limits = {
     ...(memoryBytes !== undefined && { memory: String(memoryBytes) }),
@@ -230,7 +239,7 @@ function workloadOf(
         }) as WantedObject,
       objectOf(kind, metadata, { spec: content }),
     );
-  // A pod that has failed is not replaced: the command may have done half of its work.
+  // A failed pod is not retried, because the command may have done part of its work.
   if (role === "release") return [patched("Job", { backoffLimit: 0, template: withStopDelay(template) })];
   const selector = { matchLabels: { [LABELS.program]: name } };
   const ifWanted = (kind: PatchDocument["kind"], content: object): readonly WantedObject[] =>

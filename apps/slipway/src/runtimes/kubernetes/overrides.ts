@@ -1,4 +1,4 @@
-/** Finds settings in the objects that a patch refers to, which Slipway's own fields of a pod override. */
+/** Finds settings in a patch's referenced objects that Slipway's own pod fields override. */
 
 import { appContainersOf, documentsFor, fieldsAt, itemsOf, type Fields } from "../../model/cluster-patch.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
@@ -16,7 +16,7 @@ const SOURCES = [
   ["secretRef", "Secret"],
 ] as const;
 
-/** The caller has verified the grants. An optional object may be absent. Each message lacks its final period. */
+/** The caller must have verified the grants. An optional object may be absent. The messages have no final period. */
 export async function overrideFindings(
   namespace: Namespace,
   web: InstanceSpec,
@@ -78,7 +78,7 @@ function setsVariable({ env }: Fields, variable: string): boolean {
   return itemsOf(env).some(({ name }) => name === variable);
 }
 
-/** Whether a probe expects the application on `port`, although the application gets another PORT. */
+/** Returns true if a probe expects the application on `port`, but the application gets a different PORT. */
 function isProbedInVain(port: number, servers: readonly Fields[], web: InstanceSpec): boolean {
   if (port === portOf(web) || servers.some((app) => setsVariable(app, "PORT"))) return false;
   const names = servers

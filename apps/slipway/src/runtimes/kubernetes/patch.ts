@@ -1,4 +1,4 @@
-/** Merges the patch of an application into the objects that Slipway applies. */
+/** Merges an application's patch into the objects that Slipway applies. */
 
 import { isDeepStrictEqual } from "node:util";
 
@@ -7,7 +7,7 @@ import { isFields, type Fields } from "./kinds.ts";
 
 export type Merge = (base: unknown, patch: unknown, field?: string) => unknown;
 
-/** The fields that identify an item, as Kubernetes defines them. Server-side apply rejects two items with the same values. */
+/** The merge keys of each list, as Kubernetes defines them. Server-side apply rejects two items with the same key. */
 const KEYS: ReadonlyMap<string, readonly string[]> = new Map([
   ["containers", ["name"]],
   ["initContainers", ["name"]],
@@ -24,10 +24,13 @@ const KEYS: ReadonlyMap<string, readonly string[]> = new Map([
 const REPLACED = new Set(["command", "args", "metrics"]);
 /** A probe has exactly one handler, so the patch's probe replaces Slipway's. */
 const PROBE = /Probe$/;
-/** These have one of several alternatives, such as `value` or `valueFrom`. The patch's alternative replaces the other. */
+/**
+ * These fields hold exactly one of several alternatives, such as `value` or `valueFrom`. The patch's alternative replaces
+ * the existing one.
+ */
 const ALTERNATIVES = new Set(["env", "valueFrom", "volumes", "postStart", "preStop"]);
 
-/** Objects are merged field by field, and null removes a field. Items of a list without a key are appended. */
+/** Merges objects field by field. A null value removes the field. Items of a list that has no merge key are appended. */
 export const merge: Merge = (base, patch, field = "") => {
   if (patch === undefined) return base;
   if (REPLACED.has(field) || PROBE.test(field)) return patch;
@@ -63,7 +66,10 @@ function mergeLists(base: readonly unknown[], patch: readonly unknown[], field: 
   return [...all.values()];
 }
 
-/** The kubelet expands `$(NAME)` only for earlier entries. An entry that refers to a later one cannot keep the place of the one it replaces. */
+/**
+ * The kubelet expands `$(NAME)` only from earlier entries. An entry that refers to a later one therefore cannot keep the
+ * position of the entry that it replaces.
+ */
 function refersToLater(env: readonly unknown[], entry: unknown): boolean {
   const { name, value } = fieldsAt(entry);
   const names = env.map((each) => fieldsAt(each)["name"]);
@@ -94,7 +100,10 @@ const LEGACY_KEYS: ReadonlyMap<string, string> = new Map([
   ["tolerations", "key"],
 ]);
 
-/** For versions with `hasLegacyPatch`. Its results must never change: another pod template would restart their pods. */
+/**
+ * The merge for versions with `hasLegacyPatch`. Its results must never change, because a different pod template would
+ * restart their pods.
+ */
 export const legacyMerge: Merge = (base, patch, field = "") => {
   if (patch === undefined) return base;
   if (REPLACED.has(field) || PROBE.test(field)) return patch;

@@ -1,4 +1,4 @@
-/** A command of `slipway run` in a pod of its own. Its output is the pod's log, which has both outputs in one. */
+/** Runs a `slipway run` command in its own pod. The output comes from the pod's log, which combines stdout and stderr. */
 
 import { PassThrough, Writable } from "node:stream";
 import { finished } from "node:stream/promises";
@@ -13,11 +13,14 @@ import { CONTAINER, containerOf, type ClusterObject } from "./kinds.ts";
 import type { Namespace } from "./namespace.ts";
 import { exitReason } from "./reasons.ts";
 
-/** The first byte of each message names a channel. A message on the last one closes the channel that it names. */
+/**
+ * The first byte of each message selects a channel. A message on the `CLOSE` channel closes the channel given in its second
+ * byte.
+ */
 const PROTOCOL = "v5.channel.k8s.io";
 const STDIN = 0;
 const CLOSE = 255;
-/** As a shell reports them. */
+/** Exit codes, following shell conventions. */
 const NOT_STARTED = 127;
 const TERMINATED = 143;
 const ATTACH_ATTEMPTS = 4;
@@ -26,11 +29,14 @@ const ATTACH_PAUSE_MS = 1_000;
 export interface CommandPod {
   readonly namespace: Namespace;
   readonly name: string;
-  /** Resolves with the pod once it is so. Undefined: it is gone, or no longer wanted before it has started. */
+  /**
+   * Resolves with the pod once it satisfies `isSo`. Resolves with undefined if the pod is gone, or is cancelled before it
+   * starts.
+   */
   readonly until: (isSo: (pod: ClusterObject) => boolean) => Promise<ClusterObject | undefined>;
   /** False once Slipway itself has asked the command to stop. */
   readonly isWanted: () => boolean;
-  /** Has the pod deleted. */
+  /** Requests the pod's deletion. */
   readonly dismiss: () => void;
 }
 
@@ -77,7 +83,7 @@ async function run(
   const started = await until((pod) => (containerOf(pod)?.state?.running ?? endOf(pod)) !== undefined);
   if (started === undefined) return TERMINATED;
   const ended = until((pod) => endOf(pod) !== undefined);
-  ended.catch(() => undefined); // It is awaited below.
+  ended.catch(() => undefined); // Awaited below.
   const path = namespace.pathOf("Pod", name);
   const attached = attach(namespace, path, ended);
   let isInputLost = false;
@@ -142,7 +148,7 @@ async function attach(
 }
 
 function inputTo(socket: WebSocket): Writable {
-  // A command that has ended takes no more input, and its exit code says the rest.
+  // Ignore errors. A command that has exited accepts no more input, and its exit code reports the outcome.
   socket.on("error", () => undefined);
   const send = (message: Buffer, done: () => void): void => socket.send(message, () => done());
   return new Writable({

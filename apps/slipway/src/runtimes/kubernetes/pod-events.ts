@@ -1,4 +1,7 @@
-/** What only a pod's events tell. The right to list events is optional; without it, a pod has none. */
+/**
+ * Extracts information that is available only in a pod's events. Permission to list events is optional. Without it, the
+ * event list is empty.
+ */
 
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -17,7 +20,10 @@ export interface PodEvent {
   readonly involvedObject?: { readonly fieldPath?: string };
 }
 
-/** Retries while the API server is slow or unavailable, because a missed event could make an evicted release command count as done. */
+/**
+ * Lists a pod's events. Retries while the API server is slow or unavailable, because a missed event could make an evicted
+ * release command count as successful.
+ */
 export async function eventsOf(
   { api, name }: Namespace,
   uid: string | undefined,
@@ -43,8 +49,8 @@ export async function eventsOf(
 }
 
 /**
- * The kubelet's latest report of each kind of failed probe. A readiness probe stops no container, so for a program that has exited
- * its failure is only a symptom.
+ * Returns the kubelet's latest message for each kind of failed probe. A readiness probe never stops a container, so its
+ * failure is omitted for a program that has exited.
  */
 export function probeFailuresIn(events: readonly PodEvent[], hasExited: boolean): readonly string[] {
   const messages = events.filter(({ reason }) => reason === "Unhealthy").map(messageOf);
@@ -54,8 +60,8 @@ export function probeFailuresIn(events: readonly PodEvent[], hasExited: boolean)
 }
 
 /**
- * Why the kubelet stopped the application's container, if it did. An eviction for exceeding a storage limit leaves no trace in the
- * status of a pod that then exits with 0.
+ * Returns the reason the kubelet stopped the application's container, if it did. If a pod is evicted for exceeding a storage
+ * limit and then exits with 0, its status shows no trace of the eviction.
  */
 export function stopIn(events: readonly PodEvent[]): string | undefined {
   if (!events.some(isStopOfApp)) return undefined;
@@ -65,7 +71,7 @@ export function stopIn(events: readonly PodEvent[]): string | undefined {
     : "its node stopped its container";
 }
 
-/** The kubelet's reason for stopping one run of the application's container, such as a failed liveness probe. */
+/** Returns the kubelet's reason for stopping one run of the application's container, such as a failed liveness probe. */
 export function restartCauseIn(events: readonly PodEvent[], run: Terminated): string | undefined {
   const { startedAt = "", finishedAt = "" } = run;
   const stop = events.filter(isStopOfApp).findLast(({ lastTimestamp }) => {

@@ -13,7 +13,7 @@ import { FakeNamespace } from "./testing/fake-namespace.ts";
 const RUNNING = { restartCount: 0, state: { running: {} }, ready: true, started: true };
 const HTTP = { httpGet: { path: "/readyz", port: "http" } };
 
-/** Each container has the fields of its spec and of its status. */
+/** Builds a pod. Each container object combines the fields of its spec and its status. */
 function pod(uid, { app, sidecar, init, ready = "True", since } = {}) {
   const containers = [
     { name: "app", ...RUNNING, ...app },
@@ -37,7 +37,7 @@ function pod(uid, { app, sidecar, init, ready = "True", since } = {}) {
   };
 }
 
-/** The pods "a" and "b" have been serving. */
+/** Creates a fixture in which the pods "a" and "b" were already serving. */
 function open(port = 1, more = {}) {
   const namespace = new FakeNamespace();
   const program = { name: "web", role: "web", spec: { deployment: "shop-1", host: "shop", port, ...more } };
@@ -70,11 +70,11 @@ describe("traffic to a pod", () => {
     assert.deepEqual(report(pod("a", { sidecar: {} }), pod("b")), ["healthy", "healthy"]);
   });
 
-  it("continues when only the control plane has lost its node", () => {
+  it("continues when only the control plane has lost contact with the node", () => {
     assert.deepEqual(open().report(pod("a", { ready: "False" })), ["healthy"]);
   });
 
-  it("follows the last report without the API server, unless that leaves no pod", () => {
+  it("follows the last report while the API server is down, unless that leaves no pod", () => {
     const { namespace, report } = open();
     const unready = pod("a", { app: { ready: false } });
     namespace.isAway = true;
@@ -175,7 +175,7 @@ describe("a pod that fails its health checks", () => {
 });
 
 describe("the wait for a new pod", () => {
-  /** The failure after an hour in that state. */
+  /** Returns the failure reported after an hour in the given state. */
   function failureOf(containers) {
     const { report, wait } = open();
     report(pod("new", containers));
@@ -260,7 +260,7 @@ describe("the wait for a new pod", () => {
     assert.doesNotMatch(wait().reason, /route|network/);
   });
 
-  it("counts minReadySeconds again if the pod was unready between two reports", (t) => {
+  it("restarts the minReadySeconds count if the pod was unready between two reports", (t) => {
     t.mock.timers.enable({ apis: ["Date"] });
     const { report, wait } = open();
     const stages = ["first", "first", "second", "second", "second"].map((since) => {
@@ -271,7 +271,7 @@ describe("the wait for a new pod", () => {
     assert.deepEqual(stages, ["stable", "stable", "stable", "stable", undefined]);
   });
 
-  it("ends although the cluster keeps replacing the pod", () => {
+  it("times out even if the cluster keeps replacing the pod", () => {
     const patience = new Patience({ rollout: 600_000, health: 60_000 });
     const results = Array.from({ length: 15 }, (_, index) =>
       patience.judge({ stage: "health", pod: String(index), reason: "unready" }, 50_000 * index),
@@ -280,7 +280,7 @@ describe("the wait for a new pod", () => {
     assert.match(results.at(-1), /^within 660 s, during which its pods were replaced: unready$/);
   });
 
-  it("gives each pod its own time", () => {
+  it("gives each pod its own timeout", () => {
     const patience = new Patience({ rollout: 600_000, health: 60_000 });
     const at = (seconds, uid) => patience.judge({ stage: "health", pod: uid, reason: uid }, 1_000 * seconds);
     assert.deepEqual(

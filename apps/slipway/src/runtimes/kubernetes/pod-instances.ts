@@ -17,20 +17,26 @@ import { eventsOf, restartCauseIn } from "./pod-events.ts";
 import { areContainersReady, hasRestartingProbe, suspectProbesOf } from "./probes.ts";
 import { lastExitOf, obstacleOf, type Obstacle } from "./reasons.ts";
 
-/** Between the health checks of a pod that passes them, ms. The others are checked at each `check`. */
+/** The interval between health checks of a healthy pod, in milliseconds. Other pods are checked on every call to `check`. */
 const CHECK_MS = 2_000;
-/** A pod loses its traffic after this many consecutive failed checks, or immediately if nothing listens. */
+/** A pod stops receiving traffic after this many consecutive failed checks, or immediately if nothing is listening. */
 const MISSES_MAX = 2;
 const CONNECT_MS_MAX = 2_000;
-/** A pod that accepts connections without responding may be busy with a long request. No request fails before this time, ms. */
+/**
+ * How long a pod may accept connections without responding before its requests fail, in milliseconds. It may just be busy
+ * with a long request.
+ */
 const UNRESPONSIVE_MS = 30_000;
-/** After this time, another pod gets those of its requests that can be retried, ms. */
+/** After this many milliseconds without a response, a pod's retryable requests move to another pod. */
 const STALLED_MS = 10_000;
-/** An address that has not answered for this long may have gone to another pod. Only the cluster can say that it has not, ms. */
+/**
+ * An address that has not responded for this many milliseconds may have been reassigned to another pod. Only the cluster can
+ * rule that out.
+ */
 const DOUBT_MS = 30_000;
-/** Number of ends after which a program counts as broken. */
+/** The number of exits after which a program counts as broken. */
 const ENDS_MAX = 3;
-/** After this time of running, its earlier ends are forgotten, as Kubernetes does, ms. */
+/** Earlier exits are forgotten after a program has run for this many milliseconds, as in Kubernetes. */
 const FORGIVEN_MS = 600_000;
 
 /** A pod of the web process or of a worker. */
@@ -38,27 +44,27 @@ export interface PodInstance {
   readonly program: Program;
   readonly index: number;
   pod: ClusterObject;
-  /** It passes Slipway's health checks. */
+  /** True if the pod passes Slipway's health checks. */
   isAnswering: boolean;
-  /** It gets traffic. */
+  /** True if the pod receives traffic. */
   isServing: boolean;
-  /** Since when it has been serving without a break, ms since the Unix epoch. */
+  /** The start of the current uninterrupted period of serving, in epoch milliseconds. */
   servingSince: number | undefined;
   hasServed: boolean;
   /** See `Instance`. */
   isUnresponsive: boolean;
   isStalled: boolean;
-  /** What the last health check found, if it failed. */
+  /** The reason the last health check failed, if it did. */
   reason: string | undefined;
   /** Whether the last failed health check could connect. */
   isListening: boolean;
   misses: number;
-  /** When the first of the current run of checks without a response began. */
+  /** The start time of the first check in the current series of unanswered checks. */
   silentSince: number | undefined;
   answeredAt: number;
-  /** Infinite while a check is in flight. */
+  /** When the next check is due. Infinity while a check is in flight. */
   checkAt: number;
-  /** The last exit whose events were requested, and the cause that they name. */
+  /** The last exit for which events were fetched, and the cause that they report. */
   examined?: { readonly finishedAt: string | undefined; cause?: string | undefined };
 }
 
@@ -71,14 +77,15 @@ interface Check {
 }
 
 /**
- * Decides which pods get traffic: those that pass Slipway's health check and whose kubelet reports all containers as ready. The
- * last report stays valid while the API server or the node's connection to it is down, so traffic depends on neither.
+ * Decides which pods receive traffic: those that pass Slipway's health check and whose kubelet reports all containers as
+ * ready. The last report stays valid while the API server or the node's connection to it is down, so neither outage affects
+ * traffic.
  */
 export class PodInstances {
   readonly #namespace: Namespace;
   readonly #onChange: () => void;
   readonly #remembered: Map<string, InstanceMemory>;
-  /** By the pods' uids. */
+  /** Instances by pod UID. */
   #instances = new Map<string, PodInstance>();
 
   constructor(namespace: Namespace, remembered: Memory["instances"], onChange: () => void) {
@@ -101,7 +108,7 @@ export class PodInstances {
       .toSorted((one, other) => one.index - other.index);
   }
 
-  /** Takes what the namespace has now. */
+  /** Updates the instances from the namespace's current pods. */
   follow(programs: readonly Program[]): void {
     const next = new Map<string, PodInstance>();
     for (const program of programs) {
@@ -125,7 +132,7 @@ export class PodInstances {
     this.#instances = next;
   }
 
-  /** Begins the health checks that are due. */
+  /** Starts the health checks that are due. */
   check(): void {
     for (const instance of this.#instances.values()) {
       const { program, pod, checkAt, hasServed } = instance;
@@ -142,7 +149,10 @@ export class PodInstances {
     }
   }
 
-  /** Reads the events once for each exit that a probe may have caused. An exit code does not show that: Go as process 1 exits with 2. */
+  /**
+   * Fetches the events once for each exit that a probe may have caused. The exit code is not enough: a Go program running as
+   * PID 1 exits with 2.
+   */
   examineExits(signal: AbortSignal): void {
     if (!this.#namespace.isCurrent) return;
     for (const instance of this.#instances.values()) {
@@ -238,7 +248,7 @@ function failureOf(
   return `${found}. The application must listen on 0.0.0.0 and on the port in PORT, which "port" in slipway.json sets${policy}`;
 }
 
-/** A refused connection counts: it is a response from the pod's network stack. */
+/** Returns true if the pod is reachable. A refused connection counts, because it is a response from the pod's network stack. */
 function isOnNetwork({ host, port }: Address): Promise<boolean> {
   const socket = connect({ host, port, timeout: CONNECT_MS_MAX });
   return new Promise<boolean>((resolve) => {
@@ -286,7 +296,7 @@ export function isOfVersion({ pod }: PodInstance, version: string): boolean {
   return annotationOf(pod, "version") === version;
 }
 
-/** Undefined unless it has ended too often, and has not run for long since. */
+/** Returns an obstacle if the program is in a crash loop: it has exited too often and has not run for long since. */
 export function endsOf({ pod, program }: PodInstance): Obstacle | undefined {
   const { restartCount = 0, state } = containerOf(pod) ?? {};
   const ends = restartCount + (state?.running === undefined ? 1 : 0);
