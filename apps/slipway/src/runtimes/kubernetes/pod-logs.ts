@@ -10,9 +10,9 @@ import { lastExitOf, type PodContainer } from "./reasons.ts";
 
 const PAUSE_MS = 250;
 const PAUSE_MS_MAX = 8_000;
-/** A quiet log cannot be told from a lost connection, so it is asked for anew after this time, ms. */
+/** An idle log stream is reopened after this many milliseconds, because it is indistinguishable from a lost connection. */
 const QUIET_MS = 120_000;
-/** What a line has beyond this is left out. */
+/** Longer lines are truncated. */
 const LINE_BYTES_MAX = 1024 * 1024;
 const TIME = /^(\d{4}-\d\d-\d\dT\S+) /;
 const TIME_BYTES_MAX = 40;
@@ -21,19 +21,19 @@ const TAIL = { tailLines: 100, limitBytes: LINE_BYTES_MAX };
 interface Copy {
   readonly path: string;
   readonly stop: AbortController;
-  /** Time of the last line. */
+  /** The timestamp of the last copied line. */
   cursor: string;
-  /** The container with this number of restarts has ended, and all of its lines are here. */
+  /** The restart count of the latest container run that has exited and whose log is fully copied. */
   whole: number;
 }
 
-/** Copies what pods print into the logs of their deployments. After a break it goes on behind the last line that it has. */
+/** Copies pod output into the deployments' logs. After an interruption, copying resumes after the last copied line. */
 export class PodLogs {
   readonly #namespace: Namespace;
   readonly #remembered: Map<string, string>;
-  /** By the pods' uids. */
+  /** Active copies by pod UID. */
   readonly #copies = new Map<string, Copy>();
-  /** By their paths. Several pods may write into one. */
+  /** Log files by path. Several pods may write to the same file. */
   readonly #files = new Map<string, LimitedLog>();
 
   constructor(namespace: Namespace, remembered: Memory["logs"]) {
@@ -48,16 +48,16 @@ export class PodLogs {
     ]);
   }
 
-  /** Until the pod is gone. It may be called again and again. */
+  /** Copies the pod's log to `path` until the pod is gone. Idempotent. */
   copy({ metadata: { name, uid = "" } }: ClusterObject, path: string): void {
     if (this.#copies.has(uid)) return;
     const copy = { path, stop: new AbortController(), cursor: this.#remembered.get(uid) ?? "", whole: -1 };
     this.#copies.set(uid, copy);
     if (!this.#files.has(path)) this.#files.set(path, new LimitedLog(path));
-    void this.#run(name, copy); // It handles its errors.
+    void this.#run(name, copy); // `#run` handles its own errors.
   }
 
-  /** Appends the last lines of a container other than the application's to its pod's log, if the node still has them. */
+  /** Appends the last lines of an init container or sidecar to its pod's log, if the node still has them. */
   async copyTail({ pod: { metadata }, name }: PodContainer): Promise<void> {
     const copy = this.#copies.get(metadata.uid ?? "");
     if (copy === undefined) return;
@@ -76,7 +76,7 @@ export class PodLogs {
     return this.#copies.get(pod.metadata.uid ?? "")?.whole === containerOf(pod)?.restartCount;
   }
 
-  /** Ends the copies of all other pods. */
+  /** Stops copying the logs of all pods that are not in `pods`. */
   keep(pods: readonly ClusterObject[]): void {
     const uids = new Set(pods.map(({ metadata }) => metadata.uid));
     for (const uid of this.#remembered.keys()) if (!uids.has(uid)) this.#remembered.delete(uid);
@@ -108,7 +108,7 @@ export class PodLogs {
         }
         pauseMs = PAUSE_MS;
       } catch {
-        pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX); // Its node keeps the lines meanwhile.
+        pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX); // The node retains the lines in the meantime.
       }
       await sleep(pauseMs, undefined, { signal }).catch(() => undefined);
     }
@@ -128,7 +128,8 @@ export class PodLogs {
       silenceMs: QUIET_MS,
       signal: stop.signal,
     });
-    // The cluster counts in whole seconds. Only the beginning is compared: the times of two outputs are not in order.
+    // `sinceTime` has one-second resolution, so skip lines that were already copied. Skip only at the start, because stdout
+    // and stderr timestamps can be out of order.
     let isNew = false;
     for await (const line of linesOf(response, LINE_BYTES_MAX)) {
       const time = TIME.exec(line.toString("latin1", 0, TIME_BYTES_MAX))?.[1];

@@ -33,19 +33,22 @@ export interface PodTemplate {
   readonly spec: Fields;
 }
 
-/** Commands need what the application needs, such as its service account. So they get the documents for all processes. */
+/**
+ * Commands need the same resources as the application, such as its service account, so they get the documents that apply to
+ * all processes.
+ */
 export function patchesOfPod({ role, spec }: Program): readonly PatchDocument[] {
   const patch = spec.cluster?.patch ?? [];
   if (role === "web" || role === "worker") return documentsFor(patch, "Deployment", spec.worker ?? "web");
   return [...documentsFor(patch, "Deployment", undefined), ...documentsFor(patch, "Job", undefined)];
 }
 
-/** The pods of commands are always new, so they get the current rules. */
+/** Selects the merge function. The pods of commands are always new, so they always use the current rules. */
 export function mergeFor({ role, spec }: Program): Merge {
   return spec.cluster?.hasLegacyPatch === true && (role === "web" || role === "worker") ? legacyMerge : merge;
 }
 
-/** `port` is the one that gets the traffic. */
+/** `port` is the port that receives traffic. */
 export function patchedTemplate(program: Program, base: PodTemplate, port: number): PodTemplate {
   const documents = patchesOfPod(program);
   const finish = (pod: Fields): Fields =>
@@ -84,8 +87,8 @@ function withoutPortVariable(template: PodTemplate): PodTemplate {
 }
 
 /**
- * Moves the application's container after those that precede it in a document. The kubelet starts containers in order, and waits for
- * each `postStart` hook.
+ * Moves the application's container after the containers that precede it in a document. The kubelet starts containers in
+ * order and waits for each `postStart` hook.
  */
 function inManifestOrder(template: PodTemplate, documents: readonly PatchDocument[]): PodTemplate {
   const earlier = documents.flatMap(({ spec }) => {
@@ -103,7 +106,7 @@ function inManifestOrder(template: PodTemplate, documents: readonly PatchDocumen
   };
 }
 
-/** Omits what a shared document says about the server. A sidecar's probes may depend on the server, too. */
+/** Omits a shared document's server-specific fields. This includes the probes of sidecars, which may depend on the server. */
 function scopedTo({ role, spec }: Program, document: PatchDocument): PatchDocument {
   const { template } = document.spec ?? {};
   const isOwn = role === "web" || (role === "worker" && document.metadata?.name === spec.worker);
@@ -149,8 +152,8 @@ function withPortResolved(app: Fields, port: number): Fields {
 }
 
 /**
- * Moves the user and group of the deployed image from the pod to the containers for which a complete manifest chooses no user. On the pod,
- * they would replace a sidecar's own USER, and the group that belongs to a `runAsUser`.
+ * Moves the deployed image's user and group from the pod to the containers for which a complete manifest specifies no user.
+ * At pod level, they would override a sidecar's own USER, and the group that belongs to a `runAsUser`.
  */
 function withContainerUsers(pod: Fields, base: Fields, documents: readonly PatchDocument[]): Fields {
   const { runAsUser, runAsGroup } = fieldsAt(base, "securityContext");
@@ -180,8 +183,8 @@ function hasAppImage({ name, image }: Fields): boolean {
 }
 
 /**
- * Every container gets either a user ID or `runAsNonRoot`, with which the kubelet checks the image's user. The only exception is the
- * deployed image with a user name, which the kubelet cannot check.
+ * Gives every container either a user ID or `runAsNonRoot`, which makes the kubelet check the image's user. The only
+ * exception is a deployed image that has a user name, which the kubelet cannot check.
  */
 function withoutRoot(pod: Fields, base: Fields): Fields {
   const shared = fieldsAt(pod, "securityContext");
@@ -199,7 +202,7 @@ function withoutRoot(pod: Fields, base: Fields): Fields {
   });
 }
 
-/** For every container, including those that a patch has added. */
+/** Drops the privileges of every container, including those that a patch has added. */
 function withoutRights(pod: Fields, mergeWith: Merge): Fields {
   const securityContext = { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } };
   return mapContainers(pod, (each) => mergeWith(each, { securityContext }) as Fields);

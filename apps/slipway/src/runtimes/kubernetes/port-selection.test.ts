@@ -40,7 +40,7 @@ function planFor(exposed, kubernetes, more = {}) {
   return planOf(built, [{ name: "eu", takes: "images" }]);
 }
 
-/** The port that the pods get, followed by the other candidates of a guess. */
+/** Returns the selected port, followed by the other candidates if it is a guess. */
 function select(...given) {
   const plan = planFor(...given);
   const spec = { deployment: "shop-1", ...termsOf(plan), ...clusterTermsOf(plan, {}) };

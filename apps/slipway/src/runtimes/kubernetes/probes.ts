@@ -2,7 +2,7 @@
 
 import { conditionOf, CONTAINER, type ClusterObject, type ContainerStatus } from "./kinds.ts";
 
-/** The defaults of Kubernetes. */
+/** The Kubernetes defaults. */
 const PERIOD_S = 10;
 const FAILURES = 3;
 /** Exit codes of a program that the kubelet has stopped: a clean shutdown, SIGKILL, SIGTERM. */
@@ -26,7 +26,7 @@ interface Container extends Partial<Record<ProbeName, Probe>> {
   readonly status: ContainerStatus | undefined;
 }
 
-/** Empty for a pod from `Memory`, which has no spec. */
+/** Returns an empty list for a pod restored from `Memory`, which has no spec. */
 function containersOf({ spec, status }: ClusterObject): readonly Container[] {
   const statuses = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
   return ["initContainers", "containers"]
@@ -34,12 +34,18 @@ function containersOf({ spec, status }: ClusterObject): readonly Container[] {
     .map((each) => ({ ...each, status: statuses.find(({ name }) => name === each.name) }));
 }
 
-/** The kubelet's verdict on all containers. Unlike `Ready`, it stays true when the control plane loses contact with the node. */
+/**
+ * Returns true if the kubelet reports all containers as ready. Unlike `Ready`, this stays true when the control plane loses
+ * contact with the node.
+ */
 export function areContainersReady(pod: ClusterObject): boolean {
   return conditionOf(pod, "ContainersReady")?.status === "True";
 }
 
-/** The total time that the pod's startup probes allow, ms. Sidecars start one after another. */
+/**
+ * Returns the total time that the pod's startup probes allow, in milliseconds. The times add up because sidecars start
+ * sequentially.
+ */
 export function startupAllowanceMs(pod: ClusterObject): number {
   const seconds = containersOf(pod).map(({ startupProbe: probe }) => {
     if (probe === undefined) return 0;
@@ -49,7 +55,10 @@ export function startupAllowanceMs(pod: ClusterObject): number {
   return 1_000 * seconds.reduce((sum, each) => sum + each, 0);
 }
 
-/** The time that a healthy pod may need to become ready because of its probes, ms. A liveness delay also declares a slow start. */
+/**
+ * Returns how long a healthy pod's probes may delay its readiness, in milliseconds. An initial liveness delay also indicates
+ * a slow start.
+ */
 export function readinessDelayMs(pod: ClusterObject): number {
   const seconds = containersOf(pod).map(({ readinessProbe: probe, livenessProbe }) => {
     const delay = Math.max(probe?.initialDelaySeconds ?? 0, livenessProbe?.initialDelaySeconds ?? 0);
@@ -59,7 +68,7 @@ export function readinessDelayMs(pod: ClusterObject): number {
   return 1_000 * Math.max(0, ...seconds);
 }
 
-/** The path of the application's readiness probe, if that uses HTTP. */
+/** Returns the path of the application's readiness probe, if it is an HTTP probe. */
 export function readinessPathOf(pod: ClusterObject): string | undefined {
   const { httpGet } = containersOf(pod).find(({ name }) => name === CONTAINER)?.readinessProbe ?? {};
   return httpGet && (httpGet.path ?? "/");
@@ -88,7 +97,10 @@ export function hasRestartingProbe(pod: ClusterObject): boolean {
   return (app?.livenessProbe ?? app?.startupProbe) !== undefined;
 }
 
-/** Names the probes that may have stopped any container, or the one named `only`. A pod's status does not record why the kubelet stopped it. */
+/**
+ * Names the probes that may have stopped a container, limited to the container `only` if given. A pod's status does not
+ * record why the kubelet stopped a container.
+ */
 export function suspectProbesOf(pod: ClusterObject, only?: string): string | undefined {
   const names = containersOf(pod).flatMap((container) => {
     if (only !== undefined && container.name !== only) return [];

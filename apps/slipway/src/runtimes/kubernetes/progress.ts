@@ -1,4 +1,4 @@
-/** How far a program is from running, from what is known of its objects. */
+/** Determines what a program is still waiting for, based on the known state of its objects. */
 
 import { PATCH_FILE } from "../../model/cluster-patch.ts";
 import { portGuessText } from "../../model/image-ports.ts";
@@ -19,43 +19,43 @@ import {
 import { lastExitOf, obstacleOf, obstacleOfDeployment, type Obstacle } from "./reasons.ts";
 import type { Refusal } from "./reconciler.ts";
 
-/** The stages of a wait, each with the time limit that applies to it. */
+/** The stages of a wait, each mapped to the timeout that applies to it. */
 const STAGES = {
-  /** For the API server or the namespace. */
+  /** Waiting for the API server or the namespace. */
   cluster: undefined,
-  /** For a node, an image or a volume. */
+  /** Waiting for a node, an image or a volume. */
   rollout: "rollout",
-  /** For init containers. */
+  /** Waiting for init containers. */
   init: "rollout",
-  /** For startup probes. */
+  /** Waiting for startup probes. */
   startup: "health",
-  /** For readiness probes and Slipway's health check. */
+  /** Waiting for readiness probes and Slipway's health check. */
   health: "health",
-  /** For `minReadySeconds`. */
+  /** Waiting for `minReadySeconds`. */
   stable: "rollout",
 } as const;
 
-/** What a program waits for. */
+/** Describes what a program is waiting for. */
 export interface Wait extends Obstacle {
   readonly stage: keyof typeof STAGES;
-  /** The uid of the pod, if the stage's time is counted for each pod. */
+  /** The pod's UID, if the stage's time is counted per pod. */
   readonly pod?: string | undefined;
-  /** Time that the patch adds to the stage's limit, ms. */
+  /** The time that the patch adds to the stage's timeout, in milliseconds. */
   readonly extraMs?: number;
   /** Set if the application's container has exited. */
   readonly lastLines?: readonly string[];
 }
 
-/** When a program counts as healthy. */
+/** The criteria for a program to count as healthy. */
 export interface Goal {
   readonly pods: number;
-  /** How long each of them must have been serving without a break. */
+  /** How long each pod must have been serving without interruption. */
   readonly minReadyMs: number;
 }
 
 const NO_POD: Obstacle = { code: "region_unhealthy", reason: "the cluster has not made its pod yet" };
 
-/** What keeps the objects of a program from being made or seen. */
+/** Returns the wait that prevents a program's objects from being created or observed, if any. */
 export function waitOfObjects(namespace: Namespace, refusal: Refusal | undefined): Wait | undefined {
   if (!namespace.isCurrent)
     return {
@@ -66,7 +66,7 @@ export function waitOfObjects(namespace: Namespace, refusal: Refusal | undefined
   return refusal && { ...refusal, stage: refusal.isOfCluster === true ? "cluster" : "rollout" };
 }
 
-/** Of the web process or a worker. Undefined: it has reached the goal. */
+/** Returns what the web process or a worker is waiting for, or undefined if it has reached the goal. */
 export function waitOfInstances(
   namespace: Namespace,
   program: Program,
@@ -97,7 +97,7 @@ export function waitOfStability(minReadyMs: number): Wait {
   return { stage: "stable", code: "region_unhealthy", reason, extraMs: minReadyMs };
 }
 
-/** Undefined once the application's container has been started. */
+/** Returns undefined once the application's container has started. */
 function waitOfStart(namespace: Namespace, pod: ClusterObject): Wait | undefined {
   const obstacle = obstacleOf(pod);
   if (obstacle === undefined) return undefined;
@@ -111,7 +111,10 @@ function waitOfStart(namespace: Namespace, pod: ClusterObject): Wait | undefined
   };
 }
 
-/** The control plane withdraws only `Ready` when it loses contact with a node. A readiness gate has the same effect. */
+/**
+ * When the control plane loses contact with a node, it clears `Ready` but not `ContainersReady`. A readiness gate has the
+ * same effect.
+ */
 function isOnSilentNode(pod: ClusterObject): boolean {
   const { status, reason } = conditionOf(pod, "Ready") ?? {};
   return status === "False" && reason !== "ReadinessGatesNotReady" && areContainersReady(pod);
@@ -191,7 +194,7 @@ function sentences(parts: readonly (string | undefined)[]): string {
     .join(". ");
 }
 
-/** Of a release command or a command of `slipway run`. Undefined: it is running or has ended. */
+/** Returns what a release command or `slipway run` command is waiting for, or undefined if it is running or has exited. */
 export function waitOfCommand(
   namespace: Namespace,
   pod: ClusterObject | undefined,
@@ -203,10 +206,10 @@ export function waitOfCommand(
   return { stage: "rollout", code: "release_failed", reason: "its node does not respond and may be lost" };
 }
 
-/** Counts the time spent in each stage of a wait. Waiting for the cluster has no limit. */
+/** Tracks the time spent in each stage of a wait. Waiting for the cluster never times out. */
 export class Patience {
   readonly #limits: { readonly rollout: number; readonly health: number };
-  /** By stage, and by stage and pod, ms. */
+  /** Milliseconds spent, both per stage and per stage and pod. */
   readonly #spent = new Map<string, number>();
   /** Containers whose image the kubelet has failed to pull at least once. */
   readonly #backedOff = new Set<string>();
@@ -216,12 +219,12 @@ export class Patience {
     this.#limits = limits;
   }
 
-  /** Time spent waiting for the cluster, ms. */
+  /** The time spent waiting for the cluster, in milliseconds. */
   get awayMs(): number {
     return this.#spent.get("cluster") ?? 0;
   }
 
-  /** Returns why the wait has to be given up, if it has to. */
+  /** Returns the reason to stop waiting, or undefined to keep waiting. */
   judge(wait: Wait | undefined, now: number): string | undefined {
     const last = this.#last;
     const spentIn = (key: string): number => this.#spent.get(key) ?? 0;
@@ -234,7 +237,7 @@ export class Patience {
     const name = STAGES[wait.stage];
     const limit = name === undefined ? Infinity : this.#limits[name] + (wait.extraMs ?? 0);
     if (spentIn(key) >= limit) return `within ${limit / 1_000} s: ${wait.reason}`;
-    // Each pod has its own time, so pods that the cluster keeps replacing need a common limit.
+    // Each pod has its own timeout, so an overall limit is needed in case the cluster keeps replacing pods.
     const total = limit + this.#limits.rollout;
     if (spentIn(wait.stage) < total) return undefined;
     return `within ${total / 1_000} s, during which its pods were replaced: ${wait.reason}`;

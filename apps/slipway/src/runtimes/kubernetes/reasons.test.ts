@@ -10,7 +10,7 @@ const waiting = (reason, message, uid = "1") => ({
   status: { containerStatuses: [{ name: "app", state: { waiting: { reason, message } } }] },
 });
 
-describe("what a cluster reports", () => {
+describe("a problem reported by a cluster", () => {
   it("is final for a denied pull only after the kubelet has retried it", () => {
     const patience = new Patience({ rollout: 600_000, health: 5_000 });
     const judge = (reason, uid) =>
@@ -21,7 +21,7 @@ describe("what a cluster reports", () => {
     assert.equal(judge("ErrImagePull", "1"), "its image cannot be pulled: 401 Unauthorized");
   });
 
-  it("is final for a missing image, and not for an unavailable registry", () => {
+  it("is final for a missing image, but not for an unavailable registry", () => {
     assert.equal(obstacleOf(waiting("ErrImagePull", 'pull "r.example/a": not found')).isFinal, true);
     assert.partialDeepStrictEqual(
       obstacleOf(waiting("ImagePullBackOff", 'pull "r.example/a@sha256:401": i/o timeout')),
@@ -37,7 +37,7 @@ describe("what a cluster reports", () => {
     );
   });
 
-  it("names the remedy for a program with file capabilities", () => {
+  it("includes a suggested fix for a program with file capabilities", () => {
     const message = "exec /usr/local/bin/httpd: operation not permitted\n";
     for (const reason of ["Error", "StartError"])
       assert.match(exitReason({ exitCode: 1, reason, message }), /setcap -r.*add: \[NET_BIND_SERVICE\]/);
@@ -45,7 +45,7 @@ describe("what a cluster reports", () => {
     assert.equal(exitReason(other), "its process ended with exit code 1");
   });
 
-  it("names who has changed which fields, but no controller", () => {
+  it("names who changed which fields, ignoring controllers", () => {
     const containers = {
       'k:{"name":"app"}': { "f:image": {}, "f:env": { 'k:{"name":"DEBUG"}': { ".": {}, "f:value": {} } } },
     };
@@ -77,7 +77,7 @@ describe("what a cluster reports", () => {
     assert.deepEqual(others, []);
   });
 
-  it("uses up no limit while the cluster is away", () => {
+  it("does not count toward any timeout while the cluster is unreachable", () => {
     const patience = new Patience({ rollout: 10_000, health: 5_000 });
     const at = (seconds, stage) => patience.judge({ stage, reason: stage }, 1_000 * seconds);
     const verdicts = [

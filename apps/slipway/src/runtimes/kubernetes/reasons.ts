@@ -1,4 +1,4 @@
-/** Says in words what the cluster reports of pods. */
+/** Translates pod statuses into user-facing messages. */
 
 import { itemsOf } from "../../model/cluster-patch.ts";
 import type { FailureCode } from "../../model/failure-codes.ts";
@@ -11,21 +11,21 @@ import { pendingStartupOf } from "./probes.ts";
 const LINES_MAX = 20;
 const KILLED = 137;
 const PULLING = new Set(["ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"]);
-/** Errors of a registry or a runtime that a retry does not fix. */
+/** Registry and runtime errors that a retry does not fix. */
 const NEVER_PULLED =
   /not ?found|manifest unknown|no match for platform|HTTP response to HTTPS|couldn't parse image/i;
 const DENIED = /denied|authoriz|no basic auth/i;
 const PASSING = /timeout|connection re|no such host|\b(429|5\d\d) [A-Z]/;
 const ON_ITS_WAY = new Set(["ContainerCreating", "PodInitializing", "CrashLoopBackOff"]);
 
-/** Why a program does not run. */
+/** The reason a program is not running. */
 export interface Obstacle {
   readonly code: FailureCode;
-  /** A sentence without its end. */
+  /** A sentence without a final period. */
   readonly reason: string;
-  /** Waiting does not help. */
+  /** True if waiting would not help. */
   readonly isFinal?: boolean;
-  /** The pod waits for an init container. */
+  /** True if the pod is waiting for an init container. */
   readonly isInitializing?: boolean;
   readonly pull?: FailedPull;
   /** The init container or sidecar whose output may explain the obstacle. */
@@ -38,15 +38,15 @@ export interface PodContainer {
 }
 
 interface FailedPull {
-  /** The pod's uid and the container's name. */
+  /** The pod's UID and the container's name. */
   readonly container: string;
-  /** The registry has rejected the credentials, or the kubelet has sent none. */
+  /** True if the registry rejected the credentials, or the kubelet sent none. */
   readonly isDenied: boolean;
-  /** The kubelet is pausing before its next attempt. */
+  /** True if the kubelet is backing off before its next attempt. */
   readonly isBackingOff: boolean;
 }
 
-/** Undefined once the application's container has been started. */
+/** Returns undefined once the application's container has started. */
 export function obstacleOf(pod: ClusterObject): Obstacle | undefined {
   const scheduled = conditionOf(pod, "PodScheduled");
   if (scheduled?.status === "False")
@@ -84,7 +84,7 @@ export function obstacleOf(pod: ClusterObject): Obstacle | undefined {
   return { code: "region_unhealthy", reason };
 }
 
-/** Why a release command has not started, with the remedy if an init container is the cause. */
+/** Explains why a release command has not started, with a suggested fix if an init container is the cause. */
 export function releaseReason({ reason, culprit }: Obstacle): string {
   const isInit = itemsOf(culprit?.pod.spec?.["initContainers"]).some(
     ({ name, restartPolicy }) => name === culprit?.name && restartPolicy !== "Always",
@@ -111,7 +111,7 @@ function obstacleOfPull(container: string, reason: string, message: string): Obs
   };
 }
 
-/** Why a Deployment has too few pods: a quota, or a policy of the cluster. */
+/** Explains why a Deployment has too few pods: a quota or a cluster policy. */
 export function obstacleOfDeployment(deployment: ClusterObject | undefined): Obstacle | undefined {
   const { status, message = "" } = conditionOf(deployment, "ReplicaFailure") ?? {};
   if (status !== "True") return undefined;
@@ -120,7 +120,7 @@ export function obstacleOfDeployment(deployment: ClusterObject | undefined): Obs
 }
 
 export function exitReason({ exitCode, reason, message }: Terminated, memoryBytes?: number): string {
-  // A runtime may miss why the kernel has killed a program.
+  // The runtime may fail to detect that the kernel killed a program for lack of memory.
   if (reason === "OOMKilled" || (exitCode === KILLED && reason === "Error" && memoryBytes !== undefined)) {
     const limit = memoryBytes === undefined ? "" : `: its limit is ${Math.round(memoryBytes / 2 ** 20)} MB`;
     return `it was killed${reason === "Error" ? ", most likely" : ""} for memory${limit}. Raise "memory" in slipway.json`;
@@ -136,7 +136,7 @@ export function exitReason({ exitCode, reason, message }: Terminated, memoryByte
   return `its process ended with exit code ${exitCode}${advice}`;
 }
 
-/** How the application's container has last ended. */
+/** Returns the most recent exit of the application's container. */
 export function lastExitOf(pod: ClusterObject, memoryBytes?: number): InstanceExit | undefined {
   const { state, lastState } = containerOf(pod) ?? {};
   const ended = state?.terminated ?? lastState?.terminated;

@@ -12,28 +12,31 @@ import { objectsOf, type Program, type Site, type WantedObject } from "./objects
 import type { Obstacle } from "./reasons.ts";
 import { resizing, sized } from "./scaling.ts";
 
-/** Before a request is repeated that has failed, or whose effect has not been seen, ms. */
+/** The delay before retrying a request that failed or whose effect has not been observed, in milliseconds. */
 const AGAIN_MS = 3_000;
-/** How long the answer of `pullOf` is used, ms. A registry's password may last for minutes only. */
+/** How long the result of `pullOf` is cached, in milliseconds. A registry password may be valid for only a few minutes. */
 const PULL_MS = 60_000;
-/** A pod that is there this long after its time to end is on a node that does not answer, ms. */
+/** A pod that still exists this many milliseconds after its grace period is on an unresponsive node. */
 const OVERDUE_MS = 60_000;
-/** An answer with these words is about the object, and not about Slipway's rights or the namespace. */
+/** Matches rejections that concern the object itself, as opposed to Slipway's permissions or the namespace. */
 const OF_THE_OBJECT = /denied the request|denied request|is forbidden(?!.*being terminated)/;
-/** Of those, what no further try will change. The rest, such as a quota or a missing class, has the time of a rollout. */
+/**
+ * Matches the permanent rejections among those. The others, such as a quota or a missing class, are retried until the
+ * rollout timeout.
+ */
 const FOR_GOOD = /denied the request|denied request|violates PodSecurity|must specify/;
 
 export interface Wishes {
   readonly programs: readonly Program[];
-  /** Deployments whose release command's Job has to stay, because it is the only record that the command has run. */
+  /** Deployments whose release Job must be kept, because it is the only record that the command has run. */
   readonly releasing: ReadonlySet<string>;
-  /** Names of those programs that are not to be made yet. */
+  /** The names of programs that must not be created yet. */
   readonly early: ReadonlySet<string>;
 }
 
-/** Why a program's objects are not in the cluster. */
+/** The reason a program's objects are not in the cluster. */
 export interface Refusal extends Obstacle {
-  /** It says nothing about the deployment, which waits for as long as it takes. */
+  /** True if the problem lies with the cluster and not the deployment, which then waits indefinitely. */
   readonly isOfCluster?: boolean;
   readonly at: number;
 }
@@ -45,31 +48,34 @@ export interface ReconcilerOptions {
   readonly placed: readonly string[];
   readonly begun: Memory["begun"];
   readonly sizeOf: (program: Program) => Size;
-  /** Called when `placed` has grown, before anything is made, and when `begun` has. */
+  /** Called after `placed` grows, before any object is created. Also called after `begun` grows. */
   readonly onPlaced: () => void;
   readonly onWarning: (message: string) => void;
 }
 
 class NotGranted extends Error {}
 
-/** Makes what is wanted and missing, and deletes what is Slipway's and not wanted. What is there and was changed by others stays. */
+/**
+ * Creates desired objects that are missing, and deletes Slipway's objects that are no longer desired. Manual changes to
+ * existing objects are kept.
+ */
 export class Reconciler {
-  /** By the names of programs. */
+  /** Rejections by program name. */
   readonly refusals = new Map<string, Refusal>();
-  /** Deployments of which something may be in the namespace. */
+  /** Deployments that may have objects in the namespace. */
   readonly placed: Set<string>;
   /** See `Memory`. */
   readonly begun: Map<string, string>;
-  /** What others have changed, each with its deployment. */
+  /** Maps the description of each manual change to its deployment. */
   changes: ReadonlyMap<string, string> = new Map();
-  /** Why the last deletion has failed. */
+  /** The reason the last deletion failed. */
   failure: string | undefined = undefined;
   readonly #options: ReconcilerOptions;
   readonly #pulls = new Map<string, { readonly pull: Promise<Pull>; readonly at: number }>();
-  /** When each wanted object was last applied, and whether it has been there. */
+  /** When each desired object was last applied, and whether it has been observed since. */
   readonly #applied = new Map<string, { readonly at: number; readonly wasThere: boolean }>();
   readonly #deleted = new WeakMap<ClusterObject, number>();
-  /** States of objects that have been resized. The watch replaces each with a newer one. */
+  /** Cached object versions that have already been resized. The watch replaces each with a newer version. */
   readonly #resized = new WeakSet<ClusterObject>();
 
   constructor(options: ReconcilerOptions) {
@@ -78,7 +84,7 @@ export class Reconciler {
     this.begun = new Map(Object.entries(options.begun));
   }
 
-  /** A command's Job or pod was made, and is no longer there. It is never made again. */
+  /** Returns true if a command's Job or pod was created and no longer exists. It is never recreated. */
   hasLost({ name, role }: Program): boolean {
     const kind = role === "release" ? "Job" : "Pod";
     const { namespace } = this.#options;
@@ -91,7 +97,7 @@ export class Reconciler {
     );
   }
 
-  /** One at a time. It does nothing on old knowledge. */
+  /** Runs one reconciliation pass. Passes must not overlap. Does nothing if the view of the namespace is stale. */
   async pass({ programs, releasing, early }: Wishes): Promise<void> {
     const { namespace } = this.#options;
     if (!namespace.isCurrent) return;
@@ -105,7 +111,7 @@ export class Reconciler {
       for (const object of objects ?? []) {
         const { kind, metadata } = object;
         keys.add(`${kind} ${metadata.name}`);
-        // Webhooks change pods as a matter of course.
+        // Skip pods, because admission webhooks routinely modify them.
         const there = kind === "Pod" ? undefined : namespace.get(kind, metadata.name);
         for (const change of there ? changesByHand(object, there) : [])
           changes.set(change, program.spec.deployment);
@@ -133,7 +139,7 @@ export class Reconciler {
     }
   }
 
-  /** Returns its objects, unless they are unknown. */
+  /** Applies a program's objects and returns them. Returns undefined if they cannot be determined. */
   async #make(program: Program, isEarly: boolean): Promise<readonly WantedObject[] | undefined> {
     const { site, onPlaced, namespace } = this.#options;
     const { name, spec } = program;
@@ -171,7 +177,7 @@ export class Reconciler {
     return known.pull;
   }
 
-  /** The request that gives an existing object its size, if one is needed. */
+  /** Returns a function that resizes an existing object, if it needs resizing. */
   #resizeOf(wanted: WantedObject, size: Size): (() => Promise<void>) | undefined {
     const { namespace } = this.#options;
     const { kind, metadata } = wanted;
@@ -210,7 +216,7 @@ export class Reconciler {
     const object = replicas === undefined ? wanted : { ...wanted, spec: { ...wanted.spec, replicas } };
     const send = (): Promise<unknown> => namespace.api.apply(namespace.pathOf(kind, metadata.name), object);
     if (kind === "Job") {
-      // A Job whose pod is refused, by a quota for example, does not say so.
+      // Dry-run the pod first, because a Job does not report that its pod was rejected, for example by a quota.
       const template = wanted.spec?.["template"] as ClusterObject;
       const body = { ...template, metadata: { ...template.metadata, name: metadata.name } };
       await namespace.api.call(namespace.pathOf("Pod"), { method: "POST", query: { dryRun: "All" }, body });
@@ -231,7 +237,7 @@ export class Reconciler {
     this.#options.onPlaced();
   }
 
-  /** Returns the optional objects that do not exist. */
+  /** Throws if a grant is missing. Returns the optional objects that do not exist. */
   async #requireGrants({ spec }: Program): Promise<readonly Reference[]> {
     const { missing, absent } = await checkGrants(this.#options.namespace, spec);
     // Callers append a period, which must not become part of the last command.
@@ -247,7 +253,7 @@ export class Reconciler {
     const { namespace } = this.#options;
     const there = new Set<string>();
     const failures: unknown[] = [];
-    // Pods first and Secrets last.
+    // Delete pods first and Secrets last.
     for (const kind of ALL_KINDS.toReversed()) {
       for (const object of namespace.all(kind)) {
         there.add(labelOf(object, "deployment"));
@@ -259,7 +265,7 @@ export class Reconciler {
     const gone = [...this.placed].filter((deployment) => !there.has(deployment) && !wanted.has(deployment));
     this.failure = failures.length === 0 ? undefined : reasonOf(failures[0]);
     if (gone.length === 0) return;
-    // A watch may not have shown yet what was made a moment ago.
+    // List again, because a watch may not yet show recently created objects.
     for (const kind of ALL_KINDS) {
       const { items } = await namespace.api.list(namespace.pathOf(kind), namespace.selector);
       for (const object of items) there.add(labelOf(object, "deployment"));
@@ -273,7 +279,7 @@ export class Reconciler {
     const isOverdue = kind === "Pod" && Date.now() - Date.parse(deletionTimestamp ?? "") > OVERDUE_MS;
     if (deletionTimestamp !== undefined && !isOverdue) return;
     if (Date.now() - (this.#deleted.get(object) ?? 0) < AGAIN_MS) return;
-    // It goes with its owner, which would otherwise make another one.
+    // The pod is deleted with its owner, which would otherwise create a replacement.
     if (kind === "Pod" && !isOverdue && object.metadata.ownerReferences !== undefined) return;
     if (kind === "Deployment") for (const pod of namespace.podsOf(name)) namespace.doomed.add(pod);
     const body = {
@@ -293,7 +299,7 @@ export class Reconciler {
 function refusalOf(error: unknown): Omit<Refusal, "at"> {
   const reason = reasonOf(error);
   if (error instanceof NotGranted) return { code: "cluster_refused", reason, isFinal: true };
-  // A patch with a field that the cluster does not know is answered with 500.
+  // The API server responds with 500 to a patch that has an unknown field.
   const isInvalid = hasStatus(error, 400, 413, 422) || (hasStatus(error, 500) && /typed patch/.test(reason));
   if (!isInvalid && !(error instanceof ApiError && OF_THE_OBJECT.test(reason)))
     return { code: "cluster_refused", reason, isOfCluster: true };

@@ -19,7 +19,7 @@ const deleted = (seconds, grace = 30) => ({
 });
 const disrupted = (reason, seconds) => ({ conditions: [condition("DisruptionTarget", reason, seconds)] });
 
-/** Its command exits with 0 at `finishedAt`, or still runs. */
+/** Builds a pod whose command exits with 0 at `finishedAt`, or is still running if that is not set. */
 function pod(finishedAt, metadata = {}, status = {}) {
   const state = finishedAt ? { terminated: { exitCode: 0, finishedAt: at(finishedAt) } } : { running: {} };
   const labels = { "slipway/role": "release", "slipway/program": "migrate" };
@@ -133,7 +133,7 @@ it("a success is checked against the pod's events, if Slipway may read them", as
   assert.equal((await confirm(busy)).kind, "interrupted");
 });
 
-it("a release command with a readiness gate is not taken for one on a lost node", () => {
+it("a release command with a readiness gate is not mistaken for one on a lost node", () => {
   const waitOf = (reason) => {
     const conditions = [condition("ContainersReady", "", 0), { type: "Ready", status: "False", reason }];
     return waitOfCommand(new FakeNamespace(), pod(0, {}, { conditions }), undefined);

@@ -1,4 +1,7 @@
-/** Records how release commands end, because the cluster may delete a pod before a deployment has recorded the result. */
+/**
+ * Records the outcomes of release commands, because the cluster may delete a pod before the deployment has recorded its
+ * result.
+ */
 
 import { failureOfJob, hasFinishedBefore, interruptionOf, type Interruption } from "./interruptions.ts";
 import { conditionOf, containerOf, labelOf, type ClusterObject } from "./kinds.ts";
@@ -6,12 +9,12 @@ import type { Namespace } from "./namespace.ts";
 import { eventsOf, stopIn } from "./pod-events.ts";
 import { trimmed } from "./reasons.ts";
 
-/** A pod that still runs this long after its grace period is on a node that does not respond, ms. */
+/** A pod that is still running this many milliseconds after its grace period is on an unresponsive node. */
 const OVERDUE_MS = 10_000;
 const INCOMPLETE = "so it may have done only part of its work";
 
 export interface ReleaseRecord {
-  /** Of the pod. */
+  /** The pod's UID. */
   readonly uid: string;
   readonly interruption?: Interruption;
   /** Set once the command has exited without an interruption. Later events do not change the result. */
@@ -24,7 +27,7 @@ export type ReleaseOutcome =
 
 export class Releases {
   readonly #namespace: Namespace;
-  /** By Job name. */
+  /** Records by Job name. */
   readonly #records: Map<string, ReleaseRecord>;
 
   constructor(namespace: Namespace, remembered: Readonly<Record<string, ReleaseRecord>>) {
@@ -36,13 +39,13 @@ export class Releases {
     return Object.fromEntries(this.#records);
   }
 
-  /** Must see every state of the namespace. `begun` has the Jobs whose result may still be requested. */
+  /** Must be called for every state of the namespace. `begun` contains the Jobs whose result may still be requested. */
   follow(begun: ReadonlyMap<string, unknown>): void {
     for (const name of this.#records.keys()) if (!begun.has(name)) this.#records.delete(name);
     for (const pod of this.#namespace.all("Pod")) if (labelOf(pod, "role") === "release") this.#record(pod);
   }
 
-  /** Undefined while the command may still run. `isJobLost`: its Job has been deleted. */
+  /** Returns undefined while the command may still be running. `isJobLost` is true if its Job has been deleted. */
   outcomeOf(name: string, isJobLost: boolean, now: number): ReleaseOutcome | undefined {
     const namespace = this.#namespace;
     const { exitCode, interruption: earlier } = this.#records.get(name) ?? {};
@@ -59,7 +62,7 @@ export class Releases {
     if (isJobLost) return interrupted("its Job was deleted, so Slipway cannot tell whether it finished");
     if (interruption !== undefined && isOver) return interrupted(`${interruption.reason}, ${INCOMPLETE}`);
     if (pod !== undefined) return undefined;
-    // The pod was removed while no Slipway watched. The Job's condition is the only evidence left.
+    // The pod was removed while Slipway was not watching. The Job's condition is the only remaining evidence.
     if (conditionOf(job, "Complete")?.status === "True") return { kind: "exited", exitCode: 0 };
     const failed = failureOfJob(job);
     return (
@@ -68,7 +71,7 @@ export class Releases {
     );
   }
 
-  /** Checks a success against the events of its pod. */
+  /** Verifies a successful outcome against the pod's events. */
   async confirm(name: string, outcome: ReleaseOutcome, signal: AbortSignal): Promise<ReleaseOutcome> {
     if (outcome.kind !== "exited" || outcome.exitCode !== 0) return outcome;
     const stop = stopIn(await eventsOf(this.#namespace, this.#records.get(name)?.uid, signal));

@@ -1,6 +1,6 @@
 import { objectsOf, type Program, type Site } from "./objects.ts";
 
-/** What a version's settings and patch say about the size and the rollout of one of its processes. */
+/** The size and rollout parameters of one process, derived from a version's settings and patch. */
 export interface RolloutTerms {
   readonly count: number;
   readonly autoscaler: { readonly min: number; readonly max: number } | undefined;
@@ -9,7 +9,7 @@ export interface RolloutTerms {
 
 const known = new WeakMap<Program, RolloutTerms>();
 
-/** Reads the objects that Slipway applies, so the terms are known without the API server. */
+/** Derives the terms from the objects that Slipway applies, so no request to the API server is needed. */
 export function rolloutTermsOf(site: Site, program: Program): RolloutTerms {
   const terms = known.get(program) ?? read(site, program);
   known.set(program, terms);
@@ -30,7 +30,7 @@ function read(site: Site, program: Program): RolloutTerms {
   };
 }
 
-/** The API server rejects other types, and its message reaches the user. */
+/** Other types can be ignored here, because the API server rejects them with a message that the user sees. */
 function numberOr(value: unknown, fallback: number): number {
   return typeof value === "number" ? value : fallback;
 }

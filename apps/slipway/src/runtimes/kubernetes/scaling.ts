@@ -13,8 +13,9 @@ export function sized(object: WantedObject, { replicas, isReserved }: Size): Wan
 }
 
 /**
- * The merge patch that gives an existing object the size of `wanted`, if it needs one. A server-side apply would conflict with the
- * autoscaler and with changes by hand. The patch includes the resource version, so it fails if the object has changed since.
+ * Returns the merge patch that gives an existing object the size of `wanted`, if it needs one. A server-side apply would
+ * conflict with the autoscaler and with manual changes. The patch includes the resource version, so it fails if the object
+ * has changed since.
  */
 export function resizing(wanted: WantedObject, there: ClusterObject, size: Size): object | undefined {
   const metadata = { ...there.metadata, managedFields: undefined };

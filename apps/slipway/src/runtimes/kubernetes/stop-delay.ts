@@ -1,13 +1,13 @@
 import { withHookDelay } from "./image-in-pod.ts";
 import { CONTAINER, type Fields } from "./kinds.ts";
 
-/** The Job controller reacts to a change of a pod after one second. */
+/** The Job controller takes one second to react to a pod change. */
 const DELAY_S = 3;
 
 /**
- * Delays SIGTERM for a release command, without shortening its grace period. The Job controller then sees the deleted pod while it
- * still runs, and fails the Job. Otherwise a command that quickly exits with 0 on SIGTERM would complete its Job, and a Slipway that
- * was down meanwhile would find no trace of the interruption.
+ * Delays SIGTERM for a release command, without shortening its grace period. The Job controller then sees the deleted pod
+ * while it is still running, and fails the Job. Otherwise a command that quickly exits with 0 on SIGTERM would complete its
+ * Job. If Slipway were down at that time, it would find no trace of the interruption.
  */
 export function withStopDelay<Template extends { readonly spec: Fields }>(template: Template): Template {
   const { spec } = template;

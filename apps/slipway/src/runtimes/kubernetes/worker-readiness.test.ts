@@ -12,7 +12,7 @@ const MAIL = {
   spec: { deployment: "shop-1", worker: "mail", cluster: { patch } },
 };
 
-/** Returns a function that reports what the worker waits for at a time in seconds, and returns its status. */
+/** Returns a function that sets the worker's wait at a given time in seconds and returns the resulting status. */
 function open() {
   let current;
   const tracker = new WorkerReadinessTracker({
@@ -29,7 +29,7 @@ function open() {
 }
 
 describe("a new worker", () => {
-  it("is ready after minReadySeconds without a break", () => {
+  it("is ready after minReadySeconds of uninterrupted readiness", () => {
     const at = open();
     assert.deepEqual([at(0), at(30, UNREADY), at(31), at(70)], ["pending", "pending", "pending", "pending"]);
     assert.equal(at(71), "ready");
@@ -41,7 +41,7 @@ describe("a new worker", () => {
     assert.deepEqual([at(70), at(110)], ["overdue", "ready"]);
   });
 
-  it("gets its full time after the previous workers have stopped", () => {
+  it("gets its full timeout after the previous workers have stopped", () => {
     const at = open();
     const noPod = { stage: "rollout", reason: "no pod" };
     assert.deepEqual(

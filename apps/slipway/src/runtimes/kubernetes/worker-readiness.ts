@@ -1,16 +1,22 @@
-/** Tracks whether new workers become ready. Workers start after the switch, so the result is reported but fails no deployment. */
+/**
+ * Tracks whether new workers become ready. Workers start after the traffic switch, so the result is reported but never fails
+ * a deployment.
+ */
 
 import type { WorkerReadiness } from "../../model/interfaces/region.ts";
 import { readinessFieldsOf } from "../../model/patch/worker-readiness.ts";
 import type { Program } from "./objects.ts";
 import { waitOfStability, type Patience, type Wait } from "./progress.ts";
 
-/** Other waits for a cluster have no limit, but the deployer is waiting for this one, ms. */
+/**
+ * How long to wait for an unreachable cluster, in milliseconds. Other such waits have no timeout, but the user who deploys
+ * is waiting for this one.
+ */
 const AWAY_MS_MAX = 30_000;
 const PENDING: WorkerReadiness = { status: "pending" };
 
 export interface WorkerFacts {
-  /** Undefined while the worker has enough ready pods. */
+  /** Returns undefined while the worker has enough ready pods. */
   readonly waitOf: (program: Program) => Wait | undefined;
   /** Whether the previous version's workers are still stopping. Their grace period limits that wait. */
   readonly isEarly: (program: Program) => boolean;
@@ -25,17 +31,17 @@ interface Entry {
   state: WorkerReadiness;
 }
 
-/** The state is in memory only. After a restart of Slipway, the time limits start again. */
+/** The state is in memory only, so the timeouts start over when Slipway restarts. */
 export class WorkerReadinessTracker {
   readonly #facts: WorkerFacts;
-  /** By program name. */
+  /** Entries by program name. */
   #entries = new Map<string, Entry>();
 
   constructor(facts: WorkerFacts) {
     this.#facts = facts;
   }
 
-  /** A worker that the region has not been told about yet is pending. */
+  /** Returns a worker's readiness. A worker that the region does not know yet is pending. */
   of(deployment: string, worker: string): WorkerReadiness {
     const entries = [...this.#entries.values()];
     return (

@@ -14,7 +14,10 @@ import { KubernetesRegion, type KubernetesRegionOptions } from "../kubernetes-re
 
 const SOURCE = join(import.meta.dirname, "../../../testing/step-app/main.go");
 
-/** A cluster with a node, and a registry that gives `step-app` only for a password. Needs a network of its own, and Go. */
+/**
+ * Starts a one-node cluster and a password-protected registry that serves `step-app`. Requires a separate network namespace
+ * and Go.
+ */
 export async function startCluster() {
   await using stack = new AsyncDisposableStack();
   const folder = new TemporaryDirectory().path;
@@ -31,7 +34,7 @@ export async function startCluster() {
   return { cluster, node, registry, image: `${registry.host}/shop@${made.digest}`, servers: stack.move() };
 }
 
-/** A region in a namespace of its own, which it has to make. */
+/** Opens a region in a new namespace, which the region has to create. */
 export function openClusterHarness(
   t: TestContext,
   { cluster, image }: { readonly cluster: KubernetesCluster; readonly image: string },

@@ -1,4 +1,4 @@
-/** Kubeconfigs of every supported form, for an API server that responds with what it has learned about the client. */
+/** Test cases for every supported form of kubeconfig. The mock API server responds with what it observed about the client. */
 
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:https";
@@ -13,9 +13,9 @@ import { listenFor, startProxy } from "../../../network/testing/proxies.ts";
 export interface KubeconfigCase {
   readonly cluster?: object;
   readonly user?: object;
-  /** Connects through a proxy of this kind, named by `proxy-url` or by a variable. */
+  /** Connects through a proxy of this kind, configured by `proxy-url` or by an environment variable. */
   readonly proxy?: readonly ["http" | "https" | "socks5", "proxy-url" | "HTTPS_PROXY"];
-  /** What the server sees, in addition to the defaults of `prepareCase`. Undefined: the connection fails. */
+  /** What the server should observe, in addition to the defaults of `prepareCase`. Undefined if the connection should fail. */
   readonly seen: object | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** The manifests that a team has for an application before it moves to Slipway. The container runs `step-app`. */
+/** A team's existing manifests for an application that is migrating to Slipway. The container runs `step-app`. */
 
 export const TEAM_MANIFESTS = `
 apiVersion: v1
