@@ -57,10 +57,7 @@ async function startPostgres(network: Network): Promise<LogSystem> {
       return true;
     },
   };
-  /**
-   * Interrupts the waits for the standby, which makes unreplicated entries visible on the primary. The failover then loses
-   * those entries.
-   */
+  /** Makes unreplicated entries visible on the primary, then loses them in a failover. */
   const failOverBehind = (how: Interruption): Fault => {
     const waits = interrupted(primary.server, how, "wait_event = 'SyncRep'");
     return {
