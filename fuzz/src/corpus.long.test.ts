@@ -1,4 +1,4 @@
-/** Runs all stored inputs, and some thousand new ones: as much fuzzing as fits into a test run. */
+/** Runs all stored inputs and a few thousand new ones, which is as much fuzzing as a test run has time for. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
@@ -11,7 +11,7 @@ import { targets } from "./targets.ts";
 
 const SEED = 1;
 const FRESH_INPUTS = 2_000;
-/** Whole connections and engines: an input takes a hundred times as long. */
+/** Lower input counts for the targets that run whole connections or engines, where an input takes 100 times as long. */
 const SLOW = new Map([
   ["wire-messages", 800],
   ["wire-connections", 300],

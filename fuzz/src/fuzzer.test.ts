@@ -1,4 +1,4 @@
-/** That the fuzzer finds what it looks for, shown with targets that have it. */
+/** Tests the fuzzer against targets with planted bugs. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
@@ -20,7 +20,7 @@ function attemptsAt(run: Target["run"]): Attempts {
 const INPUT = Uint8Array.of(1, 2, 3);
 
 describe("an attempt", () => {
-  it("finds an error that is not documented, and passes over one that is", async () => {
+  it("reports an undocumented error and ignores a documented one", async () => {
     const decode = (): never => {
       throw new RangeError("broken");
     };
@@ -29,21 +29,21 @@ describe("an attempt", () => {
     assert.ok((await attemptsAt(() => refusedOr([TypeError], decode)).run(INPUT)) instanceof RangeError);
   });
 
-  it("finds what pollutes a prototype, and cleans up behind it", async () => {
+  it("reports prototype pollution and reverts it", async () => {
     const attempts = attemptsAt(() => void Reflect.set(Object.prototype, "polluted", 1));
     const all = await attempts.runAll([INPUT]);
     assert.match(String(all?.found), /Object\.prototype was given the property polluted/);
     assert.equal(Reflect.get({}, "polluted"), undefined);
   });
 
-  it("finds an allocation that no input of its size can need", async () => {
+  it("reports an allocation that is excessive for the input size", async () => {
     const kept: Uint8Array[] = [];
     const found = await attemptsAt(() => void kept.push(new Uint8Array(200 * 1024 * 1024))).runAlone(INPUT);
     assert.match(String(found), /bytes were allocated/);
     assert.equal(kept.length, 1);
   });
 
-  it("is repeated until nothing can be left out of the input", async () => {
+  it("is repeated until the input is minimal", async () => {
     const attempts = attemptsAt((input) => {
       if (input.includes(7) && input.includes(9)) throw new Finding("seven and nine");
     });
@@ -54,7 +54,7 @@ describe("an attempt", () => {
 });
 
 describe("the mutator", () => {
-  it("makes the same inputs of the same seed, and leaves those it begins with alone", () => {
+  it("produces the same inputs from the same seed, without modifying the originals", () => {
     const seed = Buffer.from('{"a":[1,2]}');
     const made = (): string[] => {
       const mutator = new Mutator(new Random(5), { tokens: ["null"], hasJson: true });
@@ -68,7 +68,7 @@ describe("the mutator", () => {
 });
 
 describe("coverage", () => {
-  it("says once what is new, again after it was taken back, and all of it after a reset", () => {
+  it("reports new coverage once, and again after an undo or a reset", () => {
     const target = findTarget("values");
     const [seed] = target.seeds();
     assert.ok(seed !== undefined);
@@ -89,8 +89,8 @@ describe("coverage", () => {
   });
 });
 
-describe("a list of decisions", () => {
-  it("is read as it was written, and gives zeros past its end", () => {
+describe("a byte source", () => {
+  it("reads back what was written, and returns zeros past the end", () => {
     const source = new ByteSource(Buffer.concat([Uint8Array.of(9), sized("text"), Uint8Array.of(1, 2)]));
     assert.deepEqual(
       [source.byte(), source.text(), source.uint16(), source.isEmpty],
@@ -101,7 +101,7 @@ describe("a list of decisions", () => {
 });
 
 describe("a run", () => {
-  it("knows its options", () => {
+  it("parses its options", () => {
     const names = targets.map(({ name }) => name);
     assert.equal(readOptions([], names).targets, names);
     assert.deepEqual(readOptions(["--target", "values"], names).targets, ["values"]);

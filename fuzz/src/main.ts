@@ -1,4 +1,4 @@
-/** `npm run fuzz`. Exit code 1 when something was found. */
+/** The entry point of `npm run fuzz`. Exits with code 1 if there are findings. */
 import { readFileSync } from "node:fs";
 import { relative } from "node:path";
 

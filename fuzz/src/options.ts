@@ -1,4 +1,4 @@
-/** The command line of the fuzzer. */
+/** Parses the fuzzer's command-line options. */
 import { OptionError, parseOptions, readNames, readNumber } from "@holdfast/testkit";
 
 export type Options = {

@@ -1,4 +1,4 @@
-/** The table of a run, as docs/reliability.md shows it. */
+/** Formats the results of a run as the table in docs/reliability.md. */
 import type { TargetReport } from "./engine/supervisor.ts";
 
 export function tableOf(reports: readonly TargetReport[]): string {

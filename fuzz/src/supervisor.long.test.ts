@@ -1,10 +1,10 @@
-/** A whole run of one target in its worker. */
+/** Tests a complete run of one target in a worker. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { supervise } from "./engine/supervisor.ts";
 
-test("a target is fuzzed in a worker, and what it reached and kept is reported", async () => {
+test("fuzzes a target in a worker and reports its coverage and corpus size", async () => {
   const findings: string[] = [];
   const report = await supervise({
     target: "values",

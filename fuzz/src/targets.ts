@@ -1,4 +1,4 @@
-/** Every target. fuzz/README.md says which decoder is where. */
+/** Lists all targets. fuzz/README.md maps each decoder to its target. */
 import type { Target } from "./engine/target.ts";
 import { handlerMessages } from "./targets/handler-messages.ts";
 import { httpApi } from "./targets/http-api.ts";

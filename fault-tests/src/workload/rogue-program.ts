@@ -1,6 +1,6 @@
 /**
- * A handlers' process that lies: `rogue-program.ts PORT SEED`. It is discovered like an honest one and then answers each
- * attempt with one of the ways in which a peer can misbehave. Prints the port it got.
+ * A misbehaving handler process. It responds to discovery normally, then violates the protocol in a random way on each
+ * attempt. Prints the port it listens on. Usage: `rogue-program.ts PORT SEED`.
  */
 import { createServer } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
@@ -42,7 +42,7 @@ function noise(bytes: number): Uint8Array {
 }
 
 const misbehaviours: readonly [Misbehaviour, ...Misbehaviour[]] = [
-  // Bytes that are no frames.
+  // Random bytes that are not frames.
   (socket) => socket.write(noise(between(random, 1, 4_096))),
   // A frame of a random type with a random body.
   (socket, session) =>
@@ -62,14 +62,14 @@ const misbehaviours: readonly [Misbehaviour, ...Misbehaviour[]] = [
         }
       }),
     ),
-  // Half of a frame, and gone.
+  // A partial frame, followed by a disconnect.
   (socket, session) => {
     const whole = frames((writer) => writer.appendMessage(session, output));
     socket.end(whole.subarray(0, between(random, 1, whole.length - 1)));
   },
-  // Silence, then gone.
+  // No response, followed by a disconnect.
   (socket) => setTimeout(() => socket.destroy(), between(random, 10, 500)),
-  // A command twice, and an end before it.
+  // A duplicate command, and `End` before the output.
   (socket, session) =>
     socket.write(
       frames((writer) => {
@@ -79,7 +79,7 @@ const misbehaviours: readonly [Misbehaviour, ...Misbehaviour[]] = [
         writer.appendMessage(session, output);
       }),
     ),
-  // Very many results of steps that were never begun.
+  // A flood of results for steps that never started.
   (socket, session) =>
     socket.write(
       frames((writer) => {
@@ -101,7 +101,7 @@ const server = createServer((request, response) => {
 server.on("upgrade", (_request, duplex, head) => {
   const socket = duplex as Socket;
   const decoder = new FrameDecoder();
-  socket.on("error", () => socket.destroy()); // The engine has hung up on a liar.
+  socket.on("error", () => socket.destroy()); // The engine dropped the connection because of the misbehavior.
   socket.write(
     `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${NATIVE_WIRE_PROTOCOL}\r\n\r\n`,
   );

@@ -1,18 +1,18 @@
-/** Holds what the handlers wrote into the ledger against the promises made to handlers. */
+/** Checks the events in the handlers' ledger against the guarantees that the engine gives to handlers. */
 import type { LedgerEvent, LedgerReader } from "./ledger-file.ts";
 import type { Violation } from "./violation.ts";
 
 export class SeenByHandlers {
-  /** Executions of steps. */
+  /** The number of step executions. */
   executions = 0;
-  /** Sleeps that ended. */
+  /** The number of completed sleeps. */
   naps = 0;
   readonly #ledger: LedgerReader;
   readonly #report: (violation: Violation) => void;
   readonly #checkWakeUps: boolean;
-  /** Results of recorded steps, by step. */
+  /** The result of each recorded step. */
   readonly #results = new Map<string, string>();
-  /** What each increment made of its counter: counter, then invocation, then value. */
+  /** The counter value after each increment, keyed by counter and then by invocation. */
   readonly #counts = new Map<string, Map<string, number>>();
 
   constructor(ledger: LedgerReader, report: (violation: Violation) => void, checkWakeUps: boolean) {
@@ -25,7 +25,7 @@ export class SeenByHandlers {
     for (const event of this.#ledger.readNew()) this.#take(event);
   }
 
-  /** The value that an increment made, as its handler saw it. */
+  /** Returns the counter value that the invocation's handler computed. */
   countOf(invocation: string): number | undefined {
     for (const counts of this.#counts.values()) {
       const value = counts.get(invocation);
@@ -38,7 +38,10 @@ export class SeenByHandlers {
     return [...this.#counts.keys()];
   }
 
-  /** Each counter went 1, 2, 3 … without a gap and without a number twice. To be called when nothing runs. */
+  /**
+   * Checks that each counter took the values 1, 2, 3, … with no gaps or duplicates. Call this only when no invocation is
+   * running.
+   */
   checkCounters(): ReadonlyMap<string, number> {
     const last = new Map<string, number>();
     for (const [counter, counts] of this.#counts) {
@@ -89,7 +92,7 @@ export class SeenByHandlers {
     this.#counts.set(counter, counts);
     const before = counts.get(invocation);
     counts.set(invocation, value);
-    // The same value again is an attempt that died before its increment was recorded.
+    // Repeating the same value is allowed: an attempt may have crashed before its increment was recorded.
     if (before !== undefined && before !== value)
       this.#report({
         kind: "duplicate",

@@ -1,4 +1,4 @@
-/** One data directory with the handlers that serve it, everything that was acknowledged on it, and its verifier. */
+/** Bundles a data directory with its handlers, its acknowledgements and its verifier. */
 import { fileURLToPath } from "node:url";
 
 import { type EngineProcess, type TemporaryDirectory } from "@holdfast/testkit";
@@ -16,15 +16,15 @@ export type TrialOptions = {
   readonly random: Random;
   /** Distinguishes trials that share a directory. */
   readonly name?: string;
-  /** Default true. False where the handlers' clock changes. */
+  /** Whether to check for early wake-ups. Defaults to true. Set it to false if the handlers' clock changes. */
   readonly checkWakeUps?: boolean;
-  /** Instead of a new directory below `directory`. */
+  /** The data directory to use. Defaults to a new one under `directory`. */
   readonly data?: string;
-  /** Of the handlers, instead of the one that serves them on a connection. */
+  /** The handler program to use instead of the default one, which serves the handlers over a persistent connection. */
   readonly program?: string;
-  /** Where the handlers listen. Default: 127.0.0.1 */
+  /** The host that the handlers listen on. Defaults to 127.0.0.1. */
   readonly host?: string;
-  /** A second process has handlers with Restate's SDK, and gets half of the load. */
+  /** If true, a second process serves handlers written with Restate's SDK and receives half of the load. */
   readonly hasBothSdks?: boolean;
 };
 
@@ -56,14 +56,14 @@ export class Trial implements AsyncDisposable {
     });
   }
 
-  /** Starts the handlers. The engine is up to the experiment. */
+  /** Starts the handlers. The experiment starts the engine itself. */
   static async begin(options: TrialOptions): Promise<Trial> {
     const trial = new Trial(options);
     await Promise.all([trial.handlers.start(), trial.#restateHandlers?.start()]);
     return trial;
   }
 
-  /** Tells the engine of the handlers. To be done once for each data directory. */
+  /** Registers the handlers with the engine. Call this once per data directory. */
   async register(engine: EngineProcess): Promise<void> {
     await engine.register(this.handlers.url);
     if (this.#restateHandlers !== undefined) await engine.register(this.#restateHandlers.url);

@@ -1,4 +1,4 @@
-/** Holds an engine against everything that was acknowledged so far, by any process that ran on its directory. */
+/** Verifies an engine against all acknowledgements so far, from every process that has used its data directory. */
 import { setTimeout as wait } from "node:timers/promises";
 
 import type { Accepted, Acknowledgements } from "./acknowledgements.ts";
@@ -9,38 +9,41 @@ import { SeenByHandlers } from "./seen-by-handlers.ts";
 import type { Violation } from "./violation.ts";
 
 const WIDTH = 16;
-/** What is acknowledged must end within so long once faults have stopped, ms. */
+/** The time within which acknowledged invocations must complete after the faults stop. */
 const SETTLE_MS_MAX = 300_000;
-/** Old outcomes that are read again at each look. */
+/** The number of earlier outcomes that each check reads again. */
 const SAMPLE = 20;
 const NOT_READY = 470;
 const REFUSED_PAUSE_MS = 100;
-/** Number of violations that are kept. The first ones are enough to find the cause. */
+/** The maximum number of violations to keep. The first few are enough to find the cause. */
 const KEPT_MAX = 12;
 
 export type VerifierOptions = {
   readonly acknowledgements: Acknowledgements;
   readonly ledger: string;
   readonly random: Random;
-  /** Default true. False where the handlers' clock changes. */
+  /** Whether to check for early wake-ups. Defaults to true. Set it to false if the handlers' clock changes. */
   readonly checkWakeUps?: boolean;
 };
 
 export class Verifier {
   readonly violations: Violation[] = [];
   readonly seen: SeenByHandlers;
-  /** Acknowledgements that were looked up after a fault and found kept. Each counts once, when it is looked up first. */
+  /** The number of acknowledgements that were verified after a fault. Each is counted once, at its first lookup. */
   verified = 0;
   readonly #acknowledgements: Acknowledgements;
   readonly #random: Random;
-  /** How many of the accepted were found again, and how many of those have come to their end. */
+  /**
+   * The number of accepted invocations that were looked up (`#found`), and the number of those that have completed
+   * (`#ended`).
+   */
   #found = 0;
   #ended = 0;
-  /** The bytes of the outcome of each accepted invocation that has come to its end. */
+  /** The raw outcome of each accepted invocation that has completed. */
   readonly outcomes = new Map<string, string>();
   readonly #checkedAnswers = new Set<string>();
   readonly #checkedGates = new Set<string>();
-  /** The last value that an increment got, by client and counter: sends of one client keep their order. */
+  /** The result of the last increment, keyed by client and counter. Used to check that each client's sends stay in order. */
   readonly #lastOfClient = new Map<string, number>();
 
   constructor(options: VerifierOptions) {
@@ -54,7 +57,7 @@ export class Verifier {
     if (this.violations.length < KEPT_MAX) this.violations.push(violation);
   }
 
-  /** Right after a start: everything accepted is there, and outcomes are what they were. */
+  /** Checks that all accepted invocations exist and that outcomes are unchanged. Call this right after a restart. */
   async look(ingressUrl: string): Promise<void> {
     const signal = AbortSignal.timeout(SETTLE_MS_MAX);
     const { accepted } = this.#acknowledgements;
@@ -87,7 +90,10 @@ export class Verifier {
     this.seen.readNew();
   }
 
-  /** Faults have stopped: everything comes to its end, and all observers agree on it. */
+  /**
+   * Checks that all invocations complete and that all observers see the same outcomes. Call this after the faults have
+   * stopped.
+   */
   async settle(ingressUrl: string): Promise<void> {
     await this.look(ingressUrl);
     const signal = AbortSignal.timeout(SETTLE_MS_MAX);
@@ -111,7 +117,7 @@ export class Verifier {
   async #end(ingressUrl: string, { id, path }: Accepted, signal: AbortSignal): Promise<void> {
     const url = `${ingressUrl}/restate/invocation/${id}`;
     const gate = /^gate\/(.*)\/run$/.exec(path)?.[1];
-    // Settling its promise may have been cut short. A second time changes nothing.
+    // The request to resolve the promise may have been interrupted. Resolving it again is harmless.
     if (gate !== undefined)
       await patiently(() =>
         post(`${ingressUrl}/restate/promises/gate/${gate}/go/resolve`, { body: gate, signal }),
@@ -139,7 +145,7 @@ export class Verifier {
     });
   }
 
-  /** With the same idempotency key it is the same call. */
+  /** Retries a call with the same idempotency key, so that it refers to the same invocation. */
   #repeat(ingressUrl: string, name: string, signal: AbortSignal): Promise<Answer> {
     const [path, idempotencyKey, body] = JSON.parse(name) as [string, string, unknown];
     return patiently(() => post(`${ingressUrl}/${path}`, { body, idempotencyKey, signal }));
@@ -161,9 +167,10 @@ export class Verifier {
     });
   }
 
-  /** The state of each counter is the fold of the increments that its handlers saw. */
+  /** Checks that each counter's state equals the number of increments that its handlers observed. */
   async #checkCounters(ingressUrl: string, signal: AbortSignal): Promise<void> {
-    // A send whose answer was lost may still be queued. One more increment goes last, and then nothing runs.
+    // A send whose response was lost may still be queued. One more increment queues after it, so the counter is idle once
+    // that completes.
     const answers = new Map<string, Answer>();
     for (const counter of this.seen.counters)
       answers.set(
@@ -203,7 +210,7 @@ export class Verifier {
   }
 }
 
-/** Waiting for an outcome may be refused under load; it is asked again then. No answer at all has the status 0. */
+/** Sends a request and retries while it is rejected because of load. Returns status 0 if there is no response. */
 async function patiently(ask: () => Promise<Answer>): Promise<Answer> {
   for (;;) {
     try {

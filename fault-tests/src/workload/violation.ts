@@ -1,11 +1,11 @@
-/** A promise that was broken. One is one too many. */
+/** A violated guarantee. A single violation fails the run. */
 export type Violation = {
   /**
-   * - lost: it was acknowledged and is not there, or did not come to its end
-   * - duplicate: what was recorded as done was done again
+   * - lost: acknowledged work is missing or did not complete
+   * - duplicate: work that was recorded as done ran again
    * - early: a timer fired before it was due
-   * - wrong: an answer, order or value that cannot be
-   * - stuck: the engine did not come back, did not end, or did not answer as it must
+   * - wrong: a response, order or value is incorrect
+   * - stuck: the engine did not restart, exit or respond as required
    */
   readonly kind: "lost" | "duplicate" | "early" | "wrong" | "stuck";
   readonly text: string;

@@ -1,8 +1,8 @@
-/** Gives inputs to a target one at a time, and says what was found. */
+/** Runs inputs against a target one at a time and reports findings. */
 import { ALLOCATED_BYTES_MAX, Guard } from "./guard.ts";
 import { Finding, type Target } from "./target.ts";
 
-/** Learns which input is running, so that another thread can name an input that never returns. */
+/** Tracks which input is running, so that another thread can identify an input that hangs. */
 export type Watch = {
   begin(input: Uint8Array): void;
   end(): void;
@@ -38,12 +38,13 @@ export class Attempts {
     };
   }
 
-  /** Returns what the input found. */
+  /** Runs one input and returns its finding, or undefined if there is none. */
   async run(input: Uint8Array): Promise<unknown> {
     this.executions += 1;
     this.#watch.begin(input);
     try {
-      // A copy, because decoders give out views of what they read; and no Buffer, which is never equal to a Uint8Array.
+      // Pass a copy, because decoders return views of their input. Avoid `Buffer`, which is never deeply equal to a
+      // `Uint8Array`.
       const running = this.#target.run(new Uint8Array(input));
       if (running !== undefined) await running;
       return this.#takeStray();
@@ -54,14 +55,14 @@ export class Attempts {
     }
   }
 
-  /** Like `run`, with the checks that are too expensive for each input. */
+  /** Like `run`, but also performs the checks that are too expensive to run for every input. */
   async runAlone(input: Uint8Array): Promise<unknown> {
     const before = this.#guard.allocated();
     const found = await this.run(input);
     return found ?? this.#checkShared() ?? this.#checkMemory(before);
   }
 
-  /** Runs all of them and returns the first that found something, with what it found. */
+  /** Runs the inputs in order, and returns the first one that produces a finding together with that finding. */
   async runAll(
     inputs: readonly Uint8Array[],
   ): Promise<{ readonly input: Uint8Array; readonly found: unknown } | undefined> {
@@ -99,17 +100,17 @@ export class Attempts {
   }
 }
 
-/** What two findings have in common when they are one: the error and where it was thrown, without the numbers in it. */
+/** Returns a deduplication key for a finding: the error message without its numbers, and the location where it was thrown. */
 export function keyOf(found: unknown): string {
   if (!(found instanceof Error)) return String(found);
   const frame = /\/(?:packages|fuzz)\/.*?:\d+/.exec(found.stack ?? "")?.[0] ?? "";
   const [line = ""] = found.message.split("\n");
-  // A full stack is hit wherever it happens to end.
+  // A stack overflow occurs at an arbitrary location, so ignore the location.
   const place = /call stack/.test(line) ? "" : frame;
   return `${found.name}: ${line.replaceAll(/\d+|"[^"]*"/g, "#").slice(0, 80)} ${place}`;
 }
 
-/** Leaves out what is not needed for the same finding. */
+/** Shrinks an input by removing the bytes that are not needed to reproduce the finding. */
 export async function minimise(
   attempts: Attempts,
   input: Uint8Array,

@@ -1,4 +1,4 @@
-/** Reads an input as a list of decisions, for targets whose inputs are more than one run of bytes. Past the end: zeros. */
+/** Reads an input as a sequence of decisions, for targets that need structured input. Reads past the end return zeros. */
 
 export class ByteSource {
   readonly #bytes: Uint8Array;
@@ -16,7 +16,7 @@ export class ByteSource {
     return this.#bytes[this.#at++] ?? 0;
   }
 
-  /** A whole number from 0 to 65535. */
+  /** Reads an integer from 0 to 65535. */
   uint16(): number {
     return this.byte() | (this.byte() << 8);
   }
@@ -25,7 +25,7 @@ export class ByteSource {
     return (limit <= 256 ? this.byte() : this.uint16()) % limit;
   }
 
-  /** A length of two bytes, and so many bytes or what is left. */
+  /** Reads a two-byte length and then that many bytes, or fewer if the input ends. */
   bytes(): Uint8Array {
     const length = this.uint16();
     const taken = this.#bytes.subarray(this.#at, this.#at + length);
@@ -44,7 +44,7 @@ export class ByteSource {
   }
 }
 
-/** The other direction, for seeds: what `ByteSource.bytes` reads. */
+/** Encodes bytes in the format that `ByteSource.bytes` reads. Used to build seeds. */
 export function sized(bytes: Uint8Array | string): Uint8Array {
   const content = typeof bytes === "string" ? Buffer.from(bytes, "latin1") : bytes;
   return Buffer.concat([Uint8Array.of(content.length & 0xff, content.length >> 8), content]);

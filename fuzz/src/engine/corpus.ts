@@ -1,4 +1,4 @@
-/** The inputs of a target that are kept: fuzz/corpus/TARGET/. */
+/** Reads and writes a target's stored inputs in fuzz/corpus/TARGET/. */
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ export const CORPUS_BYTES_MAX: number = 200 * 1024;
 const ROOT = fileURLToPath(new URL("../../corpus/", import.meta.url));
 const FINDING = "finding-";
 
-/** Inputs that found something stay for good, also when they cover nothing new. */
+/** Inputs that produced a finding are kept permanently, even if they add no coverage. */
 export type KeptInput = { readonly file: string; readonly bytes: Uint8Array; readonly isFinding: boolean };
 
 export function readCorpus(target: string): readonly KeptInput[] {
@@ -24,7 +24,7 @@ export function readCorpus(target: string): readonly KeptInput[] {
     });
 }
 
-/** Replaces the corpus, but for the findings in it. */
+/** Replaces the corpus, except for the inputs that produced findings. */
 export function writeCorpus(target: string, inputs: readonly Uint8Array[]): void {
   const folder = join(ROOT, target);
   mkdirSync(folder, { recursive: true });
@@ -32,7 +32,7 @@ export function writeCorpus(target: string, inputs: readonly Uint8Array[]): void
   for (const input of inputs) writeFileSync(join(folder, `${nameOf(input)}.bin`), input);
 }
 
-/** Returns the path of the file. */
+/** Saves an input that produced a finding and returns the file path. */
 export function writeFinding(target: string, input: Uint8Array): string {
   const folder = join(ROOT, target);
   mkdirSync(folder, { recursive: true });

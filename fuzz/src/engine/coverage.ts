@@ -1,21 +1,21 @@
 /**
- * Which places of the product's source have run: V8's own block coverage, read in the same thread. Nothing is
- * instrumented by us, so what is measured is the code as it is.
+ * Tracks which parts of the product's source have run, using V8's block coverage from the same thread. The fuzzer adds no
+ * instrumentation, so it measures the unmodified code.
  *
- * V8 tells ranges of source text with counts, inner ranges inside of outer ones, and leaves out a range that ran as often
- * as the one around it. So ranges cannot be compared between two looks; characters can. A block is the text between two
- * neighbouring ends of ranges that V8 has ever told.
+ * V8 reports nested source ranges with execution counts, and omits a range whose count equals that of its parent. Ranges are
+ * therefore not comparable between samples, so coverage is tracked per character. A block is the text between two adjacent
+ * range boundaries, out of all the boundaries that V8 has reported so far.
  */
 import { Session, type Profiler } from "node:inspector";
 
-/** Sources of the product. */
+/** Matches the product's source files. */
 const OURS =
   /\/packages\/(?:protocol|engine|storage|server|sdk|client|cli)\/src\/(?!.*(?:\.(?:test|contract)\.ts|\/testing\/))/;
 
 type Script = {
-  /** For each character: 1 when it has run. */
+  /** One entry per character, set to 1 once that character has run. */
   covered: Uint8Array;
-  /** Ends of ranges seen so far. */
+  /** The range boundaries seen so far. */
   readonly ends: Set<number>;
 };
 
@@ -23,7 +23,7 @@ export class Coverage {
   readonly #session = new Session();
   readonly #scripts = new Map<string, Script>();
   #now = new Uint8Array(0);
-  /** What the last look found first. */
+  /** The positions that the last sample covered for the first time. */
   readonly #newest: Array<{ readonly covered: Uint8Array; readonly at: number }> = [];
 
   constructor() {
@@ -32,10 +32,10 @@ export class Coverage {
     this.#session.post("Profiler.startPreciseCoverage", { callCount: true, detailed: true });
   }
 
-  /** Takes what has run since the last look. True when there was a place among it that had not run before. */
+  /** Samples the coverage since the last call. Returns true if any code ran for the first time. */
   look(): boolean {
     let taken: readonly Profiler.ScriptCoverage[] = [];
-    // In the same thread the answer comes within the call.
+    // In the same thread, the callback runs synchronously.
     this.#session.post("Profiler.takePreciseCoverage", (error, answer) => {
       if (error !== null) throw error;
       taken = answer.result;
@@ -45,13 +45,13 @@ export class Coverage {
     return this.#newest.length > 0;
   }
 
-  /** Takes the last look back: what it found counts as not run yet. */
+  /** Reverts the last sample, so that the code it newly covered counts as uncovered again. */
   undo(): void {
     for (const { covered, at } of this.#newest) covered[at] = 0;
     this.#newest.length = 0;
   }
 
-  /** Nothing counts as run yet. */
+  /** Marks all code as uncovered. */
   reset(): void {
     this.look();
     for (const { covered } of this.#scripts.values()) covered.fill(0);
@@ -63,7 +63,7 @@ export class Coverage {
     const script = this.#scriptOf(url, length);
     if (this.#now.length < length) this.#now = new Uint8Array(length * 2);
     const now = this.#now.fill(0, 0, length);
-    // Outer functions come before inner ones, and so do ranges.
+    // V8 lists outer functions and ranges before inner ones, so the inner ones overwrite the outer ones.
     for (const { ranges } of functions) {
       for (const { startOffset, endOffset, count } of ranges) {
         script.ends.add(startOffset).add(endOffset);
@@ -90,7 +90,7 @@ export class Coverage {
     return script;
   }
 
-  /** Blocks that have run. */
+  /** The number of covered blocks. */
   get blocks(): number {
     let blocks = 0;
     for (const { covered, ends } of this.#scripts.values()) {

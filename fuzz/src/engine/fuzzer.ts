@@ -1,4 +1,4 @@
-/** Fuzzes one target in this thread, led by coverage. */
+/** Runs coverage-guided fuzzing for one target in the current thread. */
 import { keyOf, minimise, type Attempts } from "./attempt.ts";
 import { CORPUS_BYTES_MAX, CORPUS_FILES_MAX } from "./corpus.ts";
 import { Coverage } from "./coverage.ts";
@@ -7,12 +7,12 @@ import type { Random } from "./random.ts";
 import type { Target } from "./target.ts";
 
 /**
- * Inputs between two looks at the coverage. A look costs two or three milliseconds, so that at ten microseconds an input this is what
- * keeps looking cheaper than running.
+ * The number of inputs between coverage samples. A sample takes 2 to 3 ms and an input about 10 µs, so this keeps sampling
+ * from dominating the run time.
  */
 const BATCH = 256;
 const MINIMISE_ATTEMPTS_MAX = 2_000;
-/** Of one target. More of them are mostly the same one in other words. */
+/** The maximum number of findings per target. Further findings are usually variants of the same bug. */
 const FINDINGS_MAX = 10;
 
 export type Found = { readonly input: Uint8Array; readonly key: string; readonly text: string };
@@ -20,7 +20,7 @@ export type Found = { readonly input: Uint8Array; readonly key: string; readonly
 export type Fuzzed = {
   readonly executions: number;
   readonly blocks: number;
-  /** The smallest inputs that cover all that was covered. */
+  /** The smallest inputs that together preserve the coverage. */
   readonly corpus: readonly Uint8Array[];
   readonly findings: number;
 };
@@ -29,9 +29,9 @@ export type FuzzerOptions = {
   readonly target: Target;
   readonly attempts: Attempts;
   readonly random: Random;
-  /** Inputs of earlier runs. */
+  /** The inputs from earlier runs. */
   readonly corpus: readonly Uint8Array[];
-  /** Whether there is time for another batch. */
+  /** Returns true if there is time for another batch. */
   readonly hasTime: (executions: number) => boolean;
   readonly onFound: (found: Found) => void;
 };
@@ -71,15 +71,15 @@ export class Fuzzer {
 
   #next(): Uint8Array {
     const { random } = this.#options;
-    // What was found lately leads on most often.
+    // Favor recent inputs, which are the most likely to lead to new coverage.
     const recent = this.#pool.slice(-16);
     const parent = (random.oneIn(3) ? random.pick(recent) : random.pick(this.#pool)) ?? new Uint8Array(0);
     return this.#mutator.mutate(parent, random.pick(this.#pool) ?? parent);
   }
 
   /**
-   * Adds inputs that cover something new to the pool. Reading the coverage is expensive, so halves without anything new are
-   * skipped.
+   * Adds the inputs that increase coverage to the pool. Sampling coverage is expensive, so this bisects the list and skips
+   * halves that add nothing.
    */
   async #keepNew(inputs: readonly Uint8Array[]): Promise<void> {
     for (const input of inputs) {

@@ -1,6 +1,6 @@
 /**
- * What must hold after every input, whatever the target: no property was added to what all objects inherit, and memory was
- * given back. Looking costs more than most inputs, so it is done for many at once, and one by one when something is wrong.
+ * Checks the invariants that apply to every target: no input pollutes a shared prototype or allocates excessive memory.
+ * These checks cost more than most inputs, so they run once per batch, and per input only after a batch fails.
  */
 import { Finding } from "./target.ts";
 
@@ -21,7 +21,7 @@ export const ALLOCATED_BYTES_MAX: number = 128 * 1024 * 1024;
 export class Guard {
   readonly #known = SHARED.map(([, object]) => new Set(Reflect.ownKeys(object)));
 
-  /** Throws a finding. What was added is taken away again. */
+  /** Throws a `Finding` if a shared object has new properties, and removes those properties. */
   check(): void {
     for (const [index, [name, object]] of SHARED.entries()) {
       const added = Reflect.ownKeys(object).filter((key) => this.#known[index]?.has(key) === false);
@@ -31,7 +31,7 @@ export class Guard {
     }
   }
 
-  /** Bytes in array buffers, whether or not they are still in use. */
+  /** Returns the bytes held by array buffers, including those that have not been garbage collected yet. */
   allocated(): number {
     return process.memoryUsage().arrayBuffers;
   }

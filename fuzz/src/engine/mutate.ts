@@ -1,14 +1,14 @@
-/** Changes inputs: a few random edits, often with pieces of other inputs and the target's own tokens. */
+/** Mutates inputs with a few random edits, which often insert pieces of other inputs or the target's tokens. */
 import type { Random } from "./random.ts";
 import type { Target } from "./target.ts";
 
 export const INPUT_BYTES_MAX = 4096;
-/** Now and then an input may become long, to see what nesting and sheer length do. */
+/** Occasionally an input may grow to this size, to test deep nesting and long inputs. */
 const LONG_INPUT_BYTES_MAX = 256 * 1024;
 const LONG_ONE_IN = 400;
 const EDITS_MAX = 8;
 
-/** Around a value, as often as one likes. */
+/** Delimiters that can be nested around a JSON value any number of times. */
 const WRAPPINGS: ReadonlyArray<readonly [open: string, close: string]> = [
   ["[", "]"],
   ['{"a":', "}"],
@@ -16,7 +16,7 @@ const WRAPPINGS: ReadonlyArray<readonly [open: string, close: string]> = [
 ];
 const WRAPPED_MAX = 30_000;
 
-/** Where lengths and counters are most often off by one. */
+/** Boundary values, at which off-by-one errors in lengths and counters are most likely. */
 const EDGES = [0, 1, 2, 3, 4, 7, 8, 15, 16, 31, 32, 63, 64, 100, 127, 128, 192, 224, 240, 254, 255];
 
 export class Mutator {
@@ -30,12 +30,12 @@ export class Mutator {
     this.#hasJson = hasJson;
   }
 
-  /** A new input from `input`, with pieces of `other`. */
+  /** Returns a mutation of `input`, which may include pieces of `other`. */
   mutate(input: Uint8Array, other: Uint8Array): Uint8Array {
     const random = this.#random;
-    // Deep nesting of something that is valid otherwise: an input with other edits would be refused for those.
+    // Apply deep nesting on its own. With other edits, the input would probably be rejected for those instead.
     if (this.#hasJson && random.oneIn(LONG_ONE_IN)) return this.#wrap(input, WRAPPED_MAX);
-    // Not `slice`: that of a Buffer is a view, and the edits would change the input itself.
+    // Do not use `slice`: on a `Buffer` it returns a view, so the edits would modify the original input.
     let bytes: Uint8Array = new Uint8Array(input);
     for (let edits = random.length(EDITS_MAX); edits > 0; edits--) bytes = this.#edit(bytes, other);
     if (random.oneIn(LONG_ONE_IN)) return this.#repeat(bytes, LONG_INPUT_BYTES_MAX);
@@ -64,7 +64,7 @@ export class Mutator {
       case 7:
         return replaced(bytes, at, random.oneIn(2) ? 0 : random.length(16), this.#piece(other));
       case 8:
-        // The head of one and the tail of the other.
+        // Crossover: the head of one input and the tail of the other.
         return replaced(bytes, at, bytes.length, other.subarray(random.below(other.length + 1)));
       case 9:
         return this.#repeat(bytes, INPUT_BYTES_MAX);
@@ -93,7 +93,7 @@ export class Mutator {
     );
   }
 
-  /** Where there might be a value without others in it: between two marks of JSON. */
+  /** Picks a random span between two JSON delimiters, which is likely to be a primitive value. */
   #value(bytes: Uint8Array): { readonly at: number; readonly length: number } {
     const from = this.#random.below(bytes.length);
     let at = from;
@@ -117,7 +117,7 @@ export class Mutator {
     return bytes.slice(from, from + this.#random.length(bytes.length - from));
   }
 
-  /** Many copies of a piece or a token, one behind the other. */
+  /** Inserts many consecutive copies of a piece of the input or of a token. */
   #repeat(bytes: Uint8Array, bytesMax: number): Uint8Array {
     const random = this.#random;
     const token = random.oneIn(2) ? random.pick(this.#tokens) : undefined;

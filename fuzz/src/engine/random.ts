@@ -1,4 +1,4 @@
-/** The only source of chance: everything that a run does follows from its seed. */
+/** The only source of randomness, so that a run is fully determined by its seed. */
 import { seededRandom } from "@holdfast/testkit";
 
 export class Random {
@@ -8,7 +8,7 @@ export class Random {
     this.#next = seededRandom(seed);
   }
 
-  /** A whole number from 0 to `limit` - 1; 0 when `limit` is 0. */
+  /** Returns an integer from 0 to `limit` - 1, or 0 if `limit` is 0. */
   below(limit: number): number {
     return limit <= 0 ? 0 : (this.#next() * 2 ** 32) % limit;
   }
@@ -17,7 +17,10 @@ export class Random {
     return this.below(count) === 0;
   }
 
-  /** Small as a rule: half of what is asked for is 1, a quarter up to 8, the rest up to `limit`. */
+  /**
+   * Returns a length that is biased toward small values: 1 half of the time, up to 8 a quarter of the time, and otherwise up
+   * to `limit`.
+   */
   length(limit: number): number {
     const bound = this.oneIn(2) ? 1 : this.oneIn(2) ? Math.min(8, limit) : limit;
     return 1 + this.below(bound);
@@ -28,7 +31,7 @@ export class Random {
   }
 }
 
-/** A seed of its own for each target, so that leaving one out does not change what another does. */
+/** Derives a separate seed for each target, so that skipping one target does not affect the others. */
 export function seedFor(seed: number, name: string): number {
   let hash = seed | 0;
   for (let at = 0; at < name.length; at++) hash = Math.imul(hash ^ name.charCodeAt(at), 0x01000193);

@@ -1,4 +1,4 @@
-/** Runs a target in a worker, and looks after it: what hangs or eats all memory is found as well. */
+/** Runs a target in a supervised worker thread, so that hangs and memory exhaustion are also reported as findings. */
 import { Worker } from "node:worker_threads";
 
 import { writeCorpus, writeFinding } from "./corpus.ts";
@@ -6,11 +6,11 @@ import type { Fuzzed } from "./fuzzer.ts";
 import { watchMemory, Watcher } from "./watch-memory.ts";
 import type { WorkerMessage, WorkerTask } from "./worker.ts";
 
-/** Nothing that a decoder does with a few kilobytes takes a thousandth of this. */
+/** At least a thousand times longer than any decoder needs for a few kilobytes. */
 const HANG_MS = 10_000;
 const LOOK_MS = 500;
 const HEAP_MB_MAX = 768;
-/** As in the main thread of Node, where decoders run in production. */
+/** The stack size of Node's main thread, where the decoders run in production. */
 const STACK_MB = 1;
 const RESTARTS_MAX = 5;
 
@@ -22,7 +22,7 @@ export type SuperviseOptions = {
   readonly ms: number;
   readonly runs: number;
   readonly writesCorpus: boolean;
-  /** A finding: the file it was saved as, and what was wrong. */
+  /** Called for each finding with the path of the saved input and a description of the problem. */
   readonly onFinding: (file: string, text: string) => void;
 };
 
@@ -30,7 +30,7 @@ type Ending = { readonly fuzzed: Fuzzed } | { readonly lostTo: Uint8Array };
 
 export async function supervise(options: SuperviseOptions): Promise<TargetReport> {
   const deadline = performance.now() + options.ms;
-  /** Inputs that workers were lost to: the next one must not begin with them. */
+  /** The inputs that hung or crashed earlier workers. The next worker must not load them from the corpus. */
   const lostTo: Uint8Array[] = [];
   for (;;) {
     const ms = Math.max(0, deadline - performance.now());

@@ -1,29 +1,32 @@
-/** What is fuzzed: one decoder, or a few that belong together. */
+/** A fuzz target: one decoder, or a few related ones. */
 import { inspect } from "node:util";
 
 export type Target = {
   readonly name: string;
-  /** The decoders, as fuzz/README.md names them. */
+  /** The decoders, as named in fuzz/README.md. */
   readonly decodes: string;
-  /** Valid inputs to begin with. */
+  /** Returns valid inputs to start from. */
   readonly seeds: () => readonly Uint8Array[];
-  /** Pieces that inputs are made of, for the mutator. */
+  /** A dictionary of fragments for the mutator to insert. */
   readonly tokens?: readonly string[];
-  /** There is JSON in the inputs: the mutator replaces values in it, and wraps them. */
+  /** True if the inputs contain JSON. The mutator then also replaces and nests JSON values. */
   readonly hasJson?: boolean;
   /**
-   * Gives one input to the decoders. Returns when all is well, also when the input was refused as documented; throws when
-   * something was found.
+   * Passes one input to the decoders. Returns normally if the input is accepted, or rejected with a documented error. Throws
+   * on a finding.
    */
   readonly run: (input: Uint8Array) => void | Promise<void>;
 };
 
-/** Thrown by `run` when an input shows that a promise does not hold. */
+/** Thrown by `run` when an input violates an invariant. */
 export class Finding extends Error {
   override readonly name = "Finding";
 }
 
-/** Runs a decoder. `undefined`: it refused the input with one of the errors that it may throw. Others are findings. */
+/**
+ * Runs a decoder. Returns `undefined` if it throws one of the expected errors in `refusals`. Any other error propagates as a
+ * finding.
+ */
 export function refusedOr<T>(
   refusals: ReadonlyArray<abstract new (...args: never[]) => Error>,
   decode: () => T,

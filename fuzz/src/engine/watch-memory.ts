@@ -1,4 +1,4 @@
-/** The input that a worker is running, in memory that its supervisor can read while the worker is busy. */
+/** Keeps a worker's current input in shared memory, so that the supervisor can read it while the worker is busy. */
 import type { Watch } from "./attempt.ts";
 
 const RUNNING = 0;
@@ -11,7 +11,7 @@ export function watchMemory(): SharedArrayBuffer {
   return new SharedArrayBuffer(HEAD_BYTES + INPUT_BYTES_MAX);
 }
 
-/** The worker's side. */
+/** Returns the worker's view of the shared memory. */
 export function watchIn(memory: SharedArrayBuffer): Watch {
   const head = new Int32Array(memory, 0, 3);
   const bytes = new Uint8Array(memory, HEAD_BYTES);
@@ -28,7 +28,7 @@ export function watchIn(memory: SharedArrayBuffer): Watch {
   };
 }
 
-/** The supervisor's side. */
+/** The supervisor's view of the shared memory. */
 export class Watcher {
   readonly #head: Int32Array;
   readonly #bytes: Uint8Array;
@@ -40,7 +40,7 @@ export class Watcher {
     this.#bytes = new Uint8Array(memory, HEAD_BYTES);
   }
 
-  /** How long the present input has been running, as far as these calls could observe it. */
+  /** Returns how long the current input has been running, measured from the first call that observed it. */
   runningMs(now: number): number {
     const count = Atomics.load(this.#head, COUNT);
     if (Atomics.load(this.#head, RUNNING) === 0 || count !== this.#lastCount) {

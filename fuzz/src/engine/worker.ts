@@ -1,4 +1,4 @@
-/** The thread that fuzzes one target. The main thread may end it at any time, because it is stuck or out of memory. */
+/** The worker thread that fuzzes one target. The main thread may terminate it at any time if it hangs or runs out of memory. */
 import { parentPort, workerData } from "node:worker_threads";
 
 import { findTarget } from "../targets.ts";
@@ -12,10 +12,10 @@ export type WorkerTask = {
   readonly target: string;
   readonly seed: number;
   readonly ms: number;
-  /** Ends it earlier. */
+  /** Stops the run after about this many inputs, even if time remains. */
   readonly runs: number;
   readonly memory: SharedArrayBuffer;
-  /** Inputs that ended workers before this one. */
+  /** The inputs that hung or crashed earlier workers. */
   readonly avoid: readonly Uint8Array[];
 };
 

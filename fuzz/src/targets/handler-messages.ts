@@ -1,6 +1,6 @@
 /**
- * What a handler may send to the engine, through the fold. A deployment is not trusted: no message of it may make a record
- * that cannot be written, or throw within the fold. The engine takes either for a defect of its own, and stops.
+ * Fuzzes the state machine with messages from a handler. Deployments are untrusted, so no message may produce a record that
+ * cannot be encoded or make the state machine throw. The engine treats either as an internal bug and stops.
  */
 import {
   BinaryWriter,
@@ -50,7 +50,7 @@ function idNumber(number: number): string {
   return formatInvocationId(raw);
 }
 
-/** One engine in memory. */
+/** An in-memory engine. */
 class World {
   readonly tables = new Tables({ get: () => undefined, scan: () => [] });
   readonly #partition = new Partition(this.tables);
@@ -88,7 +88,7 @@ class World {
     encodeRecord(this.#writer, { at: NOW, body });
   }
 
-  /** As the invoker hands over what an attempt sent. */
+  /** Applies an attempt's messages in the same way as the invoker. */
   send(messages: readonly SessionMessage[]): void {
     const childIds = messages.flatMap(({ message }) => this.#childIds(message));
     const attempt = this.tables.invocations.get(ID)?.attempt ?? 0;
@@ -126,7 +126,7 @@ function run(input: Uint8Array): void {
       const sample = kind < 160 ? sampleBodies[kind % sampleBodies.length] : undefined;
       const { type, body } = sample ?? { type: source.uint16(), body: source.bytes() };
       const message = refusedOr([ProtocolError], () => decodeMessage(type, body));
-      // The connection ends the session of one that cannot be read.
+      // Skip undecodable messages. In production, the connection ends the session instead of passing them on.
       if (message !== undefined) messages.push({ type, body, message });
     }
   }

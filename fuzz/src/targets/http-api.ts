@@ -1,6 +1,6 @@
 /**
- * Whole connections to the ingress and the admin API, over sockets in memory: plain requests, those that go to Node's parser,
- * and everything that is read from them. The engine behind is the real fold without a log.
+ * Fuzzes whole connections to the ingress and the admin API over in-memory sockets. This covers plain requests, requests
+ * that fall back to Node's parser, and all further decoding. The engine is the real state machine without a log.
  */
 import { createServer, type Server } from "node:http";
 import { inspect } from "node:util";
@@ -20,11 +20,11 @@ import { InMemorySocket } from "./in-memory-socket.ts";
 
 const LIMITS = { headBytesMax: 28 * 1024, bodyBytesMax: 1024 * 1024 };
 const CHUNKS_MAX = 16;
-/** Inputs that share an engine: what they started is not to be carried along for ever. */
+/** The engine is replaced after this many inputs, so that state does not accumulate indefinitely. */
 const ENGINE_INPUTS_MAX = 200;
 const TURNS = 6;
 
-/** An invocation that operators can act on. */
+/** The id of an invocation that admin requests can act on. */
 const ID = formatInvocationId(new Uint8Array(24));
 const scheduled: RecordBody = {
   kind: "invoke",
@@ -39,12 +39,12 @@ const scheduled: RecordBody = {
 
 type Api = { readonly handler: HttpHandler; readonly server: Server };
 
-/** What the APIs admit to be their own fault. */
+/** The internal errors that the APIs have reported. */
 const defects: unknown[] = [];
 let apis: readonly Api[] = [];
 let inputs = 0;
 let proposed: readonly RecordBody[] = [];
-/** Records of the present engine that have been looked at. */
+/** The number of the current engine's records that have been checked. */
 let checkedRecords = 0;
 const writer = new BinaryWriter();
 
@@ -52,7 +52,7 @@ async function startApis(): Promise<readonly Api[]> {
   const engine = await startEngine();
   proposed = engine.proposed;
   checkedRecords = 0;
-  // Those of the harness believe what they are sent.
+  // Replace the harness's handlers, which do not validate their input.
   engine.handlers.clear();
   engine.handlers.set("Greeter/echo", ({ value }) => ({ kind: "value", value }));
   await engine.propose(scheduled);
@@ -107,7 +107,7 @@ async function run(input: Uint8Array): Promise<void> {
     socket.push(chunks === CHUNKS_MAX - 1 ? source.rest() : source.bytes());
     await turn();
   }
-  // Some clients say that nothing more will come, and wait for their answers.
+  // Some clients half-close the connection and then wait for their responses.
   if (input.length % 2 === 0 && !socket.destroyed) socket.push(null);
   for (let turns = 0; turns < TURNS; turns++) await turn();
   checkAnswers(socket.sent);
@@ -121,7 +121,7 @@ async function run(input: Uint8Array): Promise<void> {
   if (defect !== undefined) throw defect instanceof Error ? defect : new Finding(inspect(defect));
 }
 
-/** What was accepted must fit into the log, which the engine behind these APIs does not have. */
+/** Checks that every accepted record can be encoded for the log. This engine has no log that would encode them. */
 function checkProposed(): void {
   const records = proposed.slice(checkedRecords);
   checkedRecords = proposed.length;
@@ -129,7 +129,7 @@ function checkProposed(): void {
   for (const body of records) encodeRecord(writer, { at: 0, body });
 }
 
-/** What is sent is a sequence of responses, and none of them says more about us than it should. */
+/** Checks that the output consists of HTTP responses and leaks no internal details. */
 function checkAnswers(sent: string): void {
   require(sent === "" || /^HTTP\/1\.1 \d{3} /.test(sent), "something else than a response", sent);
   require(!/\bnode:internal|\.ts:\d+/.test(sent), "a stack trace in an answer", sent);

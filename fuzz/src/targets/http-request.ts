@@ -1,6 +1,6 @@
 /**
- * Requests, before they mean anything: the reader of plain ones, paths, stored headers, JSON of strangers. What the reader
- * takes as plain must be the same request to Node's own parser, or one of the two could be fooled.
+ * Fuzzes low-level request parsing: the plain request reader, paths, stored headers and untrusted JSON. Node's parser must
+ * read every plain request in the same way as our reader, because a disagreement could be exploited.
  */
 import { createServer, type IncomingMessage } from "node:http";
 import { isDeepStrictEqual } from "node:util";
@@ -20,7 +20,10 @@ import { InMemorySocket } from "./in-memory-socket.ts";
 
 const LIMITS = { headBytesMax: 28 * 1024, bodyBytesMax: 64 * 1024 };
 const JSON_DEPTH_MAX = 64;
-/** Two parsers and a connection take a thousand times as long as the reader alone. */
+/**
+ * Only inputs up to this size are compared with Node's parser. The comparison takes a thousand times as long as the reader
+ * alone.
+ */
 const COMPARED_BYTES_MAX = 2_048;
 
 const storedHeaders = headerFilter(["content-type", "traceparent", "x-*", "!x-api-key"]);
@@ -86,7 +89,7 @@ function checkPath(url: string): void {
   if (path === undefined) return;
   require(path.segments.length > 0, "a path without a segment", url);
   for (const segment of path.segments)
-    // Raw ones cannot come: the readers let nothing but printable ASCII through.
+    // Only percent-encoded characters matter, because the request readers accept only printable ASCII.
     require(!pathOf(url).includes("%") ||
       !["\u0000", "\uffff"].some((bad) => segment.includes(bad)), "a character that keys may not have", url);
 }
@@ -102,7 +105,7 @@ function checkJson(input: Uint8Array): void {
     return; // The parser reports invalid JSON. These checks are for valid JSON.
   }
   const isDeep = depthOf(value) > JSON_DEPTH_MAX;
-  // A key that comes twice hides what the first of them held, so the text may be deeper than the value.
+  // With a duplicate key, parsing discards the first value, so the text may be nested more deeply than the parsed value.
   const problem = suspiciousKey(text);
   if (problem !== undefined) return;
   require((excessOf(text, JSON_DEPTH_MAX) === "depth") ===

@@ -1,4 +1,4 @@
-/** The server's side of a connection without a network: what arrives is pushed, what is sent is kept. */
+/** An in-memory server-side socket. The test pushes incoming data, and outgoing data is recorded. */
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 
@@ -7,11 +7,12 @@ export class InMemorySocket extends Duplex {
 
   constructor() {
     super({ allowHalfOpen: true });
-    // The server that owns the socket listens as well. This listener keeps an error from ending the process between two owners.
+    // The server that owns the socket has its own listener. This one prevents a crash if an error occurs while ownership is
+    // being transferred.
     this.on("error", () => {});
   }
 
-  /** What has been sent so far. */
+  /** All data sent so far. */
   get sent(): string {
     return Buffer.concat(this.#sent).toString("latin1");
   }

@@ -1,4 +1,4 @@
-/** The records in a batch of the log. */
+/** Fuzzes the decoding of the records in a log batch. */
 import { isDeepStrictEqual } from "node:util";
 
 import {
@@ -90,7 +90,7 @@ function encode(records: readonly LogRecord[]): Uint8Array {
   return writer.take();
 }
 
-/** What is read can be written, and then reads as the same: a compacted or copied log must not drift. */
+/** Checks that decoded records survive a round trip, so that compacting or copying a log cannot change them. */
 function run(input: Uint8Array): void {
   const records = refusedOr([DecodeError, RecordVersionError], () => decodeRecords(input));
   if (records === undefined) return;

@@ -1,7 +1,7 @@
 /**
- * Recovery of a damaged log. An input is a list of decisions: which batches were written, into how many segments, and what
- * happened to the files then. As long as no checksum is forged, recovery must give back what was written, from its beginning
- * and unchanged, or say that the log is damaged. With forged checksums (a tenth of the damages) it must end all the same.
+ * Fuzzes the recovery of a damaged log. An input determines which batches are written, into how many segments, and how the
+ * files are then damaged. Recovery must either return an unchanged prefix of what was written or report corruption. A tenth
+ * of the damage operations forge a checksum, in which case recovery only has to terminate.
  */
 import { hash } from "node:crypto";
 import { crc32 } from "node:zlib";
@@ -97,7 +97,7 @@ function segmentOf(
   return bytes;
 }
 
-/** Returns whether a checksum was forged. */
+/** Damages the files. Returns true if a checksum was forged. */
 function damage(files: Map<string, Uint8Array>, source: ByteSource): boolean {
   let isForged = false;
   while (!source.isEmpty) {
@@ -123,7 +123,7 @@ function damage(files: Map<string, Uint8Array>, source: ByteSource): boolean {
   return isForged;
 }
 
-/** A header with other fields and a checksum that fits. */
+/** Modifies the fields of a header and recomputes its checksum. */
 function forge(bytes: Uint8Array, sector: number, source: ByteSource): void {
   const end = CRC_AT[sector === 0 ? "segment" : "frame"];
   if (sector + end + 4 > bytes.length) return;
@@ -136,7 +136,7 @@ function forge(bytes: Uint8Array, sector: number, source: ByteSource): void {
 function run(input: Uint8Array): void {
   const source = new ByteSource(input);
   if (source.below(4) === 0) checkHeaders(source.rest());
-  // A segment's nonce is random: no input may hold a whole frame that fits it.
+  // Real nonces are random. Derive this one from a hash of the input, so that no input can contain a valid frame for it.
   const secret = hash("sha1", input, "buffer").subarray(0, NONCE_BYTES - 1);
   const { files, batches } = write(source, secret);
   const isForged = damage(files, source);
@@ -159,7 +159,7 @@ function run(input: Uint8Array): void {
   }
 }
 
-/** Any bytes give a result. */
+/** Checks that the header decoders do not throw on arbitrary bytes. */
 function checkHeaders(bytes: Uint8Array): void {
   const nonce = bytes.slice(40, 48);
   decodeSegmentHeader(bytes, crc32);

@@ -1,4 +1,4 @@
-/** What an endpoint says about itself, and what the engine makes of it. */
+/** Fuzzes the parsing of endpoint manifests and their use by the engine. */
 import { BinaryWriter, encodeRecord, Partition, Tables, type RecordBody } from "@holdfast/engine";
 import { HoldfastError, type EndpointManifest } from "@holdfast/protocol";
 import { checkInput, parseManifest } from "@holdfast/server/internals";
@@ -9,7 +9,7 @@ const URL = "http://localhost:9080";
 const NOW = 1_893_456_000_000;
 const BODIES = ['{"name":"Ada"}', "[]", "null", '"text"', "1.5"].map((text) => Buffer.from(text));
 
-/** Accepted is what can be registered, called, retried, stored, and read back from the log. */
+/** Checks that any accepted manifest can be registered, called, retried, stored and read back from the log. */
 function run(input: Uint8Array): void {
   const text = Buffer.from(input).toString("utf8");
   const manifest = refusedOr([HoldfastError], () => parseManifest(URL, text));

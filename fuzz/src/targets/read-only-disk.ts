@@ -1,4 +1,4 @@
-/** Files in memory, for what only reads. */
+/** Returns a read-only `Disk` backed by in-memory files. */
 import { basename } from "node:path";
 
 import type { Disk, DiskFile } from "@holdfast/server/internals";

@@ -1,4 +1,7 @@
-/** What an endpoint of Restate's says: its manifest, and the response of an attempt. The first byte says which of the two. */
+/**
+ * Fuzzes the output of a Restate endpoint. The first byte of an input selects either a manifest or the response to an
+ * attempt.
+ */
 import { isDeepStrictEqual } from "node:util";
 
 import { encodeMessage, HoldfastError, MessageType, type SdkMessage } from "@holdfast/protocol";
@@ -32,7 +35,7 @@ function run(input: Uint8Array): void {
   else checkResponse(source.byte(), source.rest());
 }
 
-/** Accepted is what can be registered and called. */
+/** Checks that any accepted manifest can be registered and called. */
 function checkManifest(bytes: Uint8Array): void {
   const text = Buffer.from(bytes).toString("utf8");
   const answer = { server: "restate-sdk-x/1", http: "2", versionMax: 7 } as const;
@@ -42,7 +45,7 @@ function checkManifest(bytes: Uint8Array): void {
 
 type Heard = { readonly messages: readonly SdkMessage[]; readonly lost: string | undefined };
 
-/** However a response is cut into chunks, the same is heard of it; and nothing behind its end. */
+/** Checks that a response yields the same messages however it is split into chunks, and none after its end. */
 function checkResponse(cut: number, response: Uint8Array): void {
   const pieces: Uint8Array[] = [];
   const length = 1 + (cut % 16);
@@ -110,7 +113,7 @@ function frame(type: number, body: Uint8Array): Uint8Array {
 const response = (...frames: readonly Uint8Array[]): Uint8Array =>
   Buffer.concat([Uint8Array.of(1, 3), ...frames]);
 
-/** As an SDK of version 7 says it: of two completions both, or a cancel. */
+/** A suspension in protocol version 7 that waits for both of two completions, or for a cancellation. */
 const futures = (): Uint8Array =>
   Buffer.concat([
     Uint8Array.of(1, 0x23),
