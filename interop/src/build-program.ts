@@ -1,4 +1,4 @@
-/** Builds a program that other tests need, where the machine has what that takes. */
+/** Builds a program that other tests need, if the machine has the required toolchain. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
@@ -6,10 +6,13 @@ import { runBuild } from "@holdfast/testkit";
 
 import { isBuilt, markBuilt, type Program } from "./languages.ts";
 
-/** Of one command. The first time, that is downloads and minutes. */
+/** The timeout of one build command. The first build downloads dependencies and takes minutes. */
 const BUILD_TIMEOUT_MS = 1_200_000;
 
-/** A tool that is not there is no failure: what is not tried for want of it says so. */
+/**
+ * Declares a test that builds the program. If the toolchain is missing, the test is skipped, and the tests that need the
+ * program report why they did not run.
+ */
 export function buildProgram(program: Program): void {
   const { name, tool, build, folder: cwd } = program;
   it(`The program for ${name} can be built`, (t) => {
@@ -28,7 +31,7 @@ export function buildProgram(program: Program): void {
   });
 }
 
-/** Counts as one skipped test, and is shown with the reason although nothing failed. */
+/** Declares one skipped test, and logs the reason so that it is visible in a passing run. */
 export function notTried({ name, tool }: Pick<Program, "name" | "tool">, what: string): void {
   const needs = `needs ${tool}, and once: npm run test:long`;
   console.log(`NOT TRIED: Restate's SDK for ${name}, ${what}: ${needs}`);

@@ -1,4 +1,4 @@
-/** One message of each kind, as both ends of the wire send them. */
+/** A sample of each kind of protocol message, in both directions. */
 import {
   encodeMessage,
   ErrorBehavior,

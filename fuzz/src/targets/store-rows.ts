@@ -1,4 +1,4 @@
-/** The rows of the checkpoint store, and how they travel to its thread. */
+/** Fuzzes the row codecs of the checkpoint store, and the packed format in which writes are sent to the store's thread. */
 import { isDeepStrictEqual } from "node:util";
 
 import { DecodeError } from "@holdfast/engine";
@@ -26,7 +26,7 @@ function row<T>(what: string, decode: (value: Uint8Array) => T, encode: (value: 
   };
 }
 
-/** The first byte of an input says which. */
+/** The first byte of an input selects one of these. */
 const rows: readonly Row[] = [
   row("an invocation", engine.decodeInvocation, engine.encodeInvocation),
   row("a chunk of a journal", engine.decodeChunk, engine.encodeChunk),
@@ -39,7 +39,10 @@ const rows: readonly Row[] = [
   { what: "packed writes", check: checkPacked },
 ];
 
-/** Decoding the key back gives the key, or another key of the same chunk: never one of another chunk. */
+/**
+ * Checks that a key is either rejected with the expected error, or parsed into an id that prefixes the key and a valid
+ * index.
+ */
 function checkChunkKey(key: string): void {
   let name: ReturnType<typeof chunkName>;
   try {
@@ -101,7 +104,7 @@ function run(input: Uint8Array): void {
 const text = (value: string): number[] => [value.length, ...Buffer.from(value)];
 
 const seeds: ReadonlyArray<readonly number[]> = [
-  // An invocation that was just created, in the order of its fields.
+  // A newly created invocation, field by field.
   [
     0,
     1,

@@ -1,4 +1,4 @@
-/** Values of handlers, in their stored form. */
+/** Fuzzes the storage encoding of handler values. */
 import {
   decodeBase64,
   decodeBase64Url,
@@ -35,13 +35,13 @@ const SAMPLES: readonly unknown[] = [
   withFixedStack(new AggregateError([withFixedStack(new Error("one"))], "many")),
 ];
 
-/** Seeds are the same on every machine, and what is kept of them names none. */
+/** Replaces the stack trace, so that seeds are identical on all machines and the corpus contains no local paths. */
 function withFixedStack(error: Error): Error {
   error.stack = `${String(error)}\n    at file:///program/values.ts:1:1`;
   return error;
 }
 
-/** Reads, writes what was read, and reads that: from there on nothing may change any more. */
+/** Checks that the encoding is stable after one round trip. */
 function run(input: Uint8Array): void {
   checkBase64(Buffer.from(input).toString("latin1"));
   const decoded = refusedOr([ValueDecodeError], () => ({ value: decodeValue(input) }));
@@ -54,7 +54,7 @@ function run(input: Uint8Array): void {
   ), text(second));
 }
 
-/** Both alphabets are canonical: one text for one sequence of bytes. */
+/** Checks that base64 and base64url are canonical: each byte sequence has exactly one accepted encoding. */
 function checkBase64(candidate: string): void {
   const url = decodeBase64Url(candidate);
   require(url === undefined || encodeBase64Url(url) === candidate, "base64url is not canonical", candidate);

@@ -1,6 +1,6 @@
 /**
- * Both ends of the native wire, with a peer that sends anything. An input is a list of what arrives: bytes as they are, or
- * frames with any type, session and body; with moments in between in which everything that was set in motion runs.
+ * Fuzzes both ends of the native transport with an arbitrary peer. An input is a sequence of events: raw bytes, frames with
+ * any type, session and body, and pauses in which pending callbacks run.
  */
 import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
@@ -26,7 +26,7 @@ const clock: Clock = {
 
 type End = { receive(chunk: Uint8Array): void; close(): void };
 
-/** What an end sends must be the native wire, whatever it was sent. */
+/** Checks that an endpoint sends only valid frames, whatever it receives. */
 class Output {
   readonly #decoder = new FrameDecoder();
   isEnded = false;
@@ -88,7 +88,7 @@ function engineEnd(): End {
   return { receive: (chunk) => connection.receive(chunk), close: () => connection.close("over") };
 }
 
-/** Each session must learn of its loss once, and get nothing after that. */
+/** Opens a session and checks that its loss is reported only once, with no messages afterward. */
 function openSession(connection: EngineConnection): void {
   let isLost = false;
   const listener: Parameters<EngineConnection["open"]>[2] = {
@@ -128,7 +128,7 @@ async function run(bytes: Uint8Array): Promise<void> {
   await settled();
 }
 
-/** Microtasks, ticks and what they set in motion have run. */
+/** Resolves after all pending microtasks and `nextTick` callbacks have run. */
 function settled(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
@@ -139,7 +139,10 @@ const frames = (messages: readonly Message[]): Uint8Array => {
   return writer.take();
 };
 
-/** The byte that stands for the sample of this index: from 40 on, in steps of how many there are. */
+/**
+ * Returns the input byte that selects the sample at `index`. Such bytes start at 40 and are taken modulo the number of
+ * samples.
+ */
 const sampleKind = (index: number): number =>
   sampleBodies.length * Math.ceil(40 / sampleBodies.length) + index;
 

@@ -1,4 +1,4 @@
-/** Frames of the native wire, and the messages in them. */
+/** Fuzzes the frames of the native transport and the messages in them. */
 import { isDeepStrictEqual } from "node:util";
 
 import {
@@ -19,7 +19,7 @@ import { sampleBodies } from "./sample-messages.ts";
 
 const BODY_BYTES_MAX = 2_048;
 
-/** The first byte says what follows: a body, a stream of frames as it is, or frames that are put together here. */
+/** The first byte selects the kind of input: a message body, a raw frame stream, or data from which valid frames are built. */
 function run(input: Uint8Array): void {
   const source = new ByteSource(input);
   switch (source.below(3)) {
@@ -34,7 +34,7 @@ function run(input: Uint8Array): void {
   }
 }
 
-/** What is read can be written, and then reads as the same. */
+/** Checks that a decoded message survives a round trip. */
 function checkBody(type: number, body: Uint8Array): void {
   refusedOr([ProtocolError], () => decodeReason(body));
   refusedOr([ProtocolError], () => decodeCredit(body));
@@ -51,16 +51,16 @@ function framesOf(source: ByteSource): Uint8Array {
   return writer.take();
 }
 
-/** However the stream is cut into chunks, it holds the same frames, and ends at the same mistake. */
+/** Checks that a stream yields the same frames and the same error however it is split into chunks. */
 function checkStream(cut: number, stream: Uint8Array): void {
   for (const tooLarge of ["throw", "skip"] as const) {
     const whole = decodeAll([stream], tooLarge);
     const pieces: Uint8Array[] = [];
-    // Pieces of growing length, so that every field is cut somewhere.
+    // Use pieces of increasing length, so that splits fall within every field.
     for (let at = 0, length = 1 + (cut % 64); at < stream.length; at += length, length += cut % 7)
       pieces.push(stream.subarray(at, at + length));
     const inPieces = decodeAll(pieces, tooLarge);
-    // A mistake takes the frames of its own chunk with it, which are fewer in pieces.
+    // An error discards the other frames in its chunk, so fewer frames are lost when the chunks are small.
     const expected =
       whole.mistake === undefined ? whole.frames : inPieces.frames.slice(0, whole.frames.length);
     require(whole.mistake === inPieces.mistake, "another mistake in pieces", whole.mistake, inPieces.mistake);

@@ -1,10 +1,11 @@
-// Tests services with the harness of Restate's SDK, and prints what came of it as JSON. The argument names the image of a server.
+// Tests services with the test harness of Restate's SDK and prints the results as JSON. The argument is the name of the
+// server image.
 import { object, service } from "@restatedev/restate-sdk";
 import { connect } from "@restatedev/restate-sdk-clients";
 import { RestateTestEnvironment } from "@restatedev/restate-sdk-testcontainers";
 import { GenericContainer } from "testcontainers";
 
-// Its messages, which it writes there, would be among the results.
+// The harness logs with `console.info`, which would mix its messages into the results on stdout.
 console.info = console.error;
 
 const tally = object({
@@ -24,7 +25,7 @@ let attemptsOfBroken = 0;
 const steps = service({
   name: "steps",
   handlers: {
-    /** Returns how often it had been begun when its last step ran. */
+    /** Returns the number of the attempt in which the last step ran. */
     two: async (ctx) => {
       const { id } = ctx.request();
       attempts.set(id, (attempts.get(id) ?? 0) + 1);
@@ -70,7 +71,7 @@ const withoutRetries = await tryOut({ disableRetries: true }, async (_, client) 
   return { status, attempts: attemptsOfBroken };
 });
 
-// A container of one's own, for which the harness leaves such options to its maker.
+// With a custom container, the harness does not apply options such as `alwaysReplay`. The caller has to configure them.
 const environment = { RESTATE_WORKER__INVOKER__INACTIVITY_TIMEOUT: "0s" };
 const container = () => new GenericContainer(process.argv[2]).withEnvironment(environment);
 const attemptOfOwnContainer = await tryOut({ container, storage: "disk" }, twoSteps);

@@ -12,13 +12,13 @@ function frame(type: number, length: number): Uint8Array {
   return bytes;
 }
 
-/** Frames of other kinds, an empty DATA frame, and two that have something in them. */
+/** Two frames of other types, one empty DATA frame and two non-empty DATA frames. */
 const frames = [frame(HEADERS, 20), frame(DATA, 5), frame(DATA, 0), frame(4, 0), frame(DATA, 300)];
 const stream = Uint8Array.from(frames.flatMap((one) => [...one]));
 const [first, empty, second] = [29, 29 + 14, 29 + 14 + 9 + 9];
 
 describe("DATA frames in an HTTP/2 stream", () => {
-  it("are found with where they begin and end", () => {
+  it("are found with their start and end offsets", () => {
     assert.deepEqual(new DataFrames().push(stream), [
       { start: first, end: first + 14, isEmpty: false },
       { start: empty, end: empty + 9, isEmpty: true },
@@ -26,7 +26,7 @@ describe("DATA frames in an HTTP/2 stream", () => {
     ]);
   });
 
-  it("are found wherever the stream is divided", () => {
+  it("are found wherever the stream is split", () => {
     for (let cut = 0; cut <= stream.length; cut++) {
       const reader = new DataFrames();
       const found = [...reader.push(stream.subarray(0, cut)), ...reader.push(stream.subarray(cut))];
@@ -34,7 +34,7 @@ describe("DATA frames in an HTTP/2 stream", () => {
     }
   });
 
-  it("are found byte by byte", () => {
+  it("are found when the stream arrives byte by byte", () => {
     const reader = new DataFrames();
     const counts = [...stream].map((byte) => reader.push(Uint8Array.of(byte)).length);
     assert.deepEqual(

@@ -1,21 +1,21 @@
-/** Finds the DATA frames in what an HTTP/2 server sends (RFC 9113, sections 4.1 and 6.1). */
+/** Finds the DATA frames in the output of an HTTP/2 server (RFC 9113, sections 4.1 and 6.1). */
 
 const HEADER_BYTES = 9;
 const DATA = 0;
 
 /**
- * Where in the chunk it was found the frame begins and ends: 0 for what began before it, its length for what goes on behind it.
- * One without contents does nothing but end a stream.
+ * The position of a frame in the chunk in which it was found. `start` and `end` are clamped to the chunk. An empty frame
+ * only ends a stream.
  */
 export type Found = { readonly start: number; readonly end: number; readonly isEmpty: boolean };
 
 export class DataFrames {
   readonly #header = new Uint8Array(HEADER_BYTES);
   #headerBytes = 0;
-  /** Of the frame under way, in bytes. */
+  /** The number of bytes remaining in the current frame. */
   #left = 0;
 
-  /** The DATA frames that begin in this chunk: those whose header it ends. */
+  /** Returns the DATA frames whose header ends in this chunk. */
   push(chunk: Uint8Array): Found[] {
     const found: Found[] = [];
     let at = 0;

@@ -1,4 +1,4 @@
-/** The real server, the program of a language in a process of its own, and the relay between the two. */
+/** Runs the real server, one language's test program in a separate process, and the relay between them. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
@@ -12,13 +12,13 @@ import { REQUEST_SIGNING_PEM } from "./request-signing.ts";
 import { ServedProgram } from "./served-program.ts";
 import { Tester } from "./tester.ts";
 
-/** Of one run of a case, which takes less than a second on an idle machine. */
+/** The timeout for one run of a case, which takes less than a second on an idle machine. */
 const PART_MAX_MS = 300_000;
 
-/** A process that is being started again is soon found, however often it was not. */
+/** Retries are frequent and practically unlimited, so the server reaches a restarted process quickly. */
 const RETRIES = { "retry.initialInterval": "10ms", "retry.maxInterval": "50ms", "retry.maxAttempts": 10_000 };
 
-/** The process that is killed. */
+/** The process to kill. */
 export type Victim = "handler" | "server";
 
 export type Blow = Omit<Strike, "kill"> & { readonly victim: Victim };
@@ -28,7 +28,7 @@ export class Harness implements AsyncDisposable {
   readonly #options: EngineOptions;
   readonly program: ServedProgram;
   #engine!: EngineProcess;
-  /** In front of the handlers, of the ingress and of the admin API: addresses that outlive a process. */
+  /** Relays for the handlers, the ingress and the admin API. They provide addresses that stay the same across restarts. */
   #relays!: Readonly<Record<"handlers" | "ingress" | "admin", Relay>>;
 
   private constructor(language: Language, { inactivityTimeoutMs }: Mode) {
@@ -68,7 +68,7 @@ export class Harness implements AsyncDisposable {
     return new Tester(addresses, this.program, isKilled);
   }
 
-  /** Runs a part of a case. If it hangs, it fails with the output of all processes and the server's tables. */
+  /** Runs one part of a case. If the part hangs, it fails with the output of all processes and the server's tables. */
   async part<Value>(name: string, what: () => Promise<Value>): Promise<Value> {
     const ended = new AbortController();
     const overdue = async (): Promise<never> => {
@@ -82,7 +82,7 @@ export class Harness implements AsyncDisposable {
     }
   }
 
-  /** Returns how many messages the handlers sent meanwhile. */
+  /** Runs `what` and returns the number of messages that the handlers sent during it. */
   async count(what: () => Promise<void>): Promise<number> {
     const { handlers } = this.#relays;
     await this.#clear();
@@ -91,7 +91,10 @@ export class Harness implements AsyncDisposable {
     return handlers.messages;
   }
 
-  /** Returns whether it came to the blow. When it did, everything runs again. */
+  /**
+   * Runs `what` and kills the victim at the given message. Returns true if the kill happened, in which case the victim has
+   * been restarted.
+   */
   async withBlow({ victim, ...when }: Blow, what: () => Promise<void>): Promise<boolean> {
     const { handlers } = this.#relays;
     let struck: Promise<void> | undefined;
@@ -128,7 +131,7 @@ export class Harness implements AsyncDisposable {
     this.#directory[Symbol.dispose]();
   }
 
-  /** Kills what earlier cases have left unfinished: its messages would be counted as the next case's. */
+  /** Kills the invocations that earlier cases left in flight, so that their messages are not counted for the next case. */
   async #clear(): Promise<void> {
     const tester = this.tester(true);
     const left = await tester.query<{ id: string }>(
@@ -137,7 +140,7 @@ export class Harness implements AsyncDisposable {
     for (const { id } of left) await tester.end(id, "kill");
   }
 
-  /** What is left to do, and what the processes said last. */
+  /** Describes the in-flight invocations and the recent output of the processes. */
   async #state(): Promise<string> {
     const query = `SELECT id, target, status, retry_count, last_failure, next_retry_at, pinned_deployment_id
       FROM sys_invocation WHERE status <> 'completed'`;

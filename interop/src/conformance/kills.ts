@@ -1,4 +1,4 @@
-/** Kills of the handlers' process and of the server, with `kill -9`. */
+/** Cases that kill the handler process and the server with `kill -9`. */
 import assert from "node:assert/strict";
 
 import type { ConformanceCase } from "./cases/case.ts";
@@ -17,8 +17,8 @@ const AWAKEABLE_OR_DAY = {
 };
 
 /**
- * Kills the handlers' process in a handler's second step, and the server in its third. Through both kills an object has state, and
- * a caller waits for a callee that waits for an awakeable or a sleep.
+ * Kills the handler process during a handler's second step, and the server during its third. An object's state must survive
+ * both kills, and so must a caller whose callee is waiting for an awakeable or a sleep.
  */
 export async function killInSteps(harness: Harness): Promise<void> {
   const tester = harness.tester(true);
@@ -66,7 +66,7 @@ export async function killInSteps(harness: Harness): Promise<void> {
   });
 }
 
-/** Which process is killed, and at which of the handlers' messages in a case. */
+/** Specifies which process to kill, and at which of the handlers' messages in a case. */
 export type Kill = { readonly victim: Victim; readonly part: "first" | "middle" | "last" };
 
 export const KILLS: readonly Kill[] = (["first", "middle", "last"] as const).flatMap((part) => [
@@ -74,7 +74,7 @@ export const KILLS: readonly Kill[] = (["first", "middle", "last"] as const).fla
   { victim: "server", part },
 ]);
 
-/** Runs a case undisturbed to count its messages, and then again with each of the kills. */
+/** Runs a case without faults to count its messages, then runs it again for each kill. */
 export async function killAtMessages(
   harness: Harness,
   one: ConformanceCase,
@@ -88,9 +88,9 @@ export async function killAtMessages(
 }
 
 /**
- * At the first message of the handlers, which is lost; at one in the middle, of which the server has recorded what it says;
- * and at the last, which the server's death finds recorded and the handlers' death loses. Of one message and of two, that is
- * the first and the last.
+ * Chooses the message at which to kill. The first message is lost. The middle message is recorded by the server before the
+ * kill. The last message is recorded if the server is killed, and lost if the handlers are killed. With only one or two
+ * messages, these positions overlap.
  */
 function blowAt({ victim, part }: Kill, messages: number): Blow {
   if (part === "first") return { victim, message: 1, moment: "lost" };
@@ -99,8 +99,9 @@ function blowAt({ victim, part }: Kill, messages: number): Blow {
 }
 
 /**
- * Where the case ends before the server has said anything more, the message is lost instead; and one that gets by with fewer
- * messages than before is struck at the one before, and so on: each has a first.
+ * Runs the case until the kill happens. If the case ends before the server responds, it is rerun with the message lost
+ * instead. If the case sends fewer messages than before, it is rerun with the previous message, down to the first one, which
+ * always exists.
  */
 async function strike(
   harness: Harness,

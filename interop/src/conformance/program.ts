@@ -1,4 +1,7 @@
-/** The program of ../../README.md in Restate's SDK for TypeScript: a process of its own, as those in other languages are. */
+/**
+ * The test program described in ../../README.md, written with Restate's TypeScript SDK. Like the programs in other
+ * languages, it runs as a separate process.
+ */
 import { createServer } from "node:http2";
 
 import * as restate from "@restatedev/restate-sdk";
@@ -20,7 +23,7 @@ const everything = restate.createEndpointHandler({
     Workshop,
   ],
 });
-/** Served under paths that begin with the version. */
+/** Each version is served under a path that starts with the version name. */
 const versions = VERSIONS.map((version) => ({
   prefix: `/${version}/`,
   handle: restate.createEndpointHandler({ ...options, services: [...versioned(version)] }),

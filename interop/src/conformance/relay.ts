@@ -1,6 +1,6 @@
 /**
- * What the server and the handlers' process say to each other goes through here, and can be cut at any message of the
- * handlers: exactly there, in a case that runs again and again, one of the two processes is killed.
+ * Relays the traffic between the server and the handler process. The relay can cut the connections at any message from the
+ * handlers, so that a case can be rerun with one of the two processes killed at exactly that point.
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -9,18 +9,19 @@ import { connect, createServer, type AddressInfo, type Server, type Socket } fro
 import { DataFrames } from "./data-frames.ts";
 
 export type Strike = {
-  /** Which of the handlers' messages from now on, from 1. */
+  /** The number of the handlers' message at which to kill, counted from 1 when the strike is set. */
   readonly message: number;
   /**
-   * "lost": the server does not get the message. "answered": the server gets it, but the handlers do not get the server's next
-   * message, which shows that the first is recorded. If the server sends nothing, the strike comes a moment later.
+   * "lost": the server does not receive the message. "answered": the server receives it, but the handlers do not receive the
+   * server's next message, which indicates that the first was recorded. If the server sends nothing, the kill happens after
+   * a short delay.
    */
   readonly moment: "lost" | "answered";
-  /** Is called once, when every connection is cut. */
+  /** Called once, after all connections have been cut. */
   readonly kill: () => void;
 };
 
-/** Long for a server that has something to say, and short for a test. */
+/** Long enough for the server to respond, and short enough not to slow down the tests. */
 const SILENCE_MS = 50;
 
 type Pair = { readonly server: Socket; readonly handlers: Socket };
@@ -32,7 +33,7 @@ export class Relay {
   readonly #pairs = new Set<Pair>();
   #messages = 0;
   #strike: Strike | undefined;
-  /** Its message has arrived, and the answer has not yet come. */
+  /** The strike whose message has been forwarded and is waiting for the server's response. */
   #awaited: Strike | undefined;
 
   private constructor(listener: Server, port: () => number) {
@@ -42,7 +43,7 @@ export class Relay {
     listener.on("connection", (socket: Socket) => this.#relay(socket));
   }
 
-  /** Starts a relay. `port` returns the present port of the server behind it, which changes with each restart. */
+  /** Starts a relay. `port` returns the current port of the upstream server, which changes with each restart. */
   static async to(port: () => number): Promise<Relay> {
     const listener = createServer();
     listener.listen(0, "127.0.0.1");
@@ -50,7 +51,10 @@ export class Relay {
     return new Relay(listener, port);
   }
 
-  /** Of the handlers, since it was asked to count: about one for each time that a handler had something to say. */
+  /**
+   * The number of non-empty DATA frames from the handlers since the last `count` call. This approximates the number of
+   * messages.
+   */
   get messages(): number {
     return this.#messages;
   }
@@ -60,7 +64,7 @@ export class Relay {
     return `${this.#pairs.size} connections, to port ${this.#port()}, ${this.#messages} messages`;
   }
 
-  /** Counts messages from zero. With `strike`, kills at the message that it names. */
+  /** Resets the message count. If `strike` is given, kills at the message that it specifies. */
   count(strike?: Strike): void {
     this.#messages = 0;
     this.#strike = strike;
@@ -87,7 +91,7 @@ export class Relay {
     handlers.on("data", (chunk: Uint8Array) => this.#passToServer(server, chunk, said.byHandlers));
   }
 
-  /** Passes on what the handlers say, up to the message that is lost. */
+  /** Forwards the handlers' data, up to the message that is to be lost. */
   #passToServer(server: Socket, chunk: Uint8Array, frames: DataFrames): void {
     for (const { start, isEmpty } of frames.push(chunk)) {
       if (isEmpty) continue;
@@ -96,7 +100,7 @@ export class Relay {
       if (strike === undefined || this.#messages !== strike.message) continue;
       this.#strike = undefined;
       if (strike.moment === "lost") {
-        // Ended, not destroyed: what was before it is sent.
+        // Use `end` instead of `destroy`, so that the preceding data is still sent.
         server.end(chunk.subarray(0, start), () => this.#hit(strike));
         return;
       }
@@ -106,7 +110,7 @@ export class Relay {
     if (!server.writableEnded) server.write(chunk);
   }
 
-  /** Passes on what the server says, unless that is the answer that shall not arrive. */
+  /** Forwards the server's data, unless it is the response that is to be dropped. */
   #passToHandlers(handlers: Socket, chunk: Uint8Array, frames: DataFrames): void {
     const hasData = frames.push(chunk).length > 0;
     if (hasData && this.#awaited !== undefined) this.#hitAwaited();

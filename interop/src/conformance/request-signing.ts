@@ -1,4 +1,4 @@
-/** The pair of keys that Restate's own suites use: a published test vector, and no secret. */
+/** The key pair that Restate's own suites use. It is a published test vector, not a secret. */
 
 export const REQUEST_SIGNING_PEM = `-----BEGIN PRIVATE KEY-----
 MC4CAQAwBQYDK2VwBCIEIHsQRVQ+AZX9/Yy1b0Zw+OA+bb7xDxGsAd5kB45jZhoc

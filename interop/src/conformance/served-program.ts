@@ -1,4 +1,4 @@
-/** The program of a language in a process of its own, its ledger, and its gates. */
+/** Runs one language's test program in a separate process, and gives access to its ledger and gates. */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -11,7 +11,7 @@ export class ServedProgram {
   readonly #language: Language;
   readonly #folder: string;
   #process: Child | undefined;
-  /** Another one after each start: that of the last process may be taken by now. */
+  /** Changes with each start, because the previous port may have been taken in the meantime. */
   port = 0;
 
   constructor(language: Language, folder: string) {
@@ -19,12 +19,12 @@ export class ServedProgram {
     this.#folder = folder;
   }
 
-  /** The end of what it printed. */
+  /** The tail of the program's output. */
   get output(): string {
     return this.#process?.output ?? "";
   }
 
-  /** The program refuses whatever the server has not signed. */
+  /** Starts the program, configured to reject requests that the server has not signed. */
   async start(): Promise<void> {
     this.port = await freePort();
     const [command, ...words] = this.#language.run;
@@ -36,7 +36,7 @@ export class ServedProgram {
     await this.#process?.kill();
   }
 
-  /** Waits until `isReady` returns true, and fails at once if the program ends before. */
+  /** Waits until `isReady` returns true. Fails immediately if the program exits first. */
   async whenReady(isReady: () => Promise<boolean>): Promise<void> {
     const look = async (): Promise<boolean> => {
       if (this.#process?.exit !== undefined) throw new Error(`The program ended: ${this.output}`);
@@ -45,13 +45,13 @@ export class ServedProgram {
     await until(look, () => `the program is not ready: ${this.output}`, { pauseMs: 50 });
   }
 
-  /** What handlers have noted so far, in order. */
+  /** Returns the lines that the handlers have recorded so far, in order. */
   ledger(): string[] {
     const path = join(this.#folder, "ledger");
     return existsSync(path) ? readFileSync(path, "utf8").split("\n") : [];
   }
 
-  /** Lets steps pass that wait for it, now and later. */
+  /** Opens a gate permanently, which unblocks the steps that wait for it. */
   openGate(name: string): void {
     writeFileSync(join(this.#folder, name), "");
   }

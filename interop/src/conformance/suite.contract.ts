@@ -1,4 +1,7 @@
-/** Restate's conformance cases, with the program of a language: as they are, and with one of the two processes killed. */
+/**
+ * Runs Restate's conformance cases against one language's program, both without faults and with the server or the program
+ * killed.
+ */
 import { after, describe, it } from "node:test";
 
 import { notTried } from "../build-program.ts";
@@ -16,7 +19,7 @@ import { WAIT_CASES } from "./cases/waits.ts";
 import { Harness } from "./harness.ts";
 import { killAtMessages, killInSteps, KILLS } from "./kills.ts";
 
-/** What every language is tried with. */
+/** The cases that run for every language. */
 export const SDK_CASES: readonly ConformanceCase[] = [
   ...CALL_CASES,
   ...END_CASES,
@@ -27,7 +30,7 @@ export const SDK_CASES: readonly ConformanceCase[] = [
   ...WAIT_CASES,
 ];
 
-/** Also what the server does around handlers, whatever their language. Only the program in TypeScript is tried with all. */
+/** Adds the language-independent cases for server behavior. Only the TypeScript program runs all of them. */
 export const ALL_CASES: readonly ConformanceCase[] = [
   ...SDK_CASES,
   ...INGRESS_CASES,
@@ -35,10 +38,10 @@ export const ALL_CASES: readonly ConformanceCase[] = [
   ...UPKEEP_CASES,
 ];
 
-/** Set by `npm run test:interop`: every case has all kills, in every language. */
+/** Set by `npm run test:interop` to run every case with every kill, in every language. */
 const HAS_EVERY_KILL = process.env["INTEROP_EVERY_KILL"] === "1";
 
-/** The tests of a language whose program has to be built. */
+/** Declares the tests for a language whose program needs a build. */
 export function languageSuite(name: string): void {
   const language = languageNamed(name);
   if (!isBuilt(language)) return notTried(language, "conformance");
@@ -46,7 +49,7 @@ export function languageSuite(name: string): void {
   if (HAS_EVERY_KILL) killSuite(language, SDK_CASES);
 }
 
-/** The cases undisturbed, and then one kill of either process. */
+/** Declares the cases without faults, followed by one test that kills each process once. */
 export function conformanceSuite(language: Language, cases: readonly ConformanceCase[], mode: Mode): void {
   describe(suiteTitle(language) + mode.name, () => {
     const withHarness = sharedHarness(language, mode);
@@ -57,9 +60,12 @@ export function conformanceSuite(language: Language, cases: readonly Conformance
   });
 }
 
-/** The cases with a process killed at one of their messages. A restart takes a second, so the cases have the kills by turns. */
+/**
+ * Declares the cases with a process killed at one of their messages. A restart takes a second, so by default each case gets
+ * only one of the kills, in rotation.
+ */
 export function killSuite(language: Language, cases: readonly ConformanceCase[]): void {
-  describe(`${suiteTitle(language)}killed in the middle`, () => {
+  describe(`${suiteTitle(language)}with a process killed`, () => {
     const withHarness = sharedHarness(language, OPEN);
     for (const [index, one] of casesOf(cases, language, OPEN).entries()) {
       const kills = KILLS.filter((_, turn) => HAS_EVERY_KILL || turn === index % KILLS.length);
@@ -72,7 +78,7 @@ function casesOf(cases: readonly ConformanceCase[], language: Language, mode: Mo
   return cases.filter(({ name, only = mode }) => only === mode && canTry(language, name));
 }
 
-/** One for all cases, as long as they pass: what a failed one has left is not the next one's. */
+/** Shares one harness between cases. It is replaced after a failure, so that leftover state does not affect the next case. */
 function sharedHarness(
   language: Language,
   mode: Mode,
@@ -81,7 +87,7 @@ function sharedHarness(
   let harness: Harness | undefined;
   after(() => harness?.[Symbol.asyncDispose]());
   return async (what) => {
-    // A program that does not start fails all cases, and is waited for only once.
+    // Cache the promise, so that a program that fails to start fails all cases after a single timeout.
     harness = await (started ??= Harness.start(language, mode));
     try {
       await what(harness);

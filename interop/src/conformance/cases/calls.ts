@@ -1,4 +1,4 @@
-/** `CallOrdering` and `ServiceToServiceCommunication`. */
+/** The `CallOrdering` and `ServiceToServiceCommunication` cases. */
 import assert from "node:assert/strict";
 
 import { Proxy } from "../services/calls.ts";
@@ -10,12 +10,12 @@ import { conformanceCase, type ConformanceCase } from "./case.ts";
 const DELAYED = 10;
 const DELAY_MS = 100;
 
-/** The bytes of a value, as `Proxy` passes them on. */
+/** Encodes a value as the bytes that `Proxy` forwards. */
 function message(value: unknown): number[] {
   return [...new TextEncoder().encode(JSON.stringify(value))];
 }
 
-/** What the bytes say, however the language writes its JSON. */
+/** Parses the bytes, so that comparisons do not depend on how each language formats JSON. */
 function valueOf(bytes: readonly number[]): unknown {
   return JSON.parse(new TextDecoder().decode(Uint8Array.from(bytes)));
 }
@@ -52,7 +52,7 @@ export const CALL_CASES: readonly ConformanceCase[] = [
       }));
       await tester.ingress.serviceClient(Proxy).manyCalls(requests, tester.once());
       const list = tester.ingress.objectClient(ListObject, key);
-      // Invocations that were only sent may not have run yet.
+      // One-way calls may not have run yet.
       await tester.until("three entries", async () => (await list.get(tester.once())).length >= 3);
       await tester.settled(key);
       assert.deepEqual(await list.clear(tester.once()), ["0", "1", "2"]);
@@ -105,7 +105,7 @@ export const CALL_CASES: readonly ConformanceCase[] = [
     }));
     await tester.ingress.serviceClient(Proxy).manyCalls(requests, tester.once());
     const counter = tester.ingress.objectClient(Counter, key);
-    // A new call does not queue behind delayed ones.
+    // Delayed calls do not block a new call.
     const { oldValue } = await counter.add(0, tester.once());
     assert.ok(oldValue === 0 || Date.now() - begun >= DELAY_MS, `${oldValue} came too early`);
     await counts(tester, key, DELAYED);

@@ -1,16 +1,16 @@
-/** A case of Restate's suites: what is done with a server whose handlers speak Restate's service contract, and what has to come of it. */
+/** A test case from Restate's suites. It runs against a server whose handlers implement Restate's service contract. */
 import type { Mode } from "../../modes.ts";
 import type { Tester } from "../tester.ts";
 
 export type ConformanceCase = {
-  /** As in Restate's suites. */
+  /** The name of the case in Restate's suites. */
   readonly name: string;
-  /** The mode in which the case says anything, if not in both. */
+  /** Restricts the case to the one mode in which it is meaningful. By default it runs in both. */
   readonly only?: Mode;
   readonly run: (tester: Tester) => Promise<void>;
 };
 
-/** Shorter, for lists. */
+/** A shorthand for declaring cases in lists. */
 export function conformanceCase(name: string, run: ConformanceCase["run"]): ConformanceCase {
   return { name, run };
 }

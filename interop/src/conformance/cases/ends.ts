@@ -1,4 +1,7 @@
-/** `Cancellation` and `KillInvocation`: handlers that are in the middle of something when they are to end, one of them in a circle of calls. */
+/**
+ * The `Cancellation` and `KillInvocation` cases. They cancel or kill blocked handlers, including one that is deadlocked in a
+ * call cycle.
+ */
 import assert from "node:assert/strict";
 
 import {
@@ -21,7 +24,7 @@ async function unlock(tester: Tester, key: string): Promise<void> {
   await holder.unlock("go on", tester.once());
 }
 
-/** Waits until a called handler waits for the lock of its own caller. This never ends, as with Restate. */
+/** Waits until a callee is queued for the lock that its own caller holds. As in Restate, this deadlock never resolves. */
 async function stuck(tester: Tester, target: string, caller: string): Promise<void> {
   const query = `SELECT id FROM sys_invocation WHERE target = '${target}' AND status = 'pending'`;
   await tester.until("a circle", async () => (await tester.query(query)).length > 0);

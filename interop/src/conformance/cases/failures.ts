@@ -1,4 +1,4 @@
-/** `UserErrors`, `RunRetry`, `RunFlush` and `NonDeterminismErrors`. */
+/** The `UserErrors`, `RunRetry`, `RunFlush` and `NonDeterminismErrors` cases. */
 import assert from "node:assert/strict";
 
 import { SUSPENDED } from "../../modes.ts";
@@ -13,7 +13,7 @@ const TRIES = 3;
 const EVENTUAL_TRIES = 4;
 const FAILED = 500;
 
-/** However an SDK says that a handler did not do again what its journal has. */
+/** Matches the journal mismatch error of every SDK. */
 const MISMATCH = /mismatch|journal|non.?determin/i;
 
 const MESSAGE = "it is as it is";
@@ -33,8 +33,8 @@ async function fail(
 }
 
 /**
- * Checks the number of tries, which is exact if no process is killed. The handlers' process notes each try in a ledger that
- * outlives it. So a kill can add only one: the try whose result it lost.
+ * Checks the number of attempts, which is exact if no process is killed. The handler process records each attempt in a
+ * ledger that outlives the process, so a kill adds at most one attempt: the one whose result was lost.
  */
 function wasTried({ isKilled }: Tester, times: number, leastWithKill: number, expected: number): void {
   const holds = isKilled ? times >= leastWithKill && times <= expected + 1 : times === expected;
@@ -108,7 +108,7 @@ export const FAILURE_CASES: readonly ConformanceCase[] = [
   conformanceCase("RunRetry.withExhaustedAttempts", async (tester) => {
     const failing = tester.ingress.objectClient(Failing, tester.key("failing"));
     const times = await failing.sideEffectFailsAfterGivenAttempts(TRIES, tester.once());
-    // Attempts that cannot reach the handlers count as well, so fewer are left for the step.
+    // Attempts that cannot reach the handlers also count, which leaves fewer for the step.
     wasTried(tester, times, 1, TRIES);
   }),
   {

@@ -1,4 +1,7 @@
-/** Scopes, and how many of them run at once: of Restate's suites those that ask for what it calls vqueues. */
+/**
+ * Cases for scopes and their concurrency limits. In Restate's suites, these are the cases that require the "vqueues"
+ * feature.
+ */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 
@@ -12,14 +15,14 @@ import type { ConformanceCase } from "./case.ts";
 
 const SENT = 4;
 const ROOM = 2;
-/** A suspended invocation takes no concurrency slot. */
+/** These cases need `OPEN` mode, because a suspended invocation does not hold a concurrency slot. */
 const only = OPEN;
 
 async function limit(tester: Tester, pattern: string): Promise<void> {
   await tester.admin("PUT", "/limits/rules", [{ pattern, limits: { concurrency: ROOM } }]);
 }
 
-/** Sees them all through, one after the other, while no more than two ever run. */
+/** Cancels the invocations one at a time, and checks that no more than two ever run concurrently. */
 async function endOneByOne(tester: Tester, sent: readonly string[]): Promise<void> {
   const left = new Set(sent);
   const running = async (): Promise<string[]> => {

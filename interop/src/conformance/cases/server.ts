@@ -1,4 +1,4 @@
-/** Of Restate's `e2e-tests`, about what a server does around handlers, those that need nothing but Restate's service contract. */
+/** The cases from Restate's `e2e-tests` that test server behavior and need only Restate's service contract. */
 import assert from "node:assert/strict";
 
 import { Proxy } from "../services/calls.ts";
@@ -12,7 +12,10 @@ const OUTPUT_NOT_READY = 470;
 const BAD_REQUEST = 400;
 const AWAIT = { type: "awaitOne", command: { type: "createAwakeable", awakeableKey: "awk" } } as const;
 
-/** The id of the awakeable that an interpreter with this key waits for, which it keeps in its state. */
+/**
+ * Returns the id of the awakeable that the interpreter with this key is waiting for. The interpreter stores the id in its
+ * state.
+ */
 async function awakeableOf(tester: Tester, key: string): Promise<string> {
   let id = "";
   await tester.until("an awakeable", async () => {
@@ -25,7 +28,7 @@ async function awakeableOf(tester: Tester, key: string): Promise<string> {
   return id;
 }
 
-/** The server reads what each SDK writes in its own way: the ids of awakeables, and the schemas of handlers. */
+/** Cases for the data that each SDK formats differently: awakeable ids and handler schemas. */
 export const ENDPOINT_CASES: readonly ConformanceCase[] = [
   conformanceCase("AwakeableIngressEndpointTest.completeWithSuccess", async (tester) => {
     const key = tester.key("awakeable");
@@ -89,7 +92,7 @@ export const INGRESS_CASES: readonly ConformanceCase[] = [
     const counter = tester.ingress.objectSendClient(Counter, key);
     const once = tester.sendOnce<number>();
     const [first, second] = [await counter.add(2, once), await counter.add(2, once)];
-    // The first may have been answered by a server that died before its answer arrived.
+    // If the server was killed before its first response arrived, the client's retry gets "PreviouslyAccepted".
     if (!tester.isKilled) assert.equal(first.status, "Accepted");
     assert.match(first.invocationId, /^inv/);
     assert.deepEqual([second.status, second.invocationId], ["PreviouslyAccepted", first.invocationId]);
@@ -134,7 +137,7 @@ export const INGRESS_CASES: readonly ConformanceCase[] = [
     const counter = tester.ingress.objectClient(Counter, key);
     await counter.add(1, tester.once());
     const bytes = [...new TextEncoder().encode("41")];
-    // An object that is at work is not changed under its hands, which is what a retried handler may be.
+    // The server rejects a state change while the object is locked, and a retried handler may still hold the lock.
     await tester.until("the change", async () =>
       tester.accepts("POST", "/services/Counter/state", { object_key: key, new_state: { counter: bytes } }),
     );

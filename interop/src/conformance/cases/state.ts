@@ -1,4 +1,4 @@
-/** `State`, `WorkflowAPI`, `Ingress` and `ProxyRequestSigning`. */
+/** The `State`, `WorkflowAPI`, `Ingress` and `ProxyRequestSigning` cases. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -15,10 +15,10 @@ import { conformanceCase, type ConformanceCase } from "./case.ts";
 const UNAUTHORIZED = 401;
 const RAW_BYTES = 100;
 
-/** Returns the status with which handlers answer a request that does not come from the server. */
+/** Sends an unsigned request directly to the handlers and returns the response status. */
 async function askUnsigned(url: string, path: string): Promise<unknown> {
   const session = connect(url);
-  // What is lost with the session fails the request as well.
+  // A session error also fails the request, so it needs no handling here.
   session.on("error", () => {});
   try {
     const type = "application/vnd.restate.invocation.v6";
@@ -71,7 +71,7 @@ export const STATE_CASES: readonly ConformanceCase[] = [
   conformanceCase("WorkflowAPI.setAndResolve", async (tester) => {
     const workflow = tester.ingress.workflowClient(BlockAndWaitWorkflow, tester.key("workflow"));
     const submitted = await workflow.workflowSubmit("Francesco");
-    // The first may have been answered by a server that died before its answer arrived.
+    // If the server was killed before its first response arrived, the client's retry gets "PreviouslyAccepted".
     if (!tester.isKilled) assert.equal(submitted.status, "Accepted");
     await tester.until("a state", async () => (await workflow.getState(tester.once())) === "Francesco");
     await tester.insist(async () => workflow.unblock("Till", tester.once()));
@@ -92,10 +92,10 @@ export const STATE_CASES: readonly ConformanceCase[] = [
     assert.deepEqual([...echoed], [...bytes]);
   }),
 
-  // The handlers verify the signature in every case. This one shows that they would refuse a request without.
+  // The handlers verify the signature in all cases. This case shows that they reject an unsigned request.
   {
     name: "ProxyRequestSigning.requestSigningPass",
-    // The mode makes no difference here, and no process is killed in this one.
+    // The mode is irrelevant to this case. `SUSPENDED` is chosen because the kill suite does not use that mode.
     only: SUSPENDED,
     run: async (tester) => {
       assert.equal(await tester.ingress.objectClient(Counter, tester.key("signed")).get(tester.once()), 0);

@@ -1,4 +1,4 @@
-/** Of Restate's `e2e-tests`, what operators do. */
+/** The cases from Restate's `e2e-tests` that test operator actions. */
 import assert from "node:assert/strict";
 
 import { until } from "@holdfast/testkit";
@@ -12,7 +12,7 @@ const OFFICE: { readonly name: "Office" } = { name: "Office" };
 const REPAIRED: { readonly name: "Repaired" } = { name: "Repaired" };
 const FIRST_STEP = 1;
 
-/** One that failed and has been mended, and what its first step had said. */
+/** Lets an invocation fail, then fixes the cause. Returns the invocation id and the result of its first step. */
 async function mendedLater(tester: Tester): Promise<{ id: string; first: string }> {
   const name = tester.key("twice");
   const { invocationId: id } = await tester.ingress
@@ -24,7 +24,7 @@ async function mendedLater(tester: Tester): Promise<{ id: string; first: string 
   return { id, first };
 }
 
-/** Resumes the invocation until it has ended: it is paused again if its handler cannot be reached. */
+/** Resumes the invocation repeatedly until it completes. It may be paused again if its handler is unreachable. */
 async function endWell(tester: Tester, id: string, deployment = "keep"): Promise<void> {
   await tester.until(`the end of ${id}`, async () => {
     if ((await tester.status(id)) === "paused")
@@ -48,7 +48,7 @@ async function restart(tester: Tester, id: string, from: number): Promise<unknow
   return tester.result(new_invocation_id);
 }
 
-/** A deployment of its own, at an address that no other has. */
+/** Registers a new deployment at a unique address. */
 async function deploy(tester: Tester, version: string): Promise<string> {
   const path = `/${version}/${tester.key("deployed")}`;
   return until(() => tester.insist(() => tester.register(path)), `the deployment of ${path}`);

@@ -1,4 +1,4 @@
-/** `Sleep`, `Combinators` and `Signals`: waiting for one thing, and for several. */
+/** The `Sleep`, `Combinators` and `Signals` cases, in which handlers wait for one or more events. */
 import assert from "node:assert/strict";
 
 import {
@@ -27,7 +27,7 @@ const failingStep = (reason: string): Awaitable => ({ type: "runThrowTerminalExc
 
 type Sent = { readonly signalName: string } & ({ readonly value: string } | { readonly reason: string });
 
-/** Starts a handler that carries out the command, sends it the signals one after the other, and returns its result. */
+/** Starts a handler that executes the command, sends it the signals in order, and returns its result. */
 async function signalled(tester: Tester, command: Command, sent: readonly Sent[]): Promise<unknown> {
   const { invocationId } = await tester.ingress
     .objectSendClient(Interpreter, tester.key("signalled"))

@@ -1,4 +1,4 @@
-/** Services of Restate's service contract that call others. */
+/** The services in Restate's service contract that call other services. */
 import * as restate from "@restatedev/restate-sdk";
 
 import { AwakeableHolder, Counter } from "./objects.ts";
@@ -90,14 +90,17 @@ export const CancelTestRunner = restate.object({
 export const CancelTestBlockingService = restate.object({
   name: "CancelTestBlockingService",
   handlers: {
-    /** Hands out an awakeable to show that it has begun. Blocks in the operation once the awakeable is resolved. */
+    /**
+     * Publishes an awakeable to signal that the handler has started. Once the awakeable is resolved, blocks in the given
+     * operation.
+     */
     block: async (ctx: restate.ObjectContext, operation: Operation): Promise<void> => {
       const { id, promise } = ctx.awakeable();
       await ctx.objectClient(AwakeableHolder, ctx.key).hold(id);
       await promise;
       if (operation === "SLEEP") await ctx.sleep(FOR_EVER);
       else if (operation === "AWAKEABLE") await ctx.awakeable().promise;
-      // Waits for the lock that it holds itself.
+      // Deadlocks on the lock that this invocation holds.
       else await ctx.objectClient(CancelTestBlockingService, ctx.key).block(operation);
     },
     isUnlocked: async (_ctx: restate.ObjectContext) => {},
@@ -128,21 +131,24 @@ export const KillTestSingleton = restate.object({
 
 const begun = new Map<string, number>();
 
-/** True in every second attempt of the handler. */
+/** Returns true in every second attempt of the handler. */
 function isOtherTime({ key }: restate.ObjectContext): boolean {
   const times = (begun.get(key) ?? 0) + 1;
   begun.set(key, times);
   return times % 2 === 0;
 }
 
-/** Suspends the handler where that is done at every wait, and has an effect that nothing may have that diverged. */
+/**
+ * Sleeps, which forces a replay in `SUSPENDED` mode, and then increments a counter. A diverged handler must never reach the
+ * increment.
+ */
 async function finish(ctx: restate.ObjectContext): Promise<void> {
   await ctx.sleep(SHORT_MS);
   ctx.objectSendClient(Counter, ctx.key).add(1);
 }
 
 const SHORT_MS = 10;
-/** Key of an object whose state no case reads. */
+/** The key of an object whose state no case reads. */
 const OTHER = "abc";
 
 export const NonDeterministic = restate.object({

@@ -1,4 +1,4 @@
-/** `Failing` of Restate's service contract. */
+/** The `Failing` service of Restate's service contract. */
 import * as restate from "@restatedev/restate-sdk";
 
 import { timesTried, tried } from "./ledger.ts";
@@ -42,7 +42,7 @@ export const Failing = restate.object({
         },
         QUICK,
       ),
-    /** Returns how often the step was tried before it was given up. */
+    /** Returns the number of times the step ran before its retries were exhausted. */
     sideEffectFailsAfterGivenAttempts: async (ctx: restate.ObjectContext, maxRetryAttempts: number) => {
       const fail = (): void => {
         throw new Error(`Failed at attempt ${tried(ctx)}`);

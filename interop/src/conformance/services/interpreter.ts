@@ -1,9 +1,9 @@
-/** `VirtualObjectCommandInterpreter` of Restate's service contract: carries out commands, one after the other. */
+/** The `VirtualObjectCommandInterpreter` of Restate's service contract, which executes a list of commands in order. */
 import * as restate from "@restatedev/restate-sdk";
 
 const { RestatePromise } = restate;
 
-/** What can be waited for. */
+/** A command that creates something to wait for. */
 export type Awaitable =
   | { readonly type: "createAwakeable"; readonly awakeableKey: string }
   | { readonly type: "createSignal"; readonly signalName: string }

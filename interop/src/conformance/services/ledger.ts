@@ -1,4 +1,4 @@
-/** The folder that the program is given, with the ledger and the gates. Both outlive its process. */
+/** Accesses the ledger and the gates. Both are files in the directory passed to the program, so they outlive its process. */
 import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -12,12 +12,12 @@ export function note(line: string): void {
   appendFileSync(file("ledger"), `${line}\n`);
 }
 
-/** True once the test has made the file. */
+/** Returns true once the test has created the gate's file. */
 export function isOpen(gate: string): boolean {
   return existsSync(file(gate));
 }
 
-/** Notes that an invocation tries something. Returns how often it has, in this process and in those before. */
+/** Records an attempt of the invocation. Returns the total number of attempts, including those in earlier processes. */
 export function tried(ctx: Context): number {
   note(ctx.request().id);
   return timesTried(ctx);

@@ -1,4 +1,4 @@
-/** Objects of Restate's service contract that keep something. */
+/** The stateful objects of Restate's service contract. */
 import * as restate from "@restatedev/restate-sdk";
 
 const COUNT = "counter";
@@ -46,7 +46,7 @@ export const ListObject = restate.object({
 
 type Entry = { readonly key: string; readonly value: string };
 
-/** Every entry is a key of the object's state. */
+/** Stores each entry as a separate key in the object's state. */
 export const MapObject = restate.object({
   name: "MapObject",
   handlers: {
@@ -67,7 +67,7 @@ export const MapObject = restate.object({
 
 const ID = "id";
 
-/** Where handlers leave the awakeable that they wait for. */
+/** Stores the id of the awakeable that another handler is waiting for. */
 export const AwakeableHolder = restate.object({
   name: "AwakeableHolder",
   handlers: {

@@ -1,4 +1,4 @@
-/** Handlers that operators have something to do with: they fail until they are mended, and are deployed again. */
+/** Handlers for the operator cases. They fail until the cause is fixed or a new version is deployed. */
 import * as restate from "@restatedev/restate-sdk";
 
 import { isOpen } from "./ledger.ts";
@@ -21,7 +21,7 @@ export const Workshop = restate.service({
       if (!isOpen(name)) throw new Error("broken");
       return ctx.run("work", () => "whole");
     },
-    /** Returns what its first step said, unless it fails: until it is mended. */
+    /** Returns the result of its first step. Until the gate is open, fails with that result as the error message. */
     twice: async (ctx: restate.Context, name: string) => {
       const first = await ctx.run("first", () => crypto.randomUUID());
       if (!isOpen(name)) throw new restate.TerminalError(first);
@@ -30,7 +30,7 @@ export const Workshop = restate.service({
   },
 });
 
-/** Says which version it is, before and after it waits. */
+/** Creates the services of one version. `Office.wait` reports its version before and after waiting. */
 export function versioned(version: string) {
   const Office = restate.object({
     name: "Office",

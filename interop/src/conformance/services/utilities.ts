@@ -1,4 +1,4 @@
-/** What else Restate's service contract has: `TestUtilsService` and `BlockAndWaitWorkflow`. */
+/** The remaining services of Restate's service contract: `TestUtilsService` and `BlockAndWaitWorkflow`. */
 import { setTimeout } from "node:timers/promises";
 
 import * as restate from "@restatedev/restate-sdk";
@@ -24,7 +24,7 @@ export const TestUtilsService = restate.service({
       { input: restate.serde.binary, output: restate.serde.binary },
       async (_ctx: restate.Context, input: Uint8Array) => input,
     ),
-    /** Counts in this attempt alone: what is replayed does not run. */
+    /** Counts only the steps executed in this attempt. Replayed steps do not run. */
     countExecutedSideEffects: async (ctx: restate.Context, increments: number) => {
       let executed = 0;
       for (let step = 0; step < increments; step++) {
@@ -34,7 +34,7 @@ export const TestUtilsService = restate.service({
       }
       return executed;
     },
-    /** Each step notes its name in the ledger, and waits for the gate of that name. */
+    /** Each step records its name in the ledger and waits for the gate of that name. */
     gatedSteps: async (ctx: restate.Context, steps: readonly string[]) => {
       for (const step of steps) {
         await ctx.run("gated", async () => {
