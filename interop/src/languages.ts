@@ -1,31 +1,34 @@
-/** The programs in other languages, and those that bring their own packages: where they are, how they are built, and how they are run. */
+/**
+ * Describes where the test programs are and how to build and run them. These programs are in other languages or have their
+ * own dependencies.
+ */
 import { createHash } from "node:crypto";
 import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const FOLDER = fileURLToPath(new URL("../languages/", import.meta.url));
-/** What is built lies here, out of git. */
+/** The directory for build output, which git ignores. */
 const BUILT: string = join(FOLDER, ".built");
 
-/** A program that is tried when it has been built. */
+/** A test program. Its tests run only if it has been built. */
 export type Program = {
   readonly name: string;
-  /** What it needs on the machine, in words. Whether that is there is found out by the first command of `build`. */
+  /** A description of the required toolchain. The first `build` command detects whether it is installed. */
   readonly tool: string;
-  /** Commands that build it, run one after the other in `folder`. */
+  /** The build commands, which run in order in `folder`. */
   readonly build: ReadonlyArray<readonly [command: string, ...args: string[]]>;
   readonly folder: string;
-  /** Made by the last of them. */
+  /** The file that the last build command creates. */
   readonly product: string;
 };
 
 export type Language = Program & {
-  /** The SDK and its version, under the name that its package manager uses. */
+  /** The SDK's package name and version. */
   readonly sdk: string;
-  /** Serves the program; the port and the folder of its ledger and gates follow. */
+  /** The command that runs the program. The port and the directory for the ledger and gates are appended as arguments. */
   readonly run: readonly [command: string, ...args: string[]];
-  /** Cases of Restate's conformance suite that need features that the SDK does not have: beginnings of their names. */
+  /** The name prefixes of the conformance cases that need features missing from this SDK. */
   readonly lacks: readonly string[];
 };
 
@@ -37,7 +40,7 @@ const python = join(BUILT, "python");
 const pythonFolder = join(FOLDER, "python");
 const goProgram = join(BUILT, "go", "program");
 
-/** What Maven builds in the folder of this name. The SDKs for Java and Kotlin have one core, so they lack the same. */
+/** Describes the Maven project in `folder`. The Java and Kotlin SDKs share one core, so they lack the same features. */
 function onJvm(folder: string, main: string): Omit<Language, "name" | "sdk"> {
   const built = join(BUILT, folder);
   const product = join(built, "program.jar");
@@ -45,10 +48,10 @@ function onJvm(folder: string, main: string): Omit<Language, "name" | "sdk"> {
   return {
     tool: "Maven and a JDK of 17 or newer",
     folder: join(FOLDER, folder),
-    // Anew: a library of an earlier build would hide that one is missing.
+    // Always clean first. A library left from an earlier build could hide a missing dependency.
     build: [["mvn", "--batch-mode", "--quiet", "clean", "package"]],
     product,
-    // It runs for seconds: to start quickly is worth more than to run quickly.
+    // The program runs for only seconds, so these flags favor startup time over peak speed.
     run: ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classPath, main],
     lacks: [
       "UserErrors.withMetadata",
@@ -91,7 +94,7 @@ export const LANGUAGES: readonly Language[] = [
       [join(python, "bin", "pip"), "install", "--quiet", "--requirement", "requirements.txt"],
     ],
     product: join(python, "bin", "hypercorn"),
-    // What Python compiles would lie beside its sources, and count as one of them.
+    // `-B` prevents bytecode files, which would be written next to the sources and change their hash.
     run: [join(python, "bin", "python"), "-B", join(pythonFolder, "program.py")],
     lacks: [],
   },
@@ -119,7 +122,7 @@ export const LANGUAGES: readonly Language[] = [
 
 const harnessFolder = join(FOLDER, "typescript");
 
-/** A program in the test harness of the SDK for TypeScript, which brings packages that nothing else here needs. */
+/** The program that uses the TypeScript SDK's test harness. It has dependencies that nothing else in the repository needs. */
 export const TYPESCRIPT_HARNESS: Program = {
   name: "TypeScript (harness)",
   tool: "npm",
@@ -134,14 +137,14 @@ export function languageNamed(name: string): Language {
   return language;
 }
 
-/** Whether the product is that of the sources as they are now. */
+/** Returns true if the build output is up to date with the sources. */
 export function isBuilt(program: Program): boolean {
   if (program.build.length === 0) return true;
   const stamp = stampOf(program);
   return existsSync(program.product) && existsSync(stamp) && readFileSync(stamp, "utf8") === hashOf(program);
 }
 
-/** To be called when the product was made. */
+/** Records the hash of the sources after a successful build. */
 export function markBuilt(program: Program): void {
   mkdirSync(BUILT, { recursive: true });
   writeFileSync(stampOf(program), hashOf(program));
@@ -164,12 +167,15 @@ function hashOf({ folder }: Program): string {
   return hash.digest("hex");
 }
 
-/** True if the language's SDK has what the case needs. */
+/** Returns true if the language's SDK has the features that the case needs. */
 export function canTry({ lacks }: Language, name: string): boolean {
   return !lacks.some((beginning) => name.startsWith(beginning));
 }
 
-/** How the names of a language's conformance tests begin. The table of docs/compatibility.md finds its column by that. */
+/**
+ * Returns the name prefix of a language's conformance tests. The table in docs/compatibility.md uses it to assign tests to
+ * columns.
+ */
 export function suiteTitle({ name }: Language): string {
   return `Restate's SDK for ${name}, `;
 }

@@ -1,7 +1,8 @@
 /**
- * `npm run test:interop`: builds the programs in other languages, as far as the machine has what they need, and runs all tests of
- * this workspace, with every kill. `-- --write` writes what came of it into docs/compatibility.md. `-- --from FILE`, once for each, writes what came of
- * parts that were run before (`npm run test:long -- --only interop/src/go/ --results FILE`), and runs nothing.
+ * The entry point of `npm run test:interop`. Builds the programs whose toolchains are installed, and runs all tests of this
+ * workspace with every kill. `-- --write` writes the results to docs/compatibility.md. `-- --from FILE`, which can be
+ * repeated, runs nothing and writes the results of earlier partial runs (`npm run test:long -- --only interop/src/go/
+ * --results FILE`).
  */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";

@@ -1,8 +1,8 @@
-/** The two ways in which handlers wait. Every language is tried in both. */
+/** The two modes in which handlers wait. Every language is tested in both. */
 
 export type Mode = { readonly name: string; readonly inactivityTimeoutMs: number };
 
-/** Longer than any test waits, so that no attempt is suspended because the machine is slow. */
+/** Longer than any wait in a test, so that a slow machine cannot cause a suspension. */
 const HOUR_MS = 3_600_000;
 
 export const OPEN: Mode = { name: "with both directions open", inactivityTimeoutMs: HOUR_MS };

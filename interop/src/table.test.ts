@@ -9,15 +9,15 @@ function finished(kind: FinishedTest["kind"], language: string, name: string): F
   return { kind, name: `${suiteTitle(languageNamed(language))}in some mode › ${name}` };
 }
 
-describe("the table of compatibility", () => {
-  it("has a row for every case that all languages are tried with", () => {
+describe("the compatibility table", () => {
+  it("has a row for every case that runs in all languages", () => {
     assert.deepEqual(
       SDK_CASES.filter(({ name }) => rowOf(name) === undefined),
       [],
     );
   });
 
-  it("says what the tests of a row said, and that it fails if one of them does", () => {
+  it("summarizes the tests of each row, and shows a failure if any of them fails", () => {
     const tests = [
       finished("pass", "TypeScript", "Signals.resolve"),
       finished("pass", "Go", "Signals.resolve"),

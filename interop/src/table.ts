@@ -1,10 +1,10 @@
-/** The table of docs/compatibility.md. Every cell is what tests said. */
+/** Generates the table in docs/compatibility.md from test results. */
 import { canTry, LANGUAGES, suiteTitle, type Language } from "./languages.ts";
 
-/** As `npm test -- --results` writes them. The name ends with that of the conformance case. */
+/** A test result as written by `npm test -- --results`. The name ends with the name of the conformance case. */
 export type FinishedTest = { readonly kind: "pass" | "fail" | "skip"; readonly name: string };
 
-/** A case belongs to the first row that has a beginning of its name. An SDK lacks all cases of a row, or none. */
+/** A case belongs to the first row that lists a prefix of its name. An SDK must lack either all cases of a row or none. */
 const ROWS: ReadonlyArray<readonly [feature: string, ...beginnings: string[]]> = [
   ["steps and their retries", "RunRetry.", "RunFlush."],
   ["state of objects", "State."],

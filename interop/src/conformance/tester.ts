@@ -1,4 +1,4 @@
-/** What a case does with a server: over Restate's client for TypeScript, and over Restate's admin API. */
+/** The operations that a case performs on a server, through Restate's TypeScript client and Restate's admin API. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
@@ -8,11 +8,11 @@ import { connect, HttpCallError, Opts, SendOpts, type Ingress } from "@restatede
 import type { ServedProgram } from "./served-program.ts";
 
 const OUTPUT_NOT_READY = 470;
-/** Of `sys_invocation`. */
+/** The `sys_invocation` statuses of an invocation that has not started. */
 const NOT_BEGUN: ReadonlySet<string> = new Set(["pending", "scheduled", "ready"]);
 const PATIENCE_MS = 200_000;
 const LOOK_AGAIN_MS = 10;
-/** A server that is killed is back within a second, on a machine that has nothing else to do. */
+/** A killed server restarts within a second on an idle machine. */
 const RETRY = {
   maxAttempts: false,
   maxDuration: PATIENCE_MS,
@@ -28,7 +28,7 @@ type Addresses = {
 
 let keys = 0;
 
-/** A failure, as a caller gets it over HTTP. */
+/** A failure as reported to an HTTP caller. */
 type Refusal = {
   readonly status: number;
   readonly message: string;
@@ -38,9 +38,9 @@ type Refusal = {
 type Answer = { readonly status: number; readonly text: string; readonly headers: Headers };
 
 export class Tester {
-  /** Whether a process is killed while the case runs: what it counts in memory begins anew then. */
+  /** True if a process is killed during the case, which resets that process's in-memory counters. */
   readonly isKilled: boolean;
-  /** While a process is killed it tries again what the network fails, where that is safe: where a call has an idempotency key. */
+  /** The ingress client. If `isKilled` is true, it retries network failures of calls that have an idempotency key. */
   readonly ingress: Ingress;
   readonly addresses: Addresses;
   readonly program: ServedProgram;
@@ -52,23 +52,23 @@ export class Tester {
     this.ingress = connect({ url: addresses.ingressUrl, retry: isKilled ? RETRY : false });
   }
 
-  /** A key that no other case has, nor this one when it runs again. */
+  /** Returns a key that is unique across cases and across reruns of the same case. */
   key(what: string): string {
     keys += 1;
     return `${what}-${keys}`;
   }
 
-  /** Options of a call that is carried out once, however often it is sent. */
+  /** Returns call options with a new idempotency key, so that the call executes once even if it is retried. */
   once<Input, Output>(headers: Record<string, string> = {}): Opts<Input, Output> {
     return Opts.from({ idempotencyKey: randomUUID(), headers });
   }
 
-  /** As `once`, of what is not waited for. */
+  /** Like `once`, but for one-way sends. */
   sendOnce<Input>(): SendOpts<Input> {
     return SendOpts.from({ idempotencyKey: randomUUID() });
   }
 
-  /** Repeats a request that failed because a process was killed. Only for requests that may be repeated. */
+  /** Retries a request that failed because a process was killed. Use it only for requests that are safe to retry. */
   async insist<Value>(what: () => Promise<Value>): Promise<Value> {
     const deadline = performance.now() + PATIENCE_MS;
     for (;;) {
@@ -81,7 +81,7 @@ export class Tester {
     }
   }
 
-  /** Calls `holds` again and again until it returns true. */
+  /** Polls `holds` until it returns true. */
   async until(what: string, holds: () => Promise<boolean>): Promise<void> {
     const deadline = performance.now() + PATIENCE_MS;
     while (!(await this.insist(holds))) {
@@ -90,7 +90,7 @@ export class Tester {
     }
   }
 
-  /** Waits for the failure of a call. */
+  /** Waits for a call to fail and returns the failure. */
   async refusal(call: PromiseLike<unknown>): Promise<Refusal> {
     try {
       await call;
@@ -102,7 +102,7 @@ export class Tester {
     return assert.fail("the call did not fail");
   }
 
-  /** The result of what was sent. */
+  /** Waits for the result of a one-way send. */
   async result(invocationId: string): Promise<unknown> {
     return this.ingress.result<unknown>({ invocationId, status: "Accepted", attachable: true });
   }
@@ -115,42 +115,45 @@ export class Tester {
     return true;
   }
 
-  /** Waits until all that was called or sent with a key has ended: what comes later than one looks would not be seen. */
+  /** Waits until all invocations for a key have completed, so that a later check cannot miss their effects. */
   async settled(key: string): Promise<void> {
     const query = `SELECT id FROM sys_invocation WHERE target_service_key = '${key}' AND status <> 'completed'`;
     await this.until(`the end of all of ${key}`, async () => (await this.query(query)).length === 0);
   }
 
-  /** What the ingress answers a GET. Asks again when the network fails. */
+  /** Sends a GET request to the ingress. Retries network failures. */
   async get(path: string): Promise<Answer> {
     return this.insist(() => ask(`${this.addresses.ingressUrl}${path}`));
   }
 
-  /** Asked for again and again, as an operator would, until the invocation has ended. */
+  /** Cancels or kills an invocation, and repeats the request until the invocation has completed, as an operator would. */
   async end(invocationId: string, how: "cancel" | "kill"): Promise<void> {
     await this.until(`the ${how} of ${invocationId}`, async () => {
       const { status, text } = await this.#askAdmin("PATCH", `/invocations/${invocationId}/${how}`);
-      // The server refuses one that has ended.
+      // The server rejects the request if the invocation has already completed.
       assert.ok(status < 300 || status === 404 || status === 409, `${status}: ${text}`);
       return this.hasEnded(invocationId);
     });
   }
 
-  /** What Restate's admin API answers. Asks again when the network fails. */
+  /** Sends a request to Restate's admin API and returns the response body. Retries network failures. */
   async admin<Body>(method: string, path: string, body?: object): Promise<Body> {
     const { status, text } = await this.insist(() => this.#askAdmin(method, path, body));
     assert.ok(status < 300, `${method} ${path}: ${status} ${text}`);
     return JSON.parse(text === "" ? "{}" : text) as Body;
   }
 
-  /** Sends a request to Restate's admin API. Returns false if the server refuses it in the present state. */
+  /** Sends a request to Restate's admin API. Returns false if the server rejects it because of the current state. */
   async accepts(method: string, path: string, body?: object): Promise<boolean> {
     const { status, text } = await this.insist(() => this.#askAdmin(method, path, body));
     assert.ok(status < 300 || status === 409 || status === 425, `${method} ${path}: ${status} ${text}`);
     return status < 300;
   }
 
-  /** Registers what the program serves under a path. Returns the deployment's id, or nothing while the program is starting. */
+  /**
+   * Registers the deployment that the program serves under `path`. Returns its id, or undefined if the program is still
+   * starting.
+   */
   async register(path: string): Promise<string | undefined> {
     const uri = `${this.addresses.handlersUrl}${path}`;
     const { status, text } = await this.#askAdmin("POST", "/deployments", { uri });
@@ -159,7 +162,7 @@ export class Tester {
     return (JSON.parse(text) as { id: string }).id;
   }
 
-  /** As in `sys_invocation`. */
+  /** Returns the invocation's status in `sys_invocation`. */
   async status(invocationId: string): Promise<string | undefined> {
     const [row] = await this.query<{ status: string }>(
       `SELECT status FROM sys_invocation WHERE id = '${invocationId}'`,
@@ -167,17 +170,17 @@ export class Tester {
     return row?.status;
   }
 
-  /** Rows of what SQL asks. */
+  /** Runs a SQL query and returns its rows. */
   async query<Row>(query: string): Promise<Row[]> {
     return (await this.admin<{ rows: Row[] }>("POST", "/query", { query })).rows;
   }
 
-  /** Waits until a query shows this status. */
+  /** Waits until the invocation has the given status. */
   async becomes(invocationId: string, status: string): Promise<void> {
     await this.until(`${invocationId} ${status}`, async () => (await this.status(invocationId)) === status);
   }
 
-  /** Waits until an invocation has begun, so that its handler gets the signals that are sent next. */
+  /** Waits until an invocation has started, so that its handler receives the signals that are sent next. */
   async begun(invocationId: string): Promise<void> {
     await this.until(`the beginning of ${invocationId}`, async () => {
       const status = await this.status(invocationId);
@@ -185,7 +188,7 @@ export class Tester {
     });
   }
 
-  /** What is in the journal of an invocation so far, in its order: "Command: Run" and the like. */
+  /** Returns the entry types of the invocation's journal in order, such as "Command: Run". */
   async journal(invocationId: string): Promise<string[]> {
     const rows = await this.query<{ entry_type: string }>(
       `SELECT entry_type FROM sys_journal WHERE id = '${invocationId}' ORDER BY index`,
@@ -205,7 +208,7 @@ async function ask(url: string, init?: RequestInit): Promise<Answer> {
   return { status: answer.status, text: await answer.text(), headers: answer.headers };
 }
 
-/** True if the connection failed before the end of the response, for which `fetch` throws a TypeError. */
+/** Returns true if the connection failed before the response was complete. `fetch` throws a `TypeError` in that case. */
 function isOfTheNetwork(error: unknown): boolean {
   return error instanceof TypeError;
 }

@@ -1,4 +1,7 @@
-/** The client of the ingress in Restate's SDK for Go, against the services of the program in Go: one run of all it does. */
+/**
+ * Tests the ingress client of Restate's Go SDK against the Go program's services. A single run exercises all of its
+ * features.
+ */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { before, describe, it } from "node:test";
@@ -9,7 +12,7 @@ import { Harness } from "../conformance/harness.ts";
 import { isBuilt, languageNamed } from "../languages.ts";
 import { OPEN } from "../modes.ts";
 
-/** Of the whole run. It takes a second. */
+/** The timeout for the whole run, which normally takes a second. */
 const CLIENT_TIMEOUT_MS = 300_000;
 
 const notReady = { kind: "not ready", code: 470, isTerminal: false };
@@ -18,7 +21,7 @@ const refused = { kind: "failed", code: 400, isTerminal: false };
 const thatWasIt = { kind: "failed", code: 500, message: "that was it", isTerminal: true };
 const added = { oldValue: 0, newValue: 7 };
 
-/** What it prints, by the name of its line. */
+/** The expected output of the client, by line name. */
 const EXPECTED: ReadonlyArray<readonly [name: string, title: string, result: unknown]> = [
   ["call", "calls a service", "there"],
   ["headers", "calls with headers", "seen"],
@@ -48,7 +51,7 @@ const EXPECTED: ReadonlyArray<readonly [name: string, title: string, result: unk
 
 const go = languageNamed("Go");
 if (isBuilt(go)) {
-  describe("The client of the ingress in Restate's SDK for Go", () => {
+  describe("The ingress client of Restate's SDK for Go", () => {
     let results: ReadonlyMap<string, unknown>;
     before(async () => {
       await using harness = await Harness.start(go, OPEN);
@@ -58,7 +61,7 @@ if (isBuilt(go)) {
     for (const [name, title, result] of EXPECTED)
       it(title, () => assert.deepEqual(results.get(name), result));
 
-    it("says nothing else", () => assert.equal(results.size, EXPECTED.length));
+    it("prints no other results", () => assert.equal(results.size, EXPECTED.length));
   });
 } else {
   notTried(go, "its client of the ingress");

@@ -1,7 +1,7 @@
 /**
- * `holdfast serve` in place of a container of our image: with the image's environment and command and what the container is
- * given, and with names of its own for other machines. Everything else is that of this machine: what would be published ports and
- * a directory inside the container are said as arguments.
+ * Runs `holdfast serve` as a stand-in for a container of our image. The process gets the image's environment and command,
+ * the container's settings and a private /etc/hosts. It shares everything else with the host, so the published ports and the
+ * data directory are passed as arguments.
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -11,32 +11,32 @@ import { Child, freePort, HOLDFAST, TemporaryDirectory } from "@holdfast/testkit
 
 import type { Image } from "./image.ts";
 
-/** As a client of Docker asks for it, as far as it is heeded. */
+/** The supported fields of a Docker client's request to create a container. */
 export type ContainerRequest = {
-  /** NAME=VALUE each. */
+  /** Entries of the form NAME=VALUE. */
   readonly Env?: readonly string[] | null;
   readonly Cmd?: readonly string[] | null;
   readonly Labels?: Readonly<Record<string, string>> | null;
   readonly HostConfig?: {
-    /** NAME:ADDRESS each; the address "host-gateway" is this machine. */
+    /** Entries of the form NAME:ADDRESS. The address "host-gateway" means this machine. */
     readonly ExtraHosts?: readonly string[] | null;
   };
 };
 
 const INGRESS = "8080/tcp";
 const ADMIN = "9070/tcp";
-/** Mounts its first argument over /etc/hosts, where only its own namespace sees it, and becomes the rest. */
+/** Mounts its first argument over /etc/hosts in the current mount namespace, then executes the remaining arguments. */
 const WITH_HOSTS = 'mount --bind "$0" /etc/hosts && exec "$@"';
 const NAMESPACE = ["unshare", "--mount", "--map-root-user"] as const;
 
-/** Whether this machine lets a process have names of its own. */
+/** Returns true if this machine allows a process to have a private /etc/hosts. */
 export function canNameHosts(): boolean {
   const [command, ...args] = NAMESPACE;
   return spawnSync(command, [...args, "sh", "-c", WITH_HOSTS, "/etc/hosts", "true"]).status === 0;
 }
 
 export class ContainerProcess {
-  /** By the port inside of the container. */
+  /** Maps container ports to host ports. */
   readonly ports: Readonly<Record<string, number>>;
   readonly #directory = new TemporaryDirectory();
   readonly #process: Child;
@@ -68,7 +68,7 @@ export class ContainerProcess {
     return this.#process.exit === undefined;
   }
 
-  /** The end of what it printed. */
+  /** The tail of the process's output. */
   get output(): string {
     return this.#process.output;
   }

@@ -1,6 +1,6 @@
 /**
- * A stand-in for Docker's engine, for machines without one: as much of its HTTP API as the libraries called testcontainers ask
- * to run one image, which is ours. A container is a process. Everything that is not here is refused, and the test with it.
+ * A stand-in for Docker Engine on machines without Docker. It implements the part of the HTTP API that the Testcontainers
+ * libraries need to run our image. Each container is a process. Any other request is rejected, which fails the test.
  */
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -37,7 +37,7 @@ export class DockerEngine {
     ["POST", /^\/containers\/(\w+)\/start$/, (id) => this.#start(id)],
     ["GET", /^\/containers\/(\w+)\/json$/, (id) => this.#inspect(id)],
     ["POST", /^\/containers\/(\w+)\/stop$/, (id) => this.#stop(id)],
-    // It stays known, for what it printed.
+    // Keep the container's entry so that its output stays available.
     ["DELETE", /^\/containers\/(\w+)$/, (id) => this.#stop(id)],
   ];
 
@@ -51,7 +51,7 @@ export class DockerEngine {
     });
   }
 
-  /** With these images, by their names. */
+  /** Starts the engine with the given images, keyed by name. */
   static async start(images: ReadonlyMap<string, Image>): Promise<DockerEngine> {
     const engine = new DockerEngine(images);
     engine.#server.listen(0, "127.0.0.1");
@@ -59,12 +59,12 @@ export class DockerEngine {
     return engine;
   }
 
-  /** For the variable DOCKER_HOST. */
+  /** The value for the `DOCKER_HOST` environment variable. */
   get address(): string {
     return `tcp://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
-  /** What was refused, and the end of what containers printed. */
+  /** The rejected requests and the tail of each container's output. */
   get output(): string {
     const printed = [...this.#containers.values()].map(({ process }) => process?.output ?? "");
     return [this.#output, ...printed].join("\n");
@@ -106,7 +106,7 @@ export class DockerEngine {
     return DONE;
   }
 
-  /** Those that run. */
+  /** Lists the running containers. */
   #list(): Answer {
     const running = [...this.#containers].filter(([, { process }]) => process?.isRunning ?? false);
     const body = running.map(([id, { request }]) => ({

@@ -1,17 +1,17 @@
-/** What a Dockerfile of this repository says about the process of an image. Files and users of the image are not looked at. */
+/** The process configuration of an image, read from a Dockerfile in this repository. The image's files and users are ignored. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 
 export type Image = {
   readonly environment: Readonly<Record<string, string>>;
-  /** Program and arguments. */
+  /** The program and its arguments. */
   readonly entrypoint: readonly string[];
   readonly command: readonly string[];
 };
 
 const NOTHING: Image = { environment: {}, entrypoint: [], command: [] };
 
-/** The image that `docker build --target STAGE` makes. */
+/** Returns the configuration of the image that `docker build --target STAGE` would build. */
 export function imageOf(dockerfile: string, stage: string): Image {
   const images = new Map<string, Image>();
   let name = "";

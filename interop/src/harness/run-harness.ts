@@ -1,4 +1,4 @@
-/** Runs a program that tests a service with the harness of its SDK, as its users do, with our image behind Docker's API. */
+/** Runs a program that tests a service with its SDK's test harness, as a user would. The Docker stand-in serves our image. */
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -7,12 +7,15 @@ import { DockerEngine } from "./docker-engine.ts";
 import { imageOf } from "./image.ts";
 
 const DOCKERFILE = fileURLToPath(new URL("../../../tools/package/Dockerfile", import.meta.url));
-/** The tag of the image that is built here, and the image that the harnesses start by default. */
+/** The tag of our image. `THEIRS` is the image that the harnesses start by default. */
 export const IMAGE = "holdfast:testing";
 const THEIRS = "docker.io/restatedev/restate:latest";
 const TIMEOUT_MS = 600_000;
 
-/** Returns what the program prints, which is JSON. Rejects with all that was said if it fails. */
+/**
+ * Returns the program's output, parsed as JSON. If the program fails, rejects with the output of the engine and its
+ * containers.
+ */
 export async function runHarness([command, ...args]: readonly [string, ...string[]]): Promise<unknown> {
   const image = imageOf(DOCKERFILE, "testing");
   const engine = await DockerEngine.start(
@@ -24,9 +27,9 @@ export async function runHarness([command, ...args]: readonly [string, ...string
   const env = {
     ...process.env,
     DOCKER_HOST: engine.address,
-    // Ends forgotten containers by way of Docker's socket. Ours end with this process.
+    // Ryuk removes leaked containers through the Docker socket. Ours exit with this process.
     TESTCONTAINERS_RYUK_DISABLED: "true",
-    // In a container itself, the library for Python would look for the others' network.
+    // Otherwise the Python library would look for the container network when it runs inside a container itself.
     TESTCONTAINERS_CONNECTION_MODE: "docker_host",
   };
   try {

@@ -1,4 +1,4 @@
-/** The test harnesses of Restate's SDKs, unmodified, which start Holdfast where they would start Restate. */
+/** Runs the unmodified test harnesses of Restate's SDKs with Holdfast in place of Restate. */
 import assert from "node:assert/strict";
 import { before, describe, it } from "node:test";
 
@@ -8,7 +8,7 @@ import { canNameHosts } from "./container.ts";
 import { IMAGE, runHarness } from "./run-harness.ts";
 
 type Results = {
-  /** Which attempt of a handler with three waits came to its last step. */
+  /** The attempt in which a handler with three await points reached its last step. */
   readonly attempt: number;
   readonly attemptOfReplays: number;
   readonly withoutRetries: { readonly status: number; readonly attempts: number };
@@ -19,7 +19,10 @@ const NAMED_HOSTS = {
   tool: "Linux, and leave to mount a file in a namespace of one's own",
 };
 
-/** `run` is given the name of the image as its last argument. `more` declares further tests of what it prints. */
+/**
+ * Declares the harness tests. `run` receives the image name as its last argument. `more` declares additional tests of its
+ * output.
+ */
 export function harnessSuite(
   program: Program,
   run: readonly [string, ...string[]],
@@ -41,11 +44,11 @@ export function harnessSuite(
 
     it("starts Holdfast, registers the services and calls them", () => assert.equal(results.attempt, 1));
 
-    it("has every wait end an attempt where it is asked to replay always", () => {
+    it("suspends the handler at every wait when configured to always replay", () => {
       assert.equal(results.attemptOfReplays, 3);
     });
 
-    it("has a handler fail the first time where it is asked not to retry", () => {
+    it("fails a handler after its first attempt when retries are disabled", () => {
       assert.deepEqual(results.withoutRetries, { status: 500, attempts: 1 });
     });
 

@@ -1,4 +1,4 @@
-/** An operator gives a step of a handler of Restate's SDK its result. */
+/** Tests that an operator can supply the result of a step in a Restate SDK handler. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
@@ -20,7 +20,7 @@ const shop = restate.service({
 });
 
 for (const serve of [serveOverHttp2, serveOverHttp1]) {
-  it(`a paused handler of Restate's SDK goes on behind a step that was given its result (${serve.name})`, async () => {
+  it(`a paused Restate SDK handler resumes after a step that an operator completed (${serve.name})`, async () => {
     const world = await World.open([await serve({ services: [shop] })]);
     const run = await world.client.send(ref("shop/order"));
     await until(

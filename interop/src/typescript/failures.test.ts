@@ -1,4 +1,4 @@
-/** What the server makes of the failures of Restate's SDK, as Restate's tools read it with SQL. */
+/** Tests how the server records failures from Restate's SDK, by querying them with SQL as Restate's tools do. */
 import assert from "node:assert/strict";
 import { before, describe, it } from "node:test";
 
@@ -12,7 +12,7 @@ const HOUR_MS = 3_600_000;
 
 const attempts = new Map<string, number>();
 
-/** Called once in each attempt. Counts from 1. */
+/** Returns the attempt number, starting at 1. Call it once per attempt. */
 function nextAttempt(ctx: restate.Context): number {
   const { id } = ctx.request();
   const attempt = (attempts.get(id) ?? 0) + 1;
@@ -30,7 +30,7 @@ const quick = restate.service({
   name: "quick",
   options: retriedEvery(5),
   handlers: {
-    /** Fails in another way in each attempt, until it is given up. */
+    /** Fails in a different way in each attempt, until its retries are exhausted. */
     varied: async (ctx: restate.Context) => {
       const attempt = nextAttempt(ctx);
       if (attempt === 1) throw new Error("in the handler");
@@ -70,18 +70,18 @@ const slow = restate.service({
   },
 });
 
-describe("the failures of a handler of Restate's SDK", () => {
+describe("the failures of a Restate SDK handler", () => {
   const whole = new WholeServer(() => serveOverHttp2({ services: [quick, slow] }));
   before(() => whole.register());
 
-  /** The one column that is asked for. */
+  /** Runs a query that selects one column and returns its values. */
   const query = async (sql: string): Promise<string[]> => {
     const { rows } = (await whole.admin("query", { query: sql })) as { rows: Record<string, string>[] };
     return rows.flatMap((row) => Object.values(row));
   };
   const of = (handler: string): string => `i.target = 'quick/${handler}'`;
 
-  it("each name the command that they belong to, and no other", async () => {
+  it("each identify the command that caused them", async () => {
     await assert.rejects(whole.call("quick/varied"), /mismatch/);
     const events = await query(
       `SELECT e.event_json FROM sys_invocation i JOIN sys_journal_events e ON e.id = i.id
@@ -121,11 +121,11 @@ describe("the failures of a handler of Restate's SDK", () => {
     ]);
   });
 
-  it("can ask for the next attempt earlier than the service's policy", async () => {
+  it("can request an earlier retry than the service's policy", async () => {
     assert.equal(await whole.call("slow/soon"), 3);
   });
 
-  it("can ask for it later", async () => {
+  it("can request a later retry than the service's policy", async () => {
     const begun = Date.now();
     await whole.call("quick/late/send");
     const sql = `SELECT i.next_retry_at FROM sys_invocation i WHERE ${of("late")} AND i.status = 'backing-off'`;
@@ -133,7 +133,7 @@ describe("the failures of a handler of Restate's SDK", () => {
     assert.ok(Date.parse(retryAt) >= begun + HOUR_MS);
   });
 
-  it("include the handler's own abort timeout, also before its first command", async () => {
+  it("include the handler's own abort timeout, even before its first command", async () => {
     await assert.rejects(whole.call("quick/silent"), /abort timeout/);
   });
 });

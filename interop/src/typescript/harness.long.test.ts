@@ -7,11 +7,12 @@ import { TYPESCRIPT_HARNESS as program } from "../languages.ts";
 
 harnessSuite(program, [process.execPath, join(program.folder, "harness.mjs")], (results) => {
   it("reads and writes the state of objects", () => {
-    // By turns: what the test found in an object, and what a handler made of what the test had set there.
+    // The values alternate between state that the test read and results that a handler computed from state that the test
+    // set.
     assert.deepEqual(results()["state"], [null, 42, 42, 2, { total: 2, note: "changed" }]);
   });
 
-  it("starts a container of the user's own, configured with Restate's settings", () => {
+  it("starts a custom container that is configured with Restate's settings", () => {
     assert.equal(results()["attemptOfOwnContainer"], 3);
   });
 });

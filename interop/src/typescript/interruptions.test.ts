@@ -1,4 +1,4 @@
-/** Engines, connections and attempts that end in the middle of a handler of Restate's SDK. */
+/** Tests Restate SDK handlers whose engine, connection or attempt is interrupted. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setTimeout } from "node:timers/promises";
@@ -27,15 +27,15 @@ class Gate {
 }
 
 const THREE = ["one", "two", "three"];
-/** Interval at which a draining engine checks its attempts. */
+/** The interval at which a draining engine checks its attempts. */
 const DRAIN_POLL_MS = 10;
 
 const HOUR_MS = 3_600_000;
 
-/** By invocation: how often each of its steps was executed. */
+/** The execution count of each step, keyed by invocation id. */
 const executions = new Map<string, number[]>();
 
-/** Three steps, the second of which waits at the gate the first time it runs. */
+/** Returns a service with three steps. The second step waits at the gate the first time it runs. */
 function gated(gate: Gate) {
   const go = async (ctx: restate.Context): Promise<string[]> => {
     const { id } = ctx.request();
@@ -55,7 +55,7 @@ function gated(gate: Gate) {
   return restate.service({ name: "gated", handlers: { go } });
 }
 
-/** Lets hours pass for the engine's timeouts, until an attempt of the invocation has failed. */
+/** Advances the engine's clock by an hour at a time until an attempt of the invocation fails. */
 async function skipUntilFailure(world: World, id: string): Promise<void> {
   await until(() => {
     if (world.failures(id).length > 0) return true;
@@ -64,13 +64,13 @@ async function skipUntilFailure(world: World, id: string): Promise<void> {
   }, "the abort");
 }
 
-describe("a handler of Restate's SDK goes on with the results it had", () => {
+describe("a Restate SDK handler resumes with its recorded results", () => {
   const modes = [
     ["HTTP/2", serveOverHttp2],
     ["HTTP/1.1", serveOverHttp1],
   ] as const;
   for (const [mode, serve] of modes) {
-    it(`after a crash of the engine, over ${mode}`, async () => {
+    it(`after an engine crash, over ${mode}`, async () => {
       const gate = new Gate();
       const world = await World.open([await serve({ services: [gated(gate)] })]);
       const { invocationId } = await world.client.send(ref("gated/go"));
@@ -88,7 +88,7 @@ describe("a handler of Restate's SDK goes on with the results it had", () => {
       );
     });
 
-    it(`after a planned stop of the engine, which waits for the running step, over ${mode}`, async () => {
+    it(`after a graceful engine shutdown, which waits for the running step, over ${mode}`, async () => {
       const gate = new Gate();
       let drainPolls = 0;
       const after: typeof systemClock.after = (ms, wake) => {
@@ -106,7 +106,7 @@ describe("a handler of Restate's SDK goes on with the results it had", () => {
       assert.deepEqual(executions.get(invocationId), [1, 1, 1]);
     });
 
-    it(`after its connection was cut, over ${mode}`, async () => {
+    it(`after its connection is dropped, over ${mode}`, async () => {
       const gate = new Gate();
       const endpoint = await serve({ services: [gated(gate)] });
       const world = await World.open([endpoint]);
@@ -120,7 +120,7 @@ describe("a handler of Restate's SDK goes on with the results it had", () => {
     });
   }
 
-  it("again and again, wherever the engine crashed", async () => {
+  it("after repeated engine crashes at different points", async () => {
     const world = await World.open([await serveOverHttp2({ services })]);
     const key = fresh("crashes");
     const handles: string[] = [];
@@ -141,8 +141,8 @@ describe("a handler of Restate's SDK goes on with the results it had", () => {
   });
 });
 
-describe("a handler of Restate's SDK that waits for long", () => {
-  it("leaves memory after the inactivity timeout, and comes back for what it waits for", async () => {
+describe("a Restate SDK handler that waits for a long time", () => {
+  it("is suspended after the inactivity timeout, and resumes when the awaited signal arrives", async () => {
     const world = await World.open([await serveOverHttp2({ services })], {
       settings: { inactivityTimeoutMs: 40 },
     });
@@ -151,7 +151,7 @@ describe("a handler of Restate's SDK that waits for long", () => {
     await world.client.call(ref("waiting/signal"), { id, name: "a", value: "1" });
     await until(() => world.row(id).attempt === 2, "the second attempt");
     await until(() => world.status(id) === "suspended", "the second suspension");
-    // What it has seen does not wake it again.
+    // A signal that the handler has already received does not wake it again.
     assert.equal(world.row(id).attempt, 2);
     await world.client.call(ref("waiting/signal"), { id, name: "b", value: "2" });
     assert.deepEqual(await world.client.handle(id).attach(), ["1", "2"]);
@@ -159,7 +159,7 @@ describe("a handler of Restate's SDK that waits for long", () => {
     assert.deepEqual(world.failures(id), []);
   });
 
-  it("and makes no progress is cut off after the abort timeout, and tried again", async () => {
+  it("without making progress is aborted after the abort timeout and retried", async () => {
     const gate = new Gate();
     const world = await World.open([await serveOverHttp2({ services: [gated(gate)] })], {
       settings: { inactivityTimeoutMs: 0, abortTimeoutMs: HOUR_MS },
@@ -173,7 +173,7 @@ describe("a handler of Restate's SDK that waits for long", () => {
     gate.open();
   });
 
-  it("in a step is not suspended, and by default is cut off only for a cancel that cannot reach it", async () => {
+  it("in a step is not suspended, and by default is aborted only if a cancellation cannot reach it", async () => {
     const gate = new Gate();
     const world = await World.open([await serveOverHttp2({ services: [gated(gate)] })], {
       settings: { inactivityTimeoutMs: 0 },
@@ -183,7 +183,7 @@ describe("a handler of Restate's SDK that waits for long", () => {
     for (const { invocationId } of [spared, cancelled])
       await until(() => world.countOf(invocationId, "Run") === 2, "the second step");
     await cancelled.cancel();
-    // The look at the timeouts that aborts the one has seen the other, too.
+    // The timeout check that aborts the cancelled invocation has also examined the other one.
     await skipUntilFailure(world, cancelled.invocationId);
     await assert.rejects(cancelled.attach(), { status: 409 });
     assert.equal(world.status(spared.invocationId), "running");
@@ -192,7 +192,7 @@ describe("a handler of Restate's SDK that waits for long", () => {
     assert.deepEqual(executions.get(spared.invocationId), [1, 1, 1]);
   });
 
-  it("in a step is paused at once, and executes the step again when it is resumed", async () => {
+  it("in a step is paused immediately, and executes the step again when it is resumed", async () => {
     const gate = new Gate();
     const world = await World.open([await serveOverHttp2({ services: [gated(gate)] })]);
     const { invocationId: id, attach } = await world.client.send(ref("gated/go"));
@@ -205,7 +205,7 @@ describe("a handler of Restate's SDK that waits for long", () => {
     assert.deepEqual(executions.get(id), [1, 2, 1]);
   });
 
-  it("is woken by a cancel", async () => {
+  it("is woken by a cancellation", async () => {
     const world = await World.open([await serveOverHttp2({ services })], {
       settings: { inactivityTimeoutMs: 20 },
     });
@@ -218,9 +218,9 @@ describe("a handler of Restate's SDK that waits for long", () => {
   });
 });
 
-describe("an object of Restate's SDK", () => {
+describe("a Restate SDK object", () => {
   for (const kind of ["cancel", "kill"] as const) {
-    it(`begins its next call a second after a ${kind} that has left a step running`, async () => {
+    it(`starts its next call one second after a ${kind} that left a step running`, async () => {
       const gate = new Gate();
       const read: string[] = [];
       const file = restate.object({
@@ -230,7 +230,7 @@ describe("an object of Restate's SDK", () => {
           read: async (ctx: restate.ObjectContext) => void read.push(ctx.key),
         },
       });
-      // Timers of exactly one second fire when the test says so.
+      // Timers of exactly one second are held until the test fires them.
       const held = new Set<() => void>();
       const after = (ms: number, wake: () => void): (() => void) => {
         if (ms !== 1_000) return systemClock.after(ms, wake);
@@ -253,7 +253,7 @@ describe("an object of Restate's SDK", () => {
     });
   }
 
-  it("that is called with an empty key fails the call at once", async () => {
+  it("that is called with an empty key fails the call immediately", async () => {
     const world = await World.open([await serveOverHttp2({ services })]);
     await assert.rejects(world.client.call(ref("callers/callObject"), ""), {
       status: 400,
@@ -262,8 +262,8 @@ describe("an object of Restate's SDK", () => {
   });
 });
 
-describe("many handlers of Restate's SDK at a time", () => {
-  it("share connections and do not wait for each other", async () => {
+describe("many concurrent Restate SDK handlers", () => {
+  it("share connections and do not block each other", async () => {
     const world = await World.open([await serveOverHttp2({ services })]);
     const fans = Array.from({ length: 20 }, () => world.client.call(ref("callers/fan"), 30));
     assert.deepEqual(

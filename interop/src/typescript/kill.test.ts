@@ -1,4 +1,4 @@
-/** What is killed with a handler of Restate's SDK. */
+/** Tests which other invocations are killed along with a Restate SDK handler. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
@@ -11,7 +11,7 @@ import { ref, World } from "./world.ts";
 const family = restate.service({
   name: "family",
   handlers: {
-    /** Sends to as many generations, and then waits for nothing that will come. */
+    /** Starts a chain of `generations` descendants with one-way sends, then waits forever. */
     begin: async (ctx: restate.Context, generations: number): Promise<string> => {
       if (generations > 0) {
         ctx.genericSend({
@@ -25,7 +25,7 @@ const family = restate.service({
   },
 });
 
-it("a kill of a handler of Restate's SDK ends all that it sent to, and what those sent to", async () => {
+it("killing a Restate SDK handler also kills the invocations that it sent, recursively", async () => {
   const world = await World.open([await serveOverHttp2({ services: [family] })]);
   const { invocationId } = await world.client.send(ref<number, string>("family/begin"), 2);
   await until(() => world.rows().filter(({ attempt }) => attempt > 0).length === 3, "three generations");

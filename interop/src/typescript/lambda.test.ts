@@ -1,4 +1,4 @@
-/** Endpoints of Restate's SDK that are functions, by way of a whole server. */
+/** Tests Restate SDK endpoints that run as Lambda functions, through a complete server. */
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { describe, it } from "node:test";
@@ -8,11 +8,11 @@ import { services } from "./scenarios.ts";
 import { post, WholeServer } from "./whole-server.ts";
 import { ref, World } from "./world.ts";
 
-describe("a function of Restate's SDK", () => {
+describe("a Restate SDK Lambda function", () => {
   const whole = new WholeServer(() => serveAsLambda({ services }));
 
-  it("is registered by its URL, called, and asked for what else it does", async () => {
-    // A gateway has paths and queries of its own, which are not for the function.
+  it("can be registered by URL, called and rediscovered", async () => {
+    // The gateway's own path and query string must not be passed to the function.
     const uri = `${whole.endpoint.url}/2015-03-31/functions/f/invocations?stage=1`;
     const registered = await post(`${whole.server.adminUrl}/deployments`, { uri, use_lambda: true });
     assert.equal(registered.status, 201, JSON.stringify(registered.json));
@@ -41,7 +41,7 @@ describe("a function of Restate's SDK", () => {
     });
   });
 
-  it("is reached by a function URL, which wraps requests itself, whatever was said of it", async () => {
+  it("is reachable through a function URL, which wraps requests itself, regardless of use_lambda", async () => {
     const behindUrl = await serveAsFunctionUrl({ services });
     for (const use_lambda of [true, false]) {
       const asked = { uri: behindUrl.url, use_lambda, force: true };
@@ -55,7 +55,7 @@ describe("a function of Restate's SDK", () => {
     await behindUrl.close();
   });
 
-  it("that cannot be asked in either way is refused with both reasons", async () => {
+  it("is rejected with both errors if discovery fails with and without use_lambda", async () => {
     const uri = `${whole.server.adminUrl}/nothing`;
     const { status, json } = await post(`${whole.server.adminUrl}/v3/deployments`, { uri, use_lambda: true });
     const { message } = json as { message: string };
@@ -63,14 +63,14 @@ describe("a function of Restate's SDK", () => {
     assert.match(message, /with "use_lambda": it answered 404; without it: GET \/discover answered 404/);
   });
 
-  it("is not found where HTTP was expected", async () => {
+  it("cannot be discovered as a plain HTTP endpoint", async () => {
     const plain = await post(`${whole.server.adminUrl}/v3/deployments`, {
       uri: `${whole.endpoint.url}/plain`,
     });
     assert.equal(plain.status, 500);
   });
 
-  it("recognises its engine", async () => {
+  it("verifies the identity of its engine", async () => {
     const { privateKey: identity } = generateKeyPairSync("ed25519");
     const unserved = await World.open([], { identity });
     const key = unserved.engine.restateIdentityKey ?? "";
@@ -81,7 +81,7 @@ describe("a function of Restate's SDK", () => {
     await assert.rejects(stranger.engine.discover(guarded.url, {}, { isLambda: true }), /answered 401/);
   });
 
-  it("is given a journal that is worth compressing compressed, and answers so", async () => {
+  it("receives a large journal compressed, and compresses its response", async () => {
     const world = await World.open([await serveAsLambda({ services })], { isLambda: true });
     const manifests = [...world.engine.tables.deployments.all()].map(
       ([, { manifest }]) => manifest.restate?.lambda,

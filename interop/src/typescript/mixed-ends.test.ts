@@ -1,4 +1,4 @@
-/** Chains of handlers of both SDKs that wait for each other, and are ended from outside. */
+/** Tests cancelling and killing call chains that mix handlers of both SDKs. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
@@ -11,7 +11,7 @@ import { WAYS } from "./ways.ts";
 import { fresh, ref, World } from "./world.ts";
 
 type Whose = "ours" | "theirs";
-/** Calls the first of `next`, and passes it the others. Waits for ever if `next` is empty. */
+/** The handler calls the first entry of `next` and passes on the rest. It waits forever if `next` is empty. */
 type Link = { readonly name: string; readonly next: readonly Whose[] };
 
 const notes = new Map<string, string[]>();
@@ -36,7 +36,7 @@ const ours = service("ours", {
   },
 });
 
-/** Of either, as clients of Restate's SDK know it. */
+/** The type of either service, for Restate's SDK clients. */
 type Chain = { link: (ctx: restate.Context, link: Link) => Promise<string> };
 
 const theirs = restate.service({
@@ -65,12 +65,12 @@ const CHAINS: readonly (readonly [Whose, Whose, Whose])[] = [
 ];
 
 for (const { name: way, mode, serve: serveTheirs } of WAYS) {
-  describe(`chains of handlers of Restate's SDK and ours, ${way}`, () => {
+  describe(`call chains that mix Restate's SDK and ours, ${way}`, () => {
     for (const [first, ...next] of CHAINS) {
       const name = [first, ...next].join(", ");
       const [second, third] = next;
 
-      /** A chain, when all of it waits. */
+      /** Starts a chain and resolves when all of its handlers are waiting. */
       const begin = async (under: string) => {
         const { inactivityTimeoutMs } = mode;
         const endpoints = [
@@ -86,7 +86,7 @@ for (const { name: way, mode, serve: serveTheirs } of WAYS) {
         return { world, top };
       };
 
-      it(`hear of a cancel, and each cleans up in a step: ${name}`, async () => {
+      it(`receive a cancellation, and each handler cleans up in a step: ${name}`, async () => {
         const under = fresh("cancelled");
         const { world, top } = await begin(under);
         await top.cancel();
@@ -98,7 +98,7 @@ for (const { name: way, mode, serve: serveTheirs } of WAYS) {
         assert.deepEqual(notes.get(under)?.toSorted(), expected.toSorted());
       });
 
-      it(`end at once when they are killed, without a word: ${name}`, async () => {
+      it(`end immediately when killed, without running cleanup: ${name}`, async () => {
         const under = fresh("killed");
         const { world, top } = await begin(under);
         await world.propose({ kind: "kill", id: top.invocationId });

@@ -1,4 +1,4 @@
-/** Handlers of both SDKs that wait for each other: awakeables, and promises and runs of workflows. */
+/** Tests handlers of both SDKs that wait for each other through awakeables, durable promises and workflow runs. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
@@ -12,7 +12,7 @@ import { told } from "./scenarios.ts";
 import { WAYS } from "./ways.ts";
 import { fresh, keyedRef, ref, World } from "./world.ts";
 
-/** How something that is waited for is settled: with a value, or with the reason why there is none. */
+/** Settles an awakeable or promise: `value` resolves it and `reason` rejects it. */
 type Settling = { readonly id: string; readonly value?: string; readonly reason?: string };
 
 const ourWaits = service("ourWaits", {
@@ -49,7 +49,7 @@ const ourFlow = workflow(
   },
 );
 
-/** Ours, as clients of Restate's SDK know it. */
+/** The type of our workflow, for Restate's SDK clients. */
 type OurFlow = {
   run: (ctx: restate.WorkflowContext, start: string) => Promise<string>;
   settle: (ctx: restate.WorkflowSharedContext, settling: Settling) => Promise<void>;
@@ -108,8 +108,8 @@ for (const { name: way, mode, serve: serveTheirs } of WAYS) {
       return World.open([theirs, mine], { settings: { inactivityTimeoutMs } });
     };
     /**
-     * Waits until all `count` invocations wait, so that nothing is settled before. This can be seen only if the mode suspends at
-     * every wait. In other modes, the invocations merely exist.
+     * Waits until all `count` invocations are waiting, so that nothing is settled too early. This is observable only in
+     * `SUSPENDED` mode. In other modes, it waits only until the invocations exist.
      */
     const allWait = async (world: World, count: number): Promise<void> => {
       const waits = (status: string): boolean => mode !== SUSPENDED || status === "suspended";
@@ -136,7 +136,7 @@ for (const { name: way, mode, serve: serveTheirs } of WAYS) {
         await assert.rejects(rejected.handle.attach(), { message: "not today" });
       });
 
-      it(`submit a workflow of ${whose}, attach to it, and settle what it waits for`, async () => {
+      it(`submit a workflow of ${whose}, attach to it, and settle its promise`, async () => {
         const world = await open();
         const submit = ref<string, string>(`${others}/submit`);
         const settle = ref(`${others}/settlePromise`);

@@ -1,4 +1,4 @@
-/** Handlers of both SDKs that call each other. */
+/** Tests calls between handlers of both SDKs. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
@@ -34,7 +34,7 @@ const box = object("box", {
   },
 });
 
-/** Ours, as clients of Restate's SDK know them. */
+/** The types of our services, for Restate's SDK clients. */
 type Ours = {
   echo: (ctx: restate.Context, value: unknown) => Promise<unknown>;
   nothing: (ctx: restate.Context) => Promise<unknown>;
@@ -58,7 +58,7 @@ const bridge = restate.service({
       }
     },
     put: async (ctx: restate.Context, n: number) => ctx.objectClient<Box>({ name: "box" }, "k").put(n),
-    /** To ours and from there back to its own kind. */
+    /** Calls our handler, which in turn calls a Restate SDK handler. */
     round: async (ctx: restate.Context, text: string) =>
       ctx.serviceClient<Ours>({ name: "ours" }).theirs(text),
   },
@@ -75,7 +75,7 @@ for (const [mode, serveTheirs] of modes) {
       return World.open([theirs, await serve({ services: [ours, box], port: 0, drainTimeout: "1s" })]);
     };
 
-    it("pass each other values", async () => {
+    it("pass values to each other", async () => {
       const { client } = await open();
       const value = { list: [1, "two", null, true], text: "é \u{1f6d2}" };
       assert.deepEqual(await client.call(ref("bridge/echo"), value), value);

@@ -1,4 +1,4 @@
-/** Endpoints of Restate's SDK as they are found, and engines as those recognise them. */
+/** Tests how the engine discovers Restate SDK endpoints, and how those endpoints verify the engine's identity. */
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { describe, it } from "node:test";
@@ -7,8 +7,8 @@ import { serveOverHttp1, serveOverHttp2 } from "./restate-endpoint.ts";
 import { services } from "./scenarios.ts";
 import { ref, World } from "./world.ts";
 
-describe("an endpoint of Restate's SDK", () => {
-  it("that speaks nothing but HTTP/2 is found, with what it serves", async () => {
+describe("a Restate SDK endpoint", () => {
+  it("that supports only HTTP/2 is discovered with its services", async () => {
     const endpoint = await serveOverHttp2({ services });
     const world = await World.open([endpoint]);
     const manifest = await world.engine.discover(endpoint.url, {});
@@ -30,7 +30,7 @@ describe("an endpoint of Restate's SDK", () => {
     assert.deepEqual(greet?.inputRule, { isRequired: false, contentType: "application/json" });
   });
 
-  it("that speaks nothing but HTTP/2 is refused where HTTP/1.1 was asked for", async () => {
+  it("that supports only HTTP/2 is rejected if HTTP/1.1 is required", async () => {
     const endpoint = await serveOverHttp2({ services });
     const world = await World.open([endpoint]);
     await assert.rejects(world.engine.discover(endpoint.url, {}, { http11Only: true }), {
@@ -38,21 +38,21 @@ describe("an endpoint of Restate's SDK", () => {
     });
   });
 
-  it("that speaks HTTP/1.1 is driven request by request", async () => {
+  it("that uses HTTP/1.1 runs in request/response mode", async () => {
     const endpoint = await serveOverHttp1({ services });
     const world = await World.open([endpoint]);
     const { restate } = await world.engine.discover(endpoint.url, {});
     assert.deepEqual([restate?.mode, restate?.http], ["request-response", "1.1"]);
   });
 
-  it("under a path of its own, and with a query, is found and driven there", async () => {
+  it("with a path and a query string is discovered and invoked at that URL", async () => {
     const endpoint = await serveOverHttp2({ services });
     const url = `${endpoint.url}/some/where?tenant=7`;
     const world = await World.open([{ url, close: () => endpoint.close() }]);
     assert.equal(await world.client.call(ref("steps/echo"), "there"), "there");
   });
 
-  it("lets no other engine register it", async () => {
+  it("rejects registration by any other engine", async () => {
     const { privateKey: identity } = generateKeyPairSync("ed25519");
     const other = await World.open([], { identity: generateKeyPairSync("ed25519").privateKey });
     const unsigned = await World.open([]);
@@ -76,7 +76,7 @@ describe("signed requests to Restate's SDK", () => {
     ["HTTP/2", serveOverHttp2],
     ["HTTP/1.1", serveOverHttp1],
   ] as const) {
-    it(`run for the engine whose key the endpoint was given, over ${http}`, async () => {
+    it(`are accepted from the engine whose key the endpoint trusts, over ${http}`, async () => {
       const { privateKey: identity } = generateKeyPairSync("ed25519");
       const unserved = await World.open([], { identity });
       const key = unserved.engine.restateIdentityKey ?? "";

@@ -1,4 +1,4 @@
-/** An operator finds invocations of Restate's SDK by a path in their input, and repairs them. */
+/** Tests that an operator can find Restate SDK invocations by a field of their input and repair them. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
@@ -28,10 +28,10 @@ const shop = restate.service({
   },
 });
 
-describe("tags and repairs with handlers of Restate's SDK", () => {
+describe("tags and repairs with Restate SDK handlers", () => {
   const whole = new WholeServer(() => serveOverHttp2({ services: [shop] }));
 
-  it("finds calls from outside and from handlers, mends their input, and moves them without a check", async (t) => {
+  it("finds calls from clients and handlers, fixes their input, and moves them without a replay check", async (t) => {
     await whole.register();
     const { adminUrl, ingressUrl } = whole.server;
     await fetch(`${adminUrl}/tags`, {

@@ -1,4 +1,4 @@
-/** Handlers of the unmodified Restate SDK for TypeScript, behind a socket on this machine. */
+/** Serves handlers of the unmodified Restate TypeScript SDK on a local port. */
 import { createServer as createHttp1Server, type IncomingMessage, type ServerResponse } from "node:http";
 import { createServer as createHttp2Server, type ServerHttp2Session } from "node:http2";
 import type { AddressInfo } from "node:net";
@@ -9,15 +9,15 @@ import { createEndpointHandler as createLambdaHandler } from "@restatedev/restat
 
 export type ServedEndpoint = {
   readonly url: string;
-  /** Ends every connection, as the death of the process would. */
+  /** Drops all connections, as a process crash would. */
   cut(): void;
   close(): Promise<void>;
 };
 
-/** Nothing of what a handler logs is of interest here. */
+/** Discards the handlers' logs. */
 const quiet = { logger: () => {} };
 
-/** HTTP/2 in clear text and nothing else: what `serve` of the SDK does. */
+/** Serves only cleartext HTTP/2, like the SDK's `serve`. */
 export async function serveOverHttp2(options: EndpointOptions): Promise<ServedEndpoint> {
   const sessions = new Set<ServerHttp2Session>();
   const server = createHttp2Server(createEndpointHandler({ ...quiet, ...options }));
@@ -35,7 +35,7 @@ export async function serveOverHttp2(options: EndpointOptions): Promise<ServedEn
   return { url: urlOf(server), cut, close: () => closed(server, cut) };
 }
 
-/** HTTP/1.1, which the SDK speaks in request/response mode. */
+/** Serves HTTP/1.1, over which the SDK uses request/response mode. */
 export async function serveOverHttp1(options: EndpointOptions): Promise<ServedEndpoint> {
   const server = createHttp1Server(createEndpointHandler({ ...quiet, ...options, bidirectional: false }));
   await new Promise<void>((resolve) => {
@@ -45,7 +45,7 @@ export async function serveOverHttp1(options: EndpointOptions): Promise<ServedEn
   return { url: urlOf(server), cut, close: () => closed(server, cut) };
 }
 
-/** A function of AWS Lambda. What it takes is said by types of Amazon's, which are not here. */
+/** An AWS Lambda function. The event is `unknown` because the AWS type definitions are not installed. */
 type LambdaFunction = (event: unknown, context: { readonly awsRequestId: string }) => Promise<LambdaResult>;
 type LambdaResult = {
   readonly statusCode: number;
@@ -54,7 +54,7 @@ type LambdaResult = {
   readonly isBase64Encoded: boolean;
 };
 
-/** A function, called by whatever is posted to a URL, as a gateway would. */
+/** Serves a Lambda function that is invoked with the body of each POST request as its event, as a gateway would do. */
 export function serveAsLambda(options: EndpointOptions): Promise<ServedEndpoint> {
   return serveFunction(options, async (call, request, response) => {
     const result = await call(await json(request));
@@ -62,7 +62,10 @@ export function serveAsLambda(options: EndpointOptions): Promise<ServedEndpoint>
   });
 }
 
-/** A function behind a URL of AWS's: each request becomes an event (payload format 2.0), and what comes of that the response. */
+/**
+ * Emulates a Lambda function URL. Each request is converted to an event (payload format 2.0), and the result to the
+ * response.
+ */
 export function serveAsFunctionUrl(options: EndpointOptions): Promise<ServedEndpoint> {
   return serveFunction(options, async (call, request, response) => {
     const body = await buffer(request);

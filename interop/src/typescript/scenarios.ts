@@ -1,7 +1,10 @@
-/** Programs in the unmodified Restate SDK for TypeScript that use all of it. Each is deterministic but for what it says. */
+/**
+ * Services that exercise all features of the unmodified Restate TypeScript SDK. They are deterministic unless noted
+ * otherwise.
+ */
 import * as restate from "@restatedev/restate-sdk";
 
-/** How often things ran that are not recorded, by a name that the caller made up. */
+/** Execution counts that are kept outside the journal, keyed by a name that the caller chooses. */
 export const ran = new Map<string, number>();
 
 function count(name: string): number {
@@ -33,7 +36,7 @@ const counter = restate.object({
   },
 });
 
-/** The same state, fetched as it is read. */
+/** Like `counter`, but loads its state lazily. */
 const lazyCounter = restate.object({
   name: "lazyCounter",
   options: { enableLazyState: true },
@@ -49,7 +52,7 @@ const lazyCounter = restate.object({
 const steps = restate.service({
   name: "steps",
   handlers: {
-    /** Each step runs once, however often the handler does. */
+    /** Each step runs once, however often the handler is replayed. */
     three: async (ctx: restate.Context, name: string) => {
       const results: unknown[] = [];
       for (const step of ["one", "two", "three"]) {
@@ -57,14 +60,14 @@ const steps = restate.service({
       }
       return results;
     },
-    /** Fails until it has been tried `times`. */
+    /** Fails until attempt number `times`. */
     flaky: async (ctx: restate.Context, { name, times }: { name: string; times: number }) =>
       ctx.run("flaky", () => {
         const tries = count(name);
         if (tries < times) throw new Error(`try ${tries} fails`);
         return tries;
       }),
-    /** Is given up after three tries. */
+    /** The step stops retrying after three attempts. */
     hopeless: async (ctx: restate.Context, name: string) => {
       try {
         await ctx.run(
@@ -128,7 +131,7 @@ const waiting = restate.service({
       const to = ctx.invocation(restate.InvocationIdParser.fromString(id));
       for (const value of values) to.signal<string>("a").resolve(value);
     },
-    /** Returns the order in which three sleeps ended: as an earlier attempt recorded it, and as the last one saw it. */
+    /** Returns the order in which three sleeps completed, both as recorded by an earlier attempt and as seen by the last one. */
     inOrder: async (ctx: restate.Context) => {
       const order: number[] = [];
       await restate.RestatePromise.all([9, 1, 5].map((ms) => ctx.sleep(ms).map(() => order.push(ms))));
@@ -136,7 +139,7 @@ const waiting = restate.service({
       await ctx.sleep(1);
       return [recorded, order];
     },
-    /** Two races that one sleep wins. */
+    /** Runs two races that the same sleep wins. */
     shared: async (ctx: restate.Context) => {
       const shared = ctx.sleep(5).map(() => "shared");
       const races = ["one", "two"].map((name) =>
@@ -180,7 +183,7 @@ const waiting = restate.service({
   },
 });
 
-/** Ids that handlers have passed to the test, by the name that the test gave them. */
+/** The ids that handlers have passed to the test, keyed by a name that the test chooses. */
 export const told = new Map<string, string>();
 
 const callers = restate.service({
@@ -244,7 +247,7 @@ const failing = restate.service({
     always: async (_ctx: restate.Context, name: string) => {
       throw new Error(`failure ${count(name)}`);
     },
-    /** Does something else each time. */
+    /** Nondeterministic: issues a different command in each attempt. */
     differently: async (ctx: restate.Context, name: string) => {
       if (count(name) % 2 === 1) await ctx.run("odd", () => 1);
       else await ctx.sleep(1);
@@ -272,7 +275,7 @@ const flow = restate.workflow({
   },
 });
 
-/** A chain of callers, the last of which waits for ever unless it is cancelled. */
+/** A call chain whose last handler waits forever unless it is cancelled. */
 const chain = restate.object({
   name: "chain",
   handlers: {
@@ -294,7 +297,7 @@ const chain = restate.object({
   },
 });
 
-/** Cleans up in three parts after a cancel. */
+/** Runs a three-part cleanup after a cancellation. */
 const tidy = restate.service({
   name: "tidy",
   handlers: {
@@ -312,7 +315,7 @@ const tidy = restate.service({
   },
 });
 
-/** Hears of a cancel as of anything else, and leaves its callee alone until it says otherwise. */
+/** Receives cancellations as ordinary events, and cancels its callee only explicitly. */
 const explicit = restate.object({
   name: "explicit",
   options: { explicitCancellation: true },

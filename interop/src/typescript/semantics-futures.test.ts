@@ -1,4 +1,4 @@
-/** What only version 7 of the protocol has: waits that are trees, steps that pause their invocation, and scopes. */
+/** Tests the features that only protocol version 7 has: nested futures, steps that pause their invocation, and scopes. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
@@ -15,12 +15,12 @@ const settings = { restateVersionMax: 7 };
 const waiting = restate.service({
   name: "waiting",
   handlers: {
-    /** Sleeps that end one after the other. */
+    /** Waits for several sleeps that complete one after another. */
     all: async (ctx: restate.Context, count: number) => {
       const sleeps = Array.from({ length: count }, (_, index) => ctx.sleep(5 * (index + 1)));
       return (await restate.RestatePromise.all(sleeps)).length;
     },
-    /** Races what it has with one thing more, again and again. */
+    /** Builds a race that is nested `depth` levels deep. */
     nested: async (ctx: restate.Context, depth: number) => {
       let race = ctx.sleep(20).map(() => "slept");
       for (let level = 0; level < depth; level++)
@@ -31,15 +31,15 @@ const waiting = restate.service({
   },
 });
 
-describe("a handler in version 7 of the protocol", () => {
-  it("is begun in it", async () => {
+describe("a handler on protocol version 7", () => {
+  it("starts with that version", async () => {
     const world = await World.open([await serveOverHttp2({ services: [waiting] })], { settings });
     const { invocationId, attach } = await world.client.send(ref<number, number>("waiting/all"), 3);
     assert.equal(await attach(), 3);
     assert.equal(world.row(invocationId).restateVersion, 7);
   });
 
-  it("that waits for all of many is woken once for each at most", async () => {
+  it("that waits for all of several futures is woken at most once for each", async () => {
     const always = { settings: { ...settings, inactivityTimeoutMs: 0 } };
     const world = await World.open([await serveOverHttp2({ services: [waiting] })], always);
     const count = 8;
@@ -49,13 +49,13 @@ describe("a handler in version 7 of the protocol", () => {
     assert.ok(attempt <= count + 1, `${attempt} attempts`);
   });
 
-  it("that combines its waits in many levels is woken by each of them", async () => {
+  it("that waits for a deeply nested future is woken by the innermost one", async () => {
     const always = { settings: { ...settings, inactivityTimeoutMs: 0 } };
     const world = await World.open([await serveOverHttp2({ services: [waiting] })], always);
     assert.equal(await world.client.call(ref<number, string>("waiting/nested"), 300), "slept");
   });
 
-  it("that waits again for a signal of the same name sleeps until there is one", async () => {
+  it("that waits for a second signal of the same name stays suspended until it arrives", async () => {
     const always = { settings: { ...settings, inactivityTimeoutMs: 0 } };
     const world = await World.open([await serveOverHttp2({ services: [waiting] })], always);
     const { invocationId, attach } = await world.client.send(ref<unknown, unknown[]>("waiting/twice"));
@@ -83,13 +83,13 @@ describe("a handler in version 7 of the protocol", () => {
 });
 
 for (const { name, mode, serve } of WAYS) {
-  describe(`a handler in version 7 of the protocol, ${name}`, () => {
+  describe(`a handler on protocol version 7, ${name}`, () => {
     const open = async (services: EndpointOptions["services"]): Promise<World> =>
       World.open([await serve({ services })], {
         settings: { ...settings, inactivityTimeoutMs: mode.inactivityTimeoutMs },
       });
 
-    it("is paused by a step that asks for a person, after one execution, and goes on when it is resumed", async () => {
+    it("is paused after one execution by a step that throws PauseError, and continues when resumed", async () => {
       let executions = 0;
       const charge = async (ctx: restate.Context): Promise<string> =>
         ctx.run("charge", () => {
@@ -107,7 +107,7 @@ for (const { name, mode, serve } of WAYS) {
       assert.equal(executions, 2);
     });
 
-    it("calls others under a scope, in which keys are others", async () => {
+    it("calls other handlers in a scope, and each scope has separate keys", async () => {
       const totals = restate.object({
         name: "totals",
         handlers: {
