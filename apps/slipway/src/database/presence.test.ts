@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { Presence } from "./presence.ts";
 
-it("hides a short outage, and gives the latest reason for one that lasts", async (t) => {
+it("hides a short outage, and reports the latest reason for a long one", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const presence = new Presence(3_000);
   presence.lost("gone");

@@ -1,15 +1,16 @@
 import { DatabaseError } from "./database-error.ts";
 
-/** Nobody is told of an outage that is over by then, ms. */
+/** Outages shorter than this are not reported. */
 const GRACE_MS = 3_000;
 
 /**
- * Whether the database answers. While it does not, statements wait, and so does every workflow: no step fails for it. People should not
- * wait without a word, so whoever answers them asks here. A database in a file is never away.
+ * Tracks whether the database is available. During an outage, statements and workflows wait, and no step fails. Code that
+ * responds to users checks this class, so that it can report the outage instead of hanging. A file database is always
+ * available.
  */
 export class Presence {
   readonly #graceMs: number;
-  /** Each is called when an outage has lasted longer than the grace, with its error, and when it ends, without. */
+  /** Called with an error when an outage exceeds the grace period, and without an argument when it ends. */
   readonly #listeners = new Set<(error?: DatabaseError) => void>();
   #reason: string | undefined = undefined;
   #timer: NodeJS.Timeout | undefined = undefined;
@@ -19,7 +20,7 @@ export class Presence {
     this.#graceMs = graceMs;
   }
 
-  /** Why it is away, in a sentence. Undefined if it is there. */
+  /** A sentence that explains the outage. Undefined while the database is available. */
   get reason(): string | undefined {
     return this.#reason;
   }
@@ -41,7 +42,7 @@ export class Presence {
     for (const listener of this.#listeners) listener();
   }
 
-  /** Resolves at once, or when a short outage is over. Throws `DatabaseError` otherwise. */
+  /** Resolves immediately if the database is available, or when a short outage ends. Otherwise throws `DatabaseError`. */
   async require(): Promise<void> {
     if (this.#reason === undefined) return;
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -50,7 +51,10 @@ export class Presence {
     await this.unlessAway(promise).finally(() => this.#listeners.delete(listener));
   }
 
-  /** The result of `work`, or a `DatabaseError` if an outage lasts. The work then goes on when the database is back. */
+  /**
+   * Resolves with the result of `work`, or rejects with `DatabaseError` if an outage exceeds the grace period. The work
+   * still continues when the database returns.
+   */
   unlessAway<Result>(work: Promise<Result>): Promise<Result> {
     return new Promise((resolve, reject) => {
       const listener = (error?: DatabaseError): void => void (error !== undefined && reject(error));
@@ -60,7 +64,7 @@ export class Presence {
     });
   }
 
-  /** For whatever ends rather than wait for the database. Undefined if it is away. */
+  /** Like `unlessAway`, but resolves with undefined during an outage. For callers that give up rather than wait. */
   async ifThere<Result>(work: Promise<Result>): Promise<Result | undefined> {
     try {
       return await this.unlessAway(work);

@@ -1,4 +1,7 @@
-/** Tags and images of Slipway's own registry. They are rows: a deployment names the image that it was pushed or built as. */
+/**
+ * Queries the tags and images of Slipway's own registry. They are derived from rows: each deployment records the image that
+ * was pushed or built for it.
+ */
 
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { DIGEST, storedImageName } from "../model/image-name.ts";
@@ -6,7 +9,7 @@ import { parsePlan } from "../model/plan.ts";
 import type { Change, Reader } from "./database.ts";
 import type { Tables } from "./tables.ts";
 
-/** Per project. Nothing else expires tags that have no deployment. */
+/** The maximum number of stored tags per project. Nothing else expires tags that have no deployment. */
 const STORED_TAGS_MAX = 100;
 
 /** Records a tag that is not deployed, and deletes the project's oldest such tags beyond the limit. */
@@ -27,7 +30,7 @@ export async function forgetTag(change: Change, projectId: string, tag: string):
   await change.deleteFrom("storedTag").where("projectId", "=", projectId).where("tag", "=", tag).execute();
 }
 
-/** The digest of each tag: that of its newest push, whatever became of it. */
+/** Returns the digest of each tag's latest push, regardless of whether its deployment succeeded. */
 export async function tagsOf(reader: Reader, project: string): Promise<ReadonlyMap<string, string>> {
   const rows = await reader
     .selectFrom("deployment")
@@ -53,7 +56,10 @@ export async function tagsOf(reader: Reader, project: string): Promise<ReadonlyM
   ]);
 }
 
-/** Digests of the manifests that stored tags name, or that deployments need to run or to be deployed again. Default: of all projects. */
+/**
+ * Returns the digests of the manifests that stored tags reference, or that deployments need to run or be redeployed. Covers
+ * all projects unless `project` is given.
+ */
 export async function imagesInUse(reader: Reader, project?: string): Promise<ReadonlySet<string>> {
   const all = reader
     .selectFrom("deployment")

@@ -13,7 +13,10 @@ import { appendEvent } from "./event-log.ts";
 import type { RequestTable } from "./tables.ts";
 import { transition } from "./transition.ts";
 
-/** A start that takes longer may lack room that an earlier start is using, such as a cluster's quota. Earlier starts then yield. */
+/**
+ * A start that takes longer than this may be waiting for capacity that an earlier start is using, such as a cluster's quota.
+ * Earlier starts then yield.
+ */
 const CONCURRENT_START_MS = 30_000;
 
 export type RequestRow = Selectable<RequestTable>;
@@ -27,7 +30,7 @@ export function isLater(one: Position, other: Position): boolean {
   return (one.afterNumber - other.afterNumber || one.sequence - other.sequence) > 0;
 }
 
-/** Includes requests that have ended but whose workflows are still cleaning up. Oldest first. */
+/** Returns an environment's requests, oldest first. Includes ended requests whose workflows are still cleaning up. */
 export function requestsOf(reader: Reader, environment: string): Promise<readonly RequestRow[]> {
   return reader
     .selectFrom("request")
@@ -63,8 +66,8 @@ export function isInFlight({ endedAs, releasingSince }: RequestRow): boolean {
 }
 
 /**
- * Records an operator's request after all requests and deployments so far, and returns its id. A repetition of the newest request is not
- * recorded: the result is that request's id.
+ * Records an operator's request, ordered after all existing requests and deployments, and returns its ID. A duplicate of the
+ * newest request is not recorded, and returns that request's ID.
  */
 export async function acceptRequest(change: Change, wanted: NewRequest, at: number): Promise<string> {
   const { environmentId, kind, deploymentId } = wanted;
@@ -82,7 +85,7 @@ export async function acceptRequest(change: Change, wanted: NewRequest, at: numb
     .values({
       ...wanted,
       afterNumber,
-      // Also after requests that have ended, because their release commands may still be running.
+      // Count ended requests too, because their release commands may still be running.
       sequence: (requests.at(-1)?.sequence ?? 0) + 1,
       acceptedAt: at,
       claimsAt: kind === "wake" ? null : at,
@@ -123,7 +126,7 @@ export async function noteStart(change: Change, id: string, now: number, needsRo
   });
 }
 
-/** Their workflows notice this, clean up, and delete the rows. */
+/** Marks the requests as ended. Their workflows then clean up and delete the rows. */
 export async function endRequests(
   change: Change,
   requests: readonly Pick<RequestRow, "id">[],
@@ -146,7 +149,7 @@ export async function deleteRequest(change: Change, id: string, at: number): Pro
   if (row.kind !== "deploy") await announce(change, row.environmentId, at);
 }
 
-/** Ends the operators' requests before `position`. Earlier deployments find out from their numbers: see `decideActivation`. */
+/** Ends the operator requests before `position`. Earlier deployments detect this from their numbers; see `decideActivation`. */
 export async function supersedeEarlier(
   change: Change,
   environment: string,
@@ -158,7 +161,7 @@ export async function supersedeEarlier(
   await endRequests(change, earlier, "superseded");
 }
 
-/** After a promotion or a stop: nothing that was accepted before `position` goes live automatically. */
+/** Prevents anything accepted before `position` from going live automatically. Called after a promotion or a stop. */
 export async function overruleEarlier(
   change: Change,
   environment: string,
@@ -184,7 +187,7 @@ export async function suspendStart(
   await transition(change, { deployment, from: ["deploying", "verifying"], to, at });
 }
 
-/** The starts of other deployments that requests before `id` have in progress. */
+/** Returns the starts of other deployments that are in progress for requests before `id`. */
 export async function earlierStarts(reader: Reader, id: string) {
   const own = await findRequest(reader, id);
   if (own === undefined) return [];
@@ -200,7 +203,7 @@ export async function earlierStarts(reader: Reader, id: string) {
   return rows.filter((row) => isLater(own, row) && row.deployment !== own.deploymentId);
 }
 
-/** Pages that show the environment reload on this event. */
+/** Appends an event that makes dashboard pages reload the environment. */
 async function announce(change: Change, environmentId: string, at: number): Promise<void> {
   const row = await change
     .selectFrom("environment")

@@ -14,7 +14,7 @@ import { migrations } from "./migrations.ts";
 
 testDatabase("a database of SQLite", () => Promise.resolve(sqliteDialect(":memory:")));
 
-/** Fails every query after so many, as if the process had been killed. */
+/** Returns a dialect that fails every query after the first `queries`, as if the process had been killed. */
 function killedAfter(queries: number, path: string): Dialect {
   const dialect = sqliteDialect(path);
   let left = queries;
@@ -52,7 +52,7 @@ it("a crash in the middle of a migration leaves a database that the next start c
   assert.ok(crashes > 5);
 });
 
-it("environments from before they named their branch get it from their deployments", async () => {
+it("the migration derives the branch of existing environments from their deployments", async () => {
   await using world = await World.open();
   const pushes = [
     ["production", "main"],
@@ -76,7 +76,7 @@ it("environments from before they named their branch get it from their deploymen
   });
 });
 
-it("keeps existing tokens unlimited, and cannot be opened by a version that does not know limits", async () => {
+it("keeps existing tokens unrestricted, and cannot be opened by a version without token scopes", async () => {
   const path = new TemporaryDirectory().file("rows.db");
   const steps = Object.entries(migrations);
   const earlier = Object.fromEntries(

@@ -1,4 +1,4 @@
-/** The tables as queries see them. `migrations.ts` has the columns, whose names are written with underscores there. */
+/** The table types that queries use. `migrations.ts` defines the columns, with snake_case names. */
 
 import type { Generated } from "kysely";
 
@@ -9,18 +9,21 @@ import type { Role } from "../model/roles.ts";
 
 /** Milliseconds since the Unix epoch. */
 export type Time = number;
-/** 0 or 1: not every database has truth values. */
+/** 0 or 1, because not every database has a boolean type. */
 export type Flag = number;
 /** A JSON document as text. */
 export type Json = string;
 
 export interface Tables {
-  /** Numbers that are given out without gaps, in the order in which their transactions commit. */
+  /** Counters that issue gapless numbers in commit order. */
   readonly counter: { readonly name: string; value: number };
   readonly project: ProjectTable;
   readonly environment: EnvironmentTable;
   readonly variable: VariableTable;
-  /** What all previews of a project get, unless they have their own of the name. Kept with its production, which ends last. */
+  /**
+   * Variables that all previews of a project inherit unless they override them. Stored under the production environment,
+   * which is deleted last.
+   */
   readonly previewVariable: VariableTable;
   readonly domain: DomainTable;
   readonly deployment: DeploymentTable;
@@ -44,12 +47,12 @@ export interface Tables {
 export interface ProjectTable {
   readonly id: string;
   readonly name: string;
-  /** Where it was deployed from: a list of texts. */
+  /** The locations that the project was deployed from, as a list of strings. */
   origins: Json;
   readonly createdAt: Time;
-  /** The deletion that is planned or under way. */
+  /** The deletion that is scheduled or in progress. */
   deletionId: string | null;
-  /** The project that was deployed from the same place before the application had this name. It may be gone. */
+  /** The project that was deployed from the same location before the application was renamed. It may no longer exist. */
   readonly earlierId: Generated<string | null>;
 }
 
@@ -57,26 +60,29 @@ export interface EnvironmentTable {
   readonly id: string;
   readonly projectId: string;
   readonly name: string;
-  /** The spelling, tag or `--env`, that this preview belongs to. `name` is derived from it. Null until one is known. */
+  /** The tag or `--env` value that owns this preview, as originally spelled. `name` is derived from it. Null until known. */
   givenName: Generated<string | null>;
-  /** First part of its host name. */
+  /** The first label of the environment's host name. */
   readonly label: string;
-  /** Port of this machine at which other applications reach it. */
+  /** The local port at which other applications reach the environment. */
   port: Generated<number | null>;
   /** The branch whose pushes are deployed to it. */
   branch: Generated<string | null>;
   liveId: string | null;
-  /** Grows with every change of where its visitors go, so that late messages about an older one are recognized. */
+  /** Incremented on every routing change, so that late messages about an older route can be recognized. */
   routeVersion: Generated<number>;
   /** Number of the newest deployment. */
   latestNumber: Generated<number>;
-  /** Somebody stopped it: visitors do not start it again. */
+  /** Set if a user stopped the environment. Traffic does not restart it. */
   isStopped: Generated<Flag>;
-  /** Its visitors are held, because this deployment replaces one that keeps files. */
+  /** The deployment that is replacing a version that keeps files. Requests are held while this is set. */
   replacingId: string | null;
-  /** The workers of what is live are not wanted: it keeps files, and is about to be replaced. Its visitors are still served. */
+  /**
+   * Set while the live version, which keeps files, is about to be replaced. Its workers must stop, but it still serves
+   * requests.
+   */
   isHandingOver: Generated<Flag>;
-  /** See `heldUpTo` in `model/activation.ts`; who rolled back, why and when. */
+  /** See `heldUpTo` in `model/activation.ts`. The following columns record who rolled back, why and when. */
   heldUpTo: number | null;
   heldBy: string | null;
   heldReason: string | null;
@@ -89,13 +95,13 @@ export interface EnvironmentTable {
 export interface VariableTable {
   readonly environmentId: string;
   readonly name: string;
-  /** Sealed. */
+  /** The encrypted value. */
   value: string;
   isSecret: Flag;
   changedAt: Time;
 }
 
-/** A host name of the user's own. */
+/** A custom domain. */
 export interface DomainTable {
   readonly host: string;
   readonly environmentId: string;
@@ -106,38 +112,41 @@ export interface DeploymentTable {
   readonly id: string;
   readonly environmentId: string;
   readonly number: number;
-  /** Changed by `transition.ts` alone, together with its version. */
+  /** Changed only by `transition.ts`, together with `statusVersion`. */
   status: DeploymentStatus;
   statusVersion: Generated<number>;
-  /** Where the source comes from: `DeploymentSource`. */
+  /** The origin of the source, as a `DeploymentSource`. */
   readonly source: Json;
   /** Digest of the source tree, once it has arrived. */
   sourceDigest: string | null;
-  /** What the build made of it: `Plan`. */
+  /** The result of the build, as a `Plan`. */
   plan: Json | null;
-  /** Instances in all regions that it needs. Known with the plan. */
+  /** The number of instances that the deployment needs across all regions. Set together with `plan`. */
   instances: Generated<number>;
-  /** The environment's variables when it began, sealed. */
+  /** An encrypted snapshot of the environment's variables when the deployment started. */
   readonly variables: string;
   failureCode: FailureCode | null;
   failureMessage: string | null;
-  /** Lines of the log that say more. */
+  /** The log lines that explain the failure. */
   failureLines: Json | null;
   readonly trigger: string;
   readonly actor: string;
   supersededBy: string | null;
   /** `Scope` of the token that supplied the source. It limits the images that the deployment may name. */
   readonly scope: Generated<Json | null>;
-  /** Given by the caller: the same key is the same deployment. */
+  /** The caller's idempotency key. Requests with the same key are the same deployment. */
   readonly clientKey: string | null;
   readonly createdAt: Time;
-  /** When it came to its end for the first time, well or not. */
+  /** The time at which the deployment first finished, successfully or not. */
   endedAt: Time | null;
-  /** When it went live for the last time. */
+  /** The time at which the deployment last went live. */
   liveAt: Time | null;
-  /** When it is to be deleted, unless it is live again before. Without it, its age decides: `operations/retention.ts`. */
+  /**
+   * The time at which the deployment will be deleted, unless it goes live again first. If null, its age decides; see
+   * `operations/retention.ts`.
+   */
   removeAt: Generated<Time | null>;
-  /** The workflow that brings it on its way, until that is known to have ended. */
+  /** The invocation of the deployment's workflow. Cleared once the workflow is known to have completed. */
   invocationId: string | null;
 }
 
@@ -147,21 +156,24 @@ export interface RequestTable {
   readonly id: string;
   readonly environmentId: string;
   readonly kind: ActivationKind | "stop" | "remove";
-  /** The deployment that is to be live. */
+  /** The deployment that the request makes live. */
   readonly deploymentId: string | null;
-  /** Its position: the number of the newest deployment when it was accepted, then `sequence`, which is 0 for that deployment itself. */
+  /**
+   * The request's position: the number of the newest deployment at acceptance, then `sequence`, which is 0 for that
+   * deployment itself.
+   */
   readonly afterNumber: number;
   readonly sequence: number;
   readonly actor: string;
   readonly reason: string | null;
   readonly acceptedAt: Time;
-  /** Earlier requests yield to it from this time on. */
+  /** The time from which earlier requests yield to this one. */
   claimsAt: Time | null;
-  /** It is waiting for the environment's exclusive handler, or running in it. Earlier requests yield. */
+  /** Set while the request waits for or runs in the environment's exclusive handler. Earlier requests yield. */
   isQueued: Generated<Flag>;
-  /** It is waiting to run its release command. */
+  /** Set while the request waits to run its release command. */
   wantsRelease: Generated<Flag>;
-  /** Set while its release command may be running. At most one request of an environment has it. */
+  /** Set while the request's release command may be running. At most one request per environment has it set. */
   releasingSince: Time | null;
   endedAs: "succeeded" | "failed" | "cancelled" | "superseded" | null;
   /** Null for a deployment, whose own row names its workflow. */
@@ -172,9 +184,9 @@ export interface RequestTable {
 export interface StepTable {
   readonly deploymentId: string;
   readonly name: string;
-  /** From 1. */
+  /** The 1-based attempt number. */
   readonly attempt: number;
-  /** The same in all executions of the step, and in no other step. */
+  /** A key that is unique to the step and shared by all of its executions. */
   readonly stepKey: string;
   status: "begun" | "done" | "failed";
   readonly begunAt: Time;
@@ -183,9 +195,9 @@ export interface StepTable {
   result: Json | null;
 }
 
-/** A switch of an environment's visitors. */
+/** A switch of an environment's traffic. */
 export interface ActivationTable {
-  /** Given by the caller: the same id is the same switch. */
+  /** The caller's idempotency key. Requests with the same ID are the same switch. */
   readonly id: string;
   readonly environmentId: string;
   readonly routeVersion: number;
@@ -207,11 +219,11 @@ export interface DeletionTable {
   readonly actor: string;
   readonly reason: string | null;
   readonly createdAt: Time;
-  /** The delayed call that will delete it. */
+  /** The delayed invocation that will delete the project. */
   invocationId: string | null;
 }
 
-/** What happened, in order. Pages and commands follow it. */
+/** The ordered event log. The dashboard and the CLI follow it. */
 export interface EventTable {
   readonly seq: number;
   readonly at: Time;
@@ -222,21 +234,21 @@ export interface EventTable {
   readonly detail: Json;
 }
 
-/** Lets others in. */
+/** An access token. */
 export interface TokenTable {
   readonly id: string;
-  /** The actor of what is done with it. */
+  /** The name recorded as the actor of everything done with the token. */
   readonly name: string;
-  /** SHA-256 of its text, which is not stored. */
+  /** The SHA-256 hash of the token. The token itself is not stored. */
   readonly hash: string;
   readonly role: Role;
-  /** `Scope`. Null: not limited. */
+  /** The token's `Scope`. Null if unrestricted. */
   readonly scope: Json | null;
   readonly createdAt: Time;
   usedAt: Time | null;
 }
 
-/** What people did. */
+/** The audit log of user actions. */
 export interface AuditTable {
   readonly id: string;
   readonly at: Time;
@@ -246,12 +258,12 @@ export interface AuditTable {
   readonly detail: Json;
 }
 
-/** A source that was announced from another machine. What has come of it, the object store knows. */
+/** A source upload announced by another machine. The object store tracks whether it has arrived. */
 export interface UploadTable {
   readonly id: string;
   readonly bytes: number;
   readonly sha256: string;
-  /** The token that announced it, if any. */
+  /** The token that announced the upload, if any. */
   readonly tokenId: string | null;
   readonly createdAt: Time;
   readonly expiresAt: Time;

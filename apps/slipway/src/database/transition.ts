@@ -7,25 +7,25 @@ import { appendEvent } from "./event-log.ts";
 export interface DeploymentFailure {
   readonly code: FailureCode;
   readonly message: string;
-  /** Lines of the log that say more. */
+  /** The log lines that explain the failure. */
   readonly lines?: readonly string[];
 }
 
 export interface Transition {
   readonly deployment: string;
-  /** The change is made only if it has one of these. */
+  /** The transition applies only if the deployment has one of these statuses. */
   readonly from: readonly DeploymentStatus[];
   readonly to: DeploymentStatus;
   readonly at: number;
   readonly failure?: DeploymentFailure;
-  /** The deployment that has taken its place. That is its failure, too. */
+  /** The deployment that has replaced this one. Also recorded as the failure. */
   readonly supersededBy?: string;
 }
 
 /**
- * The only way in which the status of a deployment changes: if it still is what the caller believes, and with an event. Returns
- * false if somebody else was quicker. Asking for the status that it has already is no change, and fine: a step that is executed again
- * finds its own work.
+ * Changes a deployment's status with a compare-and-set, and appends an event. This is the only way to change a status.
+ * Returns false if the status was changed concurrently. A transition to the current status succeeds without a change, so a
+ * retried step is idempotent.
  */
 export async function transition(change: Change, wanted: Transition): Promise<boolean> {
   const { deployment, from, to, at } = wanted;
@@ -59,7 +59,7 @@ export async function transition(change: Change, wanted: Transition): Promise<bo
       ...(isEnd && row.endedAt === null ? { endedAt: at } : {}),
       ...(wanted.supersededBy === undefined ? {} : { supersededBy: wanted.supersededBy }),
       ...(failure === undefined ? {} : failureColumns(failure)),
-      // It may have failed when it was to start again earlier.
+      // Clear any failure from an earlier restart attempt.
       ...(to === "ready" ? { failureCode: null, failureMessage: null, failureLines: null } : {}),
     })
     .where("id", "=", deployment)
@@ -103,7 +103,7 @@ function replacedBy(newer: string): DeploymentFailure {
   return { code: "superseded_by_newer", message: `${newer} has taken its place.` };
 }
 
-/** Nobody can take back a migration, for example. */
+/** Adds a note that the release command has run, because its effects, such as a migration, cannot be undone. */
 function afterRelease(failure: DeploymentFailure | undefined): DeploymentFailure | undefined {
   if (failure === undefined) return undefined;
   const more = "Its release command had run before: what that has changed stays changed.";

@@ -1,7 +1,10 @@
 import { PRODUCTION } from "../model/production.ts";
 import type { Reader } from "./database.ts";
 
-/** The rows that a deployment of the environment gets, by name. Each is sealed for its own `environmentId`. */
+/**
+ * Returns the variable rows that a deployment of the environment receives, sorted by name. Each value is encrypted for the
+ * row's own `environmentId`.
+ */
 export async function variablesOf(reader: Reader, environmentId: string) {
   const own = await reader
     .selectFrom("variable")

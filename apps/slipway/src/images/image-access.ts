@@ -24,9 +24,9 @@ export interface ImageAccessOptions {
  */
 export class ImageAccess {
   readonly #options: ImageAccessOptions;
-  /** Time of the upload by "project digest", oldest first. */
+  /** Upload times keyed by "project digest", oldest first. */
   readonly #uploadedAt = new Map<string, number>();
-  /** By project and manifest: the digests that the manifest consists of. Manifests are immutable. */
+  /** The digests that each manifest references, keyed by project and manifest. Manifests are immutable. */
   readonly #contents = new Map<string, ReadonlyMap<string, ReadonlySet<string>>>();
 
   constructor(options: ImageAccessOptions) {
@@ -46,8 +46,8 @@ export class ImageAccess {
   }
 
   /**
-   * Returns a part of the manifest that no project of the scope has. Nested manifests are checked too: a client can upload a blob whose
-   * content is a manifest with the layers of another project.
+   * Returns a part of the manifest that no project in the scope has. Checks nested manifests too, because a client can
+   * upload a blob whose content is a manifest with another project's layers.
    */
   async hiddenPart(scope: Scope, manifest: Manifest): Promise<string | undefined> {
     if (scope === undefined) return undefined;
@@ -101,11 +101,11 @@ export class ImageAccess {
       throw imageNotFound(`There is no image ${repository}@${reference}.`);
   }
 
-  /** Undefined for an image that is neither in Slipway's registry nor below `--registry`. */
+  /** Returns the project that owns an image. Undefined if the image is neither in Slipway's registry nor under `--registry`. */
   #projectOf({ registry, repository }: ImageName): string | undefined {
     if (registry === undefined) return repository;
     if (this.#options.registry === undefined) return undefined;
-    // Two more path components, so that Docker Hub's "library/" is not added.
+    // Append two path components, so that Docker Hub's "library/" is not added.
     const sample = readImageName(`${this.#options.registry}/a/b`);
     const prefix = sample.repository.slice(0, -"a/b".length);
     if (canonicalHost(registry) !== canonicalHost(sample.registry) || !repository.startsWith(prefix))
@@ -119,7 +119,7 @@ export class ImageAccess {
     const current = new Map<string, ReadonlySet<string>>();
     for (const digest of await usedBy(project)) {
       const parts = known?.get(digest) ?? (await imageStore.digestsOf([digest]));
-      // Otherwise the manifest is missing, and may be pushed later.
+      // A size of 1 means that the manifest is missing. Do not cache that, because it may be pushed later.
       if (parts.size > 1) current.set(digest, parts);
     }
     this.#contents.set(project, current);
@@ -127,7 +127,7 @@ export class ImageAccess {
   }
 }
 
-/** One spelling for the names that lead to the same registry. */
+/** Normalizes a host, so that aliases of the same registry compare equal. */
 export function canonicalHost(host: string): string {
   return new URL(`https://${host}`).host.replace(/^(localhost|\[::1\])(?=:|$)/, "127.0.0.1");
 }

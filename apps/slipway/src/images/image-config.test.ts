@@ -112,7 +112,7 @@ describe("ENTRYPOINT", () => {
     assert.deepEqual(await releaseOf(["start"], "up", WRAPPER, { entrypoint: false }), ["up", false]);
   });
 
-  it("is read from the highest layer that has or deletes it, in any compression", async () => {
+  it("is read from the topmost layer that has or deletes it, with any compression", async () => {
     const wrapperIn = async (...layers) =>
       (await inspect({ Entrypoint: ["/bin/start"] }, { layers })).imageConfig?.wrapper;
     const files = { "./bin/start": WRAPPER };

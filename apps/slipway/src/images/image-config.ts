@@ -21,7 +21,10 @@ const words = z.array(z.string()).nullish();
 const names = z.record(z.string(), z.unknown()).nullish();
 const amount = z.number().nullish();
 
-/** Fields with `catch` were not always validated. An image with a malformed one is left to the container engine. */
+/**
+ * Earlier versions did not validate the fields with `catch`. An image with a malformed value there is left to the container
+ * engine.
+ */
 export const configSchema = z.object({
   Entrypoint: words,
   Cmd: words,
@@ -79,7 +82,10 @@ export async function imageConfigOf(
   return { imageConfig, warnings };
 }
 
-/** PORT, HOST and DATA_DIR are omitted: images define them so that a platform can override them. */
+/**
+ * Returns warnings about image variables that Slipway overrides. Omits PORT, HOST and DATA_DIR, which images define so that
+ * a platform can override them.
+ */
 function overriddenVariables({ Env }: Config): readonly string[] {
   const valueOf = (name: string): string | undefined =>
     Env?.findLast((each) => each.startsWith(`${name}=`))?.slice(name.length + 1);
@@ -94,7 +100,10 @@ function overriddenVariables({ Env }: Config): readonly string[] {
   return warnings;
 }
 
-/** The kubelet resolves a bare number correctly. It cannot verify a name, and it drops a group. */
+/**
+ * Resolves USER to numeric IDs where needed. The kubelet handles a bare number correctly, but cannot verify a name and drops
+ * a group.
+ */
 async function accountOf(user: string, files: ImageFiles): Promise<ImageAccount | undefined> {
   if (!hasAccountName(user) && !user.includes(":")) return undefined;
   const texts = await files.read(hasAccountName(user) ? ["/etc/passwd", "/etc/group"] : []);
@@ -108,7 +117,7 @@ async function wrapperOf(config: Config, files: ImageFiles, { commandLines, entr
   const paths = setting === undefined ? programPathsOf(entrypoint, lookup) : [];
   const texts = await files.read(paths, 1);
   const text = paths.map((path) => texts?.get(path)).find((each) => each !== undefined);
-  // A binary or a script in another language cannot be judged by its text.
+  // Only shell scripts can be analyzed, not binaries or scripts in other languages.
   const script = text !== undefined && /^(#!.*sh\b|(?!#!)[^\0]*$)/.test(text) ? text : undefined;
   const { wrapper, isCertain } = entrypointUse({ entrypoint, cmd: config.Cmd ?? [], setting, script });
   const skips = (line: string): boolean => line !== "" && !namesEntrypoint(line, entrypoint, lookup);

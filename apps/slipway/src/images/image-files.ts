@@ -8,19 +8,19 @@ import { readContent, tarEntries } from "../storage/tar-entries.ts";
 import { TarError } from "../storage/tar-header.ts";
 import type { Descriptor, ImageReader } from "./manifests.ts";
 
-/** The most uncompressed bytes and entries that are read from one image. */
+/** The maximum number of uncompressed bytes and entries read from one image. */
 const READ_BYTES_MAX = 1024 * 1024 * 1024;
 const ENTRIES_MAX = 500_000;
-/** Only this much of a file is returned. */
+/** The maximum number of bytes returned for one file. */
 const FILE_BYTES_MAX = 256 * 1024;
 const SHELLS = new Set(["/bin/sh", "/usr/bin/sh"]);
 const WHITEOUT = ".wh.";
 const OPAQUE = ".wh..wh..opq";
 
 interface Entry {
-  /** Absolute. */
+  /** The absolute path. */
   readonly path: string;
-  /** Undefined unless the entry is a regular file that was asked for. */
+  /** The file's contents. Undefined unless the entry is a regular file that was requested. */
   readonly text: string | undefined;
 }
 
@@ -39,7 +39,7 @@ export class ImageFiles {
     this.#layers = layers;
   }
 
-  /** The texts of those paths that are regular files. Stops after the layer in which `count` paths have been found. */
+  /** Returns the contents of the paths that are regular files. Stops after the layer in which `count` paths have been found. */
   read(paths: readonly string[], count = paths.length): Promise<ReadonlyMap<string, string> | undefined> {
     return unlessUnreadable(async () => {
       const open = new Set(paths);
@@ -59,7 +59,7 @@ export class ImageFiles {
     });
   }
 
-  /** Starts at the base layer, which usually has the shell. */
+  /** Returns whether the image has a shell. Starts at the base layer, which usually contains it. */
   hasShell(): Promise<boolean | undefined> {
     return unlessUnreadable(async () => {
       for (const layer of this.#layers)
@@ -118,7 +118,10 @@ function hides(entry: string, path: string): boolean {
   return `${path}/`.startsWith(posix.join(deleted, "/"));
 }
 
-/** Errors of the registry or the store are passed on, so that the step is retried and always reaches the same decision. */
+/**
+ * Returns undefined if a layer is unreadable. Rethrows registry and store errors, so that the step is retried and always
+ * reaches the same decision.
+ */
 async function unlessUnreadable<Result>(work: () => Promise<Result>): Promise<Result | undefined> {
   try {
     return await work();

@@ -1,10 +1,11 @@
 /**
- * Carries out statements on a server that may go away at any moment, so that each transaction takes effect exactly once.
+ * Executes statements on a server that may become unavailable at any moment, so that each transaction takes effect exactly
+ * once.
  *
- * This run is the only writer (`ownership.ts`), and each transaction counts itself in the owner's row. So the count on whatever server
- * answers next says which transactions that server has, and the same statements on the same rows have the same results. A transaction
- * that was cut off is sent again, one whose commit has got no answer is looked up, and those that a promoted replica never got are sent
- * once more. Callers notice nothing but the wait.
+ * This process is the only writer (`ownership.ts`), and each transaction increments a counter in the owner row. After a
+ * reconnect, the counter shows which transactions the server has. Replay is safe because the same statements on the same
+ * rows give the same results. An interrupted transaction is resent. A commit without a response is checked against the
+ * counter. Transactions that a promoted replica never received are replayed. Callers notice only a delay.
  */
 
 import { randomUUID } from "node:crypto";
@@ -19,9 +20,9 @@ import { isDoneAlready, troubleOf } from "./troubles.ts";
 
 const RETRY_MS = 50;
 const RETRY_MS_MAX = 1_000;
-/** A change of the schema may copy a table. */
+/** The timeout for schema changes, which may copy a table. */
 const SCHEMA_MS = 600_000;
-/** Of the latest transactions, so much is kept for a server that lacks them. */
+/** The maximum size of the recent transactions kept for replay on a server that lacks them. */
 const KEPT_CHARACTERS_MAX = 4_000_000;
 
 export interface Statement {
@@ -33,11 +34,17 @@ export interface Statement {
 export interface LinkOptions {
   readonly address: MysqlAddress;
   readonly owner: Owner;
-  /** Gets the count of the database when the link first reaches it. Throws if the data directory does not fit it. */
+  /**
+   * Called with the database's transaction count on the first connection. Throws if the data directory does not match the
+   * database.
+   */
   readonly onOpen?: (changes: number) => void;
-  /** Gets the count behind each commit, before anybody hears of that. */
+  /** Called with the transaction count after each commit, before the commit is acknowledged. */
   readonly onCommit?: (changes: number) => void;
-  /** Hears of each attempt that fails, and without a trouble of the one that then succeeds. Without it, the first failure is thrown. */
+  /**
+   * Called with the error after each failed attempt, and without an argument once an attempt succeeds. If omitted, the first
+   * failure is thrown.
+   */
   readonly onWait?: (trouble?: DatabaseError) => void;
   readonly silenceMs?: number;
 }
@@ -46,14 +53,14 @@ export class Link {
   readonly #options: LinkOptions;
   readonly #run = `slipway-run-${randomUUID()}`;
   #session: Session | undefined = undefined;
-  /** Undefined until the database has been reached. */
+  /** The database's state at the first connection. Undefined until then. */
   #opened: Standing | undefined = undefined;
-  /** Transactions that are known to be committed. */
+  /** The number of transactions known to be committed. */
   #changes = 0;
-  /** The last of them, oldest first. */
+  /** The most recent committed transactions, oldest first. */
   readonly #kept: (readonly Statement[])[] = [];
   #keptCharacters = 0;
-  /** What the transaction under way has written. Undefined between transactions. */
+  /** The writes of the current transaction. Undefined between transactions. */
   #writes: Statement[] | undefined = undefined;
   #isCommitting = false;
   #isWaiting = false;
@@ -63,12 +70,15 @@ export class Link {
     this.#options = options;
   }
 
-  /** Known once the database has been reached. */
+  /** The server version. Known after the first connection. */
   get version(): string {
     return this.#session?.version ?? "";
   }
 
-  /** Reaches the database, or finds out that it has gone. The server ends a session that is never used. */
+  /**
+   * Connects to the database or detects that it is unavailable. Also keeps the session alive, because the server closes idle
+   * sessions.
+   */
   check(): Promise<void> {
     return this.#persist((session) => session.requireWritable());
   }
@@ -100,7 +110,7 @@ export class Link {
     if (writes.length > 0) {
       this.#isCommitting = true;
       await this.#persist(async (session) => {
-        // A new session may have found that the commit has happened.
+        // After a reconnect, the commit may turn out to have succeeded already.
         if (this.#isCommitting) await this.#count(session, this.#changes + 1).catch(asTrouble);
       }).finally(() => (this.#isCommitting = false));
       this.#changes += 1;
@@ -113,11 +123,11 @@ export class Link {
   async rollBack(): Promise<void> {
     const hasWritten = (this.#writes ?? []).length > 0;
     this.#writes = undefined;
-    // The end of a session rolls back as well.
+    // Closing the session also rolls back.
     if (hasWritten) await this.#session?.run("rollback").catch(() => this.#drop());
   }
 
-  /** Whatever waits for the database is left as a crash would leave it: it gets no answer. */
+  /** Closes the link. Calls that are waiting for the database never settle, as in a crash. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#session?.end();
@@ -134,7 +144,10 @@ export class Link {
     }
   }
 
-  /** Tries until a server has answered. What only a person can mend is thrown at the start, and waited for later. */
+  /**
+   * Retries `work` until a server responds. Errors that need an operator are thrown during startup, and retried at any later
+   * time.
+   */
   async #persist<Result>(work: (session: Session) => Promise<Result>, isStart = false): Promise<Result> {
     const { onWait } = this.#options;
     for (let waitMs = 0; !this.#isClosed; waitMs = Math.min(Math.max(2 * waitMs, RETRY_MS), RETRY_MS_MAX)) {
@@ -170,7 +183,7 @@ export class Link {
     this.#session = undefined;
   }
 
-  /** Resolves with a session that is where the last one was. */
+  /** Opens a session and restores it to the state of the previous one. */
   async #connect(): Promise<Session> {
     const { address, owner, silenceMs, onOpen } = this.#options;
     const session = (this.#session = new Session(address, silenceMs));
@@ -213,7 +226,7 @@ export class Link {
       `update ${OWNER_TABLE} set changes = ?, writer = ?, place = ? where changes = ?`,
       [changes, this.#run, this.#options.owner.place, changes - 1],
     );
-    // A proxy may have led the session to another server without a word.
+    // A proxy may have silently moved the session to another server.
     if (affected !== 1) throw refused("The rows in the database are not those that Slipway has left there.");
     await session.run("commit");
   }
@@ -227,8 +240,8 @@ export class Link {
 }
 
 /**
- * The server commits each change of the schema by itself, so a migration that was cut off has left some of them. It begins again, and
- * those find their own work.
+ * Sends a statement. The server commits each schema change implicitly, so an interrupted migration leaves some changes
+ * applied. The migration then starts over, and this function ignores the "already done" errors.
  */
 async function send(session: Session, { text, values, kind }: Statement): Promise<Answer> {
   if (kind !== "schema") return session.run(text, values);
@@ -245,7 +258,10 @@ async function sendAgain(session: Session, writes: readonly Statement[]): Promis
   for (const statement of writes) await send(session, statement);
 }
 
-/** While a session is set up or commits, no failure is the fault of the caller's statement. */
+/**
+ * Rethrows an error as a database problem. Failures during session setup or commit are never caused by the caller's
+ * statement.
+ */
 function asTrouble(error: unknown): never {
   throw troubleOf(error) ?? refused("The database reports a failure.", reasonOf(error));
 }

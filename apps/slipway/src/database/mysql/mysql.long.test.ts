@@ -39,7 +39,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
 
   const newAddress = async () => readMysqlAddress(await server.createDatabase(), folder.path);
   const open = (address, more = {}) => Database.open(mysqlDialect({ address, owner, ...more }));
-  /** One that waits, with the reasons that it has given. */
+  /** Opens a database that waits during outages and records the reasons. */
   const openWaiting = async (address, more = {}) => {
     const reasons = [];
     const database = await open(address, {
@@ -56,7 +56,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
 
   testDatabase("a database of MySQL", async () => mysqlDialect({ address: await newAddress(), owner }));
 
-  it("carries out a change once, wherever the connection breaks", async () => {
+  it("applies a transaction exactly once, wherever the connection breaks", async () => {
     using line = await FaultyLine.open(server.port);
     await using database = await openWaiting({ ...(await newAddress()), port: line.port });
     const expected = [await add(database, "first")];
@@ -70,7 +70,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
     ];
     for (const fault of ["before", "behind", "unnoticed"]) {
       for (const statement of statements) {
-        // The second time it is sent again, or it is the commit of the next change.
+        // The second match is either the resent statement or the next transaction's commit.
         let left = 2;
         line.faultAt = (text) => (text.startsWith(statement) && left-- > 0 ? fault : undefined);
         expected.push(await add(database, `${fault} ${statement}`), await add(database, "next"));
@@ -80,7 +80,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
     assert.deepEqual(await added(database), expected);
   });
 
-  it("deploys, with every answer to a commit lost", async () => {
+  it("deploys when every commit response is lost", async () => {
     using line = await FaultyLine.open(server.port);
     const address = { ...(await newAddress()), port: line.port };
     let lost = 0;
@@ -93,7 +93,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
     assert.ok(lost > 10);
   });
 
-  it("finishes migrations that are killed behind every statement, with the foreign keys of SQLite", async () => {
+  it("completes migrations killed after each statement, with the same foreign keys as SQLite", async () => {
     using line = await FaultyLine.open(server.port);
     const [address, whole] = [await newAddress(), await newAddress()];
     const killed = new Set();
@@ -132,7 +132,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
     assert.deepEqual(links(found), links(wanted.rows));
   });
 
-  it("waits in a change for a server that is read-only, hangs, or has crashed", async () => {
+  it("waits during a transaction for a server that is read-only, hung or crashed", async () => {
     await using database = await openWaiting(await newAddress(), { silenceMs: 3_000 });
     const days = [
       [
@@ -158,7 +158,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
     );
   });
 
-  it("gives a server that was behind what it lacks, or refuses it", async () => {
+  it("replays missing transactions on a lagging server, or rejects the server", async () => {
     const address = await newAddress();
     await using database = await openWaiting(address);
     await add(database, "replicated");
@@ -178,7 +178,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
     await add(database, "c");
     assert.deepEqual(await added(database), ["replicated", "a", "b", "c"]);
 
-    // More than is kept.
+    // Write more than the replay buffer holds.
     for (let round = 0; round < 5; round++)
       await database.read
         .updateTable("event")
@@ -206,7 +206,8 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
       /another data directory.\nThat was here/,
     );
 
-    // A copy of its directory gets in during an outage. The change of that one is not taken for its own.
+    // A copy of the data directory takes over during an outage. The first Slipway must not mistake the copy's transaction
+    // for its own.
     line.faultAt = (text) => (/^(commit|set)/.test(text) ? "before" : undefined);
     void add(first, "first");
     await first.says(/lost/);
@@ -222,7 +223,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
     await assert.rejects(open(used), /tables of another program/);
   });
 
-  it("fails a statement that the server would never take, and goes on", async () => {
+  it("fails a statement that the server would never accept, and continues", async () => {
     await using database = await openWaiting(await newAddress());
     await assert.rejects(add(database, "x".repeat(81)), /too long/);
     await assert.rejects(add(database, "x".repeat(70_000_000)), /max_allowed_packet/);
@@ -230,7 +231,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
     assert.deepEqual(await added(database), ["fine"]);
   });
 
-  it("verifies the server with TLS, and says what keeps it out", async () => {
+  it("verifies the server with TLS, and explains connection failures", async () => {
     const password = "p@ss:w/rd?#&% ü";
     const url = await server.createDatabase(password);
     const at = (options, host = "127.0.0.1") =>

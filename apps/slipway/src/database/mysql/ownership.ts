@@ -1,4 +1,4 @@
-/** The one row that says whose database this is, and the lock that lets one Slipway work on it. */
+/** The table whose single row identifies the database's owner. Together with a lock, it limits the database to one Slipway. */
 
 import { createHash } from "node:crypto";
 
@@ -6,35 +6,36 @@ import { refused } from "../database-error.ts";
 import { IDLE_S, type Session } from "./session.ts";
 
 export const OWNER_TABLE = "slipway_owner";
-/** The id of a database whose rows have been moved out. Anybody may take it. */
+/** The owner ID of a database whose rows have been moved out. Any data directory may claim it. */
 export const NO_OWNER = "";
 const LOCK_WAIT_S = 2;
 
-/** A data directory, as its database knows it. */
+/** Identifies a data directory to its database. */
 export interface Owner {
   readonly id: string;
-  /** Machine and path, for messages. */
+  /** The machine and path, for error messages. */
   readonly place: string;
   /** Whether this data directory may claim a database that has no owner. */
   readonly mayClaim: boolean;
 }
 
 export interface Standing {
-  /** Transactions that have been committed. Each counts itself. */
+  /** The number of committed transactions. Each transaction increments it. */
   readonly changes: number;
-  /** The run of Slipway that has made the last one. */
+  /** The Slipway run that committed the last transaction. */
   readonly writer: string;
 }
 
 /**
- * Makes the session the only one that works on the database. An earlier session of the same run has ended by then, so the server has
- * decided what became of its last commit.
+ * Gives the session exclusive use of the database. Any earlier session of the same run has ended by then, so the outcome of
+ * its last commit is final.
  */
 export async function takeDatabase(session: Session, owner: Owner, run: string): Promise<Standing> {
   const { name, earlier } = await session.row("select database() as name, is_used_lock(?) as earlier", [run]);
-  // The server may not have noticed that its client has given it up. It may also have ended it just now.
+  // The server may not have noticed that the client abandoned the earlier session. Ignore errors, because that session may
+  // have just ended.
   if (typeof earlier === "number") await session.run(`kill ${earlier}`).catch(() => undefined);
-  // Locks are those of the whole server, and their names have 64 characters at most.
+  // Lock names are server-wide and limited to 64 characters.
   const lock = `slipway-${createHash("sha256").update(String(name)).digest("base64url")}`;
   const { own } = await session.row("select get_lock(?, ?) as own", [run, LOCK_WAIT_S]);
   const { shared } = await session.row("select get_lock(?, ?) as shared", [
@@ -51,7 +52,7 @@ export async function takeDatabase(session: Session, owner: Owner, run: string):
   return standing ?? claim(session, owner, run);
 }
 
-/** Undefined if the database is unclaimed, and `owner` may claim it. Changes nothing. */
+/** Reads the owner row without changing anything. Returns undefined if the database is unclaimed and `owner` may claim it. */
 export async function readStanding(session: Session, owner: Owner): Promise<Standing | undefined> {
   const tables = (await session.run("show tables")).rows.flatMap((row) => Object.values(row));
   if (tables.length > 0 && !tables.includes(OWNER_TABLE))

@@ -6,14 +6,14 @@ import { refused } from "../database-error.ts";
 import { isLoopback, type MysqlAddress } from "./address.ts";
 import { away, LOST, READ_ONLY } from "./troubles.ts";
 
-/** A server that says nothing for so long hangs, ms. */
+/** A server that does not respond within this time is considered hung. */
 export const SILENCE_MS = 10_000;
-/** The server ends a session that says nothing for so long, and lets go of its locks, s. */
+/** The idle time after which the server closes a session and releases its locks, in seconds. */
 export const IDLE_S = 30;
 
 /**
- * Whatever the server's own settings are: values are never cut off, and backslashes escape, as the client library assumes. A wait for
- * another connection's lock times out before Slipway takes the server for hung.
+ * Overrides the server's settings. Values are never truncated, and backslashes are escape characters, as the client library
+ * assumes. Lock waits time out before Slipway would consider the server hung.
  */
 const SETTINGS = `set session sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', autocommit = 1, completion_type = 0,
   foreign_key_checks = 1, sql_safe_updates = 0, sql_select_limit = 18446744073709551615,
@@ -23,11 +23,11 @@ export type Row = Readonly<Record<string, unknown>>;
 
 export interface Answer {
   readonly rows: readonly Row[];
-  /** Rows that a write has found, changed or not. */
+  /** The number of rows that a write matched, whether or not they changed. */
   readonly affected?: number;
 }
 
-/** One connection to the server. No statement waits without end, and once it is lost, it stays lost. */
+/** One connection to the server. Every statement has a timeout. A lost session never reconnects. */
 export class Session {
   readonly #socket: Socket;
   readonly #connection: Connection;
@@ -39,7 +39,8 @@ export class Session {
 
   constructor({ host, port, user, password, database, tls, ca }: MysqlAddress, silenceMs = SILENCE_MS) {
     this.#silenceMs = silenceMs;
-    // Node compares the certificate with `_host`, and with "localhost" if the host is given as an IP address.
+    // Node checks the certificate against `_host`. If the host is an IP address, Node would otherwise check it against
+    // "localhost".
     this.#socket = Object.assign(connect({ host, port, noDelay: true }), { _host: host });
     const isVerified = tls === "verified";
     const ssl = {
@@ -57,7 +58,8 @@ export class Session {
       charset: "UTF8MB4_BIN",
       decimalNumbers: true,
       connectTimeout: 0,
-      // Without TLS, MySQL 8 has the password encrypted with a key that it sends. Anybody on the way could send another.
+      // Without TLS, MySQL 8 sends a public key to encrypt the password with. An attacker on the network could substitute
+      // another key.
       allowPublicKeyRetrieval: isLoopback(host),
       flags: ["-LOCAL_FILES"],
       ...(tls === "off" ? {} : { ssl }),
@@ -65,12 +67,12 @@ export class Session {
     this.#connection.on("error", (error: Error) => this.#lose(error));
   }
 
-  /** As the server says it: "8.4.2", "10.11.19-MariaDB". Known after `begin`. */
+  /** The server's version string, such as "8.4.2" or "10.11.19-MariaDB". Known after `begin`. */
   get version(): string {
     return this.#version;
   }
 
-  /** Resolves when the server has let the user in, and takes writes. */
+  /** Resolves when the user is authenticated and the server accepts writes. */
   async begin(): Promise<void> {
     await this.run(SETTINGS);
     const { version, bytes } = await this.row("select version() as version, @@max_allowed_packet as bytes");
@@ -84,7 +86,7 @@ export class Session {
     await this.requireWritable();
   }
 
-  /** An administrator may write to a server that has been demoted, so a write that succeeds says nothing. */
+  /** Checks the read-only flags. A successful write proves nothing, because administrators can write to a demoted server. */
   async requireWritable(): Promise<void> {
     const flags = await this.row("select @@read_only as server, @@innodb_read_only as tables");
     if (Object.values(flags).some((flag) => flag !== 0 && flag !== "OFF")) throw away(READ_ONLY);
@@ -94,12 +96,12 @@ export class Session {
     return (await this.run(text, values)).rows[0] ?? {};
   }
 
-  /** One at a time. */
+  /** Runs a statement. Must not be called concurrently. */
   run(text: string, values: readonly unknown[] = [], silenceMs = this.#silenceMs): Promise<Answer> {
     return new Promise<Answer>((resolve, reject) => {
       if (this.#loss !== undefined) throw this.#loss;
       const statement = this.#connection.format(text, [...values]);
-      // The server would end the connection, at every attempt.
+      // The server would close the connection on every attempt.
       if (Buffer.byteLength(statement) + 1 >= this.#bytesMax)
         throw new Error(`A row is larger than the database's max_allowed_packet, ${this.#bytesMax} bytes.`);
       const timer = setTimeout(() => this.#lose(away("it does not answer")), silenceMs);
@@ -116,7 +118,10 @@ export class Session {
     });
   }
 
-  /** Says goodbye, which keeps a warning out of the server's log. Resolves when the server has let go, or after a second. */
+  /**
+   * Closes the connection gracefully, which avoids a warning in the server's log. Resolves when the server has closed it, or
+   * after one second.
+   */
   async end(): Promise<void> {
     if (this.#loss === undefined && !this.#socket.destroyed) {
       const closed = new Promise((resolve) => this.#socket.once("close", resolve));

@@ -1,4 +1,7 @@
-/** Tells what is wrong with the server from what is wrong with a statement. Reasons name neither host nor user: the API gives them to anybody. */
+/**
+ * Distinguishes server problems from statement errors. Reasons never include the host or user, because the API shows them to
+ * any caller.
+ */
 
 import { properties } from "../../model/properties.ts";
 import { DatabaseError, refused } from "../database-error.ts";
@@ -6,14 +9,14 @@ import { DatabaseError, refused } from "../database-error.ts";
 export const READ_ONLY = "it is read-only";
 export const LOST = "the connection was lost";
 
-/** By the server's error number. These pass without anybody changing Slipway's settings. */
+/** Transient errors, by server error number. They resolve without a change to Slipway's settings. */
 const PASSING: readonly (readonly [string, readonly number[]])[] = [
   [READ_ONLY, [1036, 1290, 1792, 1836, 1874]],
   ["its disk is full or fails", [3, 1021, 1026, 1030, 1114, 1598]],
   ["it has no room for another connection", [1037, 1040, 1041, 1135, 1203, 1226]],
   ["another program holds a lock on its tables", [1205, 1213]],
   ["it is shutting down or has ended the connection", [1053, 1152, 1317, 1927, 1969, 3024, 3169, 4031]],
-  // The last four are those of proxies.
+  // The last four numbers come from proxies.
   ["its cluster takes no writes", [1047, 1180, 3098, 3100, 3101, 2003, 2006, 2013, 9001]],
 ];
 
@@ -47,7 +50,10 @@ export function away(why: string): DatabaseError {
   return new DatabaseError("database_away", `The database is away: ${why}.`);
 }
 
-/** Undefined if the statement is at fault: it would fail again, and fails as it would with SQLite. */
+/**
+ * Classifies an error as a server problem. Returns undefined if the statement is at fault, in which case it fails without a
+ * retry, as with SQLite.
+ */
 export function troubleOf(error: unknown): DatabaseError | undefined {
   if (error instanceof DatabaseError) return error;
   const { errno, code, fatal, message } = properties(error);
@@ -70,8 +76,8 @@ export function troubleOf(error: unknown): DatabaseError | undefined {
   return away(typeof code === "string" ? (NETWORK[code] ?? `${LOST} (${code})`) : LOST);
 }
 
-/** Whether a statement that changes the schema has found its own work. */
+/** Returns whether the error means that a schema change was already applied. */
 export function isDoneAlready(error: unknown): boolean {
-  // The table, column, index or constraint is there; what is to be dropped is not.
+  // The table, column, index or constraint already exists, or the object to drop does not exist.
   return [1050, 1060, 1061, 1826, 1051, 1091].includes(Number(properties(error)["errno"]));
 }

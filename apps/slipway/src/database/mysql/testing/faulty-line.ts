@@ -2,15 +2,15 @@ import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 
 /**
- * "before": the server never gets the statement. "behind": it carries it out, and the answer is lost. "unnoticed": as "before", and the
- * server keeps the session.
+ * "before": the server never receives the statement. "behind": the server executes it, but the response is lost.
+ * "unnoticed": like "before", but the server keeps the session open.
  */
 export type Fault = "before" | "behind" | "unnoticed";
 
 const HEADER_BYTES = 4;
 const QUERY = 3;
 
-/** A way to a server of this machine that breaks at chosen statements. */
+/** A proxy to a local server that breaks the connection at selected statements. */
 export class FaultyLine implements Disposable {
   faultAt: (statement: string) => Fault | undefined = () => undefined;
   readonly #server = createServer({ noDelay: true }, (client) => this.#serve(client));
@@ -44,7 +44,7 @@ export class FaultyLine implements Disposable {
     client.on("close", () => fault !== "unnoticed" && server.destroy());
     server.on("data", (bytes) => (fault === undefined ? client.write(bytes) : client.destroy()));
     client.on("data", (bytes: Buffer) => {
-      // MySQL 8 has two more bytes in front of the text.
+      // MySQL 8 has two extra bytes before the statement text.
       const text = bytes.toString("utf8", HEADER_BYTES + (bytes[HEADER_BYTES + 1] === 0 ? 3 : 1));
       if (bytes[3] === 0 && bytes[HEADER_BYTES] === QUERY) fault = this.faultAt(text);
       if (fault === undefined || fault === "behind") server.write(bytes);
