@@ -11,10 +11,10 @@ import {
 } from "./manifests.ts";
 
 const FOLDER = "images/";
-/** A push has this time from its first blob to its manifest. */
+/** The time that a push may take from its first blob to its manifest. */
 export const GRACE_MS = 3_600_000;
 
-/** Where a built image is put: its blobs first, then its manifest. */
+/** The destination of a built image. Write the blobs first, then the manifest. */
 export interface ImageWriter {
   has(digest: string): Promise<boolean>;
   put(blob: Descriptor, content: AsyncIterable<Uint8Array>): Promise<void>;
@@ -22,11 +22,11 @@ export interface ImageWriter {
 }
 
 /**
- * What Slipway's own registry holds: layers, configurations and manifests, by their digests, for all projects together. Which of them
- * are needed follows from the rows of the deployments, and is stored nowhere else.
+ * Stores the layers, configurations and manifests of Slipway's own registry by digest, shared across all projects. Only the
+ * deployment rows determine which blobs are needed.
  *
- * Whoever was told that a blob is there may build on it. So `collect` leaves what was asked for within the hour, and deletes nothing in
- * the first hour after a start, when nobody knows what was.
+ * A client that was told that a blob exists may rely on it. `collect` therefore keeps blobs that were requested within the
+ * last hour. It deletes nothing in the first hour after startup, because earlier requests are unknown.
  */
 export class ImageStore implements ImageReader, ImageWriter {
   readonly #blobs: Blobs;
@@ -41,7 +41,7 @@ export class ImageStore implements ImageReader, ImageWriter {
     this.#openedAt = now();
   }
 
-  /** Undefined if there is none. */
+  /** Returns the blob's size, or undefined if it does not exist. */
   async sizeOf(digest: string): Promise<number | undefined> {
     return this.#blobs.sizeOf(await this.#want(digest));
   }
@@ -77,7 +77,10 @@ export class ImageStore implements ImageReader, ImageWriter {
     return bytes && parseManifest(bytes);
   }
 
-  /** The first part that is missing, or has another size than the manifest says. All others stay for an hour. */
+  /**
+   * Returns the first part that is missing or whose size differs from the manifest. The parts that are found are kept for an
+   * hour.
+   */
   lacking(manifest: Manifest): Promise<string | undefined> {
     return this.#lacking(manifest, new Set());
   }
@@ -92,19 +95,19 @@ export class ImageStore implements ImageReader, ImageWriter {
       if ((await this.sizeOf(digest)) !== size) return digest;
       if (!isIndex) continue;
       const inner = await this.manifest(digest);
-      // An index in an index could make this walk as long as its sender likes.
+      // Reject nested indexes, which would let a client make this traversal arbitrarily long.
       const missing = inner?.config === undefined ? digest : await this.#lacking(inner, checked);
       if (missing !== undefined) return missing;
     }
     return undefined;
   }
 
-  /** Keys of the blobs that these manifests and indexes are made of, with their own. */
+  /** Returns the keys of these manifests and indexes and of all blobs that they reference. */
   async keysOf(digests: Iterable<string>): Promise<ReadonlySet<string>> {
     return new Set([...(await this.digestsOf(digests))].map(keyOf));
   }
 
-  /** Digests of the blobs that these manifests and indexes are made of, with their own. */
+  /** Returns the digests of these manifests and indexes and of all blobs that they reference. */
   async digestsOf(digests: Iterable<string>): Promise<ReadonlySet<string>> {
     const all = new Set<string>();
     const manifests = new Set(digests);
@@ -119,9 +122,10 @@ export class ImageStore implements ImageReader, ImageWriter {
     return all;
   }
 
-  /** Deletes what none of the manifests `used` needs. One call at a time. */
+  /** Deletes the blobs that no manifest in `used` references. Must not be called concurrently. */
   async collect(used: () => Promise<Iterable<string>>): Promise<void> {
-    // Before the rows are read: whoever writes one later has asked for its blobs since.
+    // Compute the cutoff before reading the rows. A row written later references only blobs that were requested after the
+    // cutoff.
     const since = this.#now() - GRACE_MS;
     if (this.#openedAt > since) return;
     const kept = await this.keysOf(await used());
@@ -134,7 +138,7 @@ export class ImageStore implements ImageReader, ImageWriter {
     for (const [key, at] of this.#wantedAt) if (at <= since) this.#wantedAt.delete(key);
   }
 
-  /** Resolves with its key, when no deletion of it is under way, or can begin. */
+  /** Protects a blob from collection and waits for any deletion in flight. Resolves with the blob's key. */
   async #want(digest: string): Promise<string> {
     const key = keyOf(digest);
     this.#wantedAt.set(key, this.#now());

@@ -11,7 +11,7 @@ import { ImageFiles } from "./image-files.ts";
 import { imageInvalid, imageNotFound, jsonIn, type ImageReader, type Manifest } from "./manifests.ts";
 
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: "amd64", ia32: "386", ppc64: "ppc64le" };
-/** Containers run on Linux, also where Slipway does not. */
+/** The container platform. Containers run on Linux even if Slipway does not. */
 export const PLATFORM = `linux/${ARCHITECTURES[process.arch] ?? process.arch}`;
 
 const configuration = z.object({
@@ -32,8 +32,8 @@ export type HowToRun = Pick<
 >;
 
 /**
- * Finds out how an image is to run. The given settings decide first, then its label, then its own command and the Procfile.
- * `wanted.image` is its name for messages.
+ * Determines how to run an image. The given settings take precedence, then the image's label, then its own command and the
+ * Procfile. `wanted.image` is the image's name for messages.
  *
  * @throws TerminalError "image_invalid", "image_not_found" or "settings_invalid".
  */
@@ -117,7 +117,7 @@ async function ownPlatform(reader: ImageReader, index: Manifest, image: string):
     platform === undefined ? PLATFORM : platformOf(platform),
   );
   const part = index.parts[platforms.indexOf(PLATFORM)];
-  // Attestations are in an index as "unknown/unknown".
+  // An index lists attestations with the platform "unknown/unknown".
   if (part === undefined)
     throw otherPlatform(
       image,

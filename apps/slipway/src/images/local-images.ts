@@ -28,24 +28,24 @@ export interface LocalImagesOptions {
   readonly workDirectory: string;
   readonly canRun: boolean;
   readonly hasClusters?: boolean;
-  /** Host and path below which built images are kept. Undefined: in Slipway's own registry. */
+  /** The host and path under which built images are stored. If undefined, they are stored in Slipway's own registry. */
   readonly registry: string | undefined;
   /** See `RegistryLogins`. */
   readonly registryAuth: string | undefined;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Some blobs may be in a bucket that is not in use at present. */
+  /** True if some blobs may be in a bucket that is not currently configured. */
   readonly isPartial?: boolean;
   readonly now?: () => number;
 }
 
-/** Finds and keeps images, in Slipway's own registry and in those of others. */
+/** Finds and stores images, in Slipway's own registry and in external registries. */
 export class LocalImages implements Images, ImageSources {
   readonly canRun: boolean;
   readonly imageStore: ImageStore;
   readonly access: ImageAccess;
   readonly logins: RegistryLogins;
   readonly workDirectory: string;
-  /** With this password regions pull from Slipway's own registry, and can do nothing else. Each start makes another. */
+  /** The pull-only password that regions use for Slipway's own registry. Regenerated on every start. */
   readonly pullPass = randomBytes(PASS_BYTES).toString("base64url");
   readonly #options: LocalImagesOptions;
   /** Images that were readable without a login while the credential store failed. */
@@ -66,7 +66,7 @@ export class LocalImages implements Images, ImageSources {
     this.logins = new RegistryLogins(options.registryAuth, options.environment);
   }
 
-  /** Slipway's own registry answers at this host and port from now on. Pulls from it have waited for that. */
+  /** Sets the host and port of Slipway's own registry. Pulls from that registry wait for this call. */
   servedAt(host: string): void {
     this.#ownHost.resolve(host);
   }
@@ -90,12 +90,12 @@ export class LocalImages implements Images, ImageSources {
     return { reference: image, ...(credentials === undefined ? {} : { credentials }) };
   }
 
-  /** The digest of each tag of a project, in Slipway's own registry. */
+  /** Returns the digest of each of a project's tags in Slipway's own registry. */
   tagsOf(project: string): Promise<ReadonlyMap<string, string>> {
     return tagsOf(this.#options.database.read, project);
   }
 
-  /** In Slipway's own registry. */
+  /** Returns a manifest from Slipway's own registry. */
   async manifestOf(project: string, reference: string): Promise<Manifest | undefined> {
     const digest = DIGEST.test(reference) ? reference : (await this.tagsOf(project)).get(reference);
     return digest !== undefined && (await this.imageStore.has(digest))
@@ -105,7 +105,7 @@ export class LocalImages implements Images, ImageSources {
 
   async requireAccess(scope: Scope, image: ImageName): Promise<void> {
     if (scope === undefined) return;
-    // Regions have a password for this address that reads every project.
+    // Treat this address as Slipway's own registry, because regions have a password for it that can read every project.
     const isOwn =
       image.registry !== undefined &&
       canonicalHost(image.registry) === canonicalHost(await this.#ownHost.promise);
@@ -138,13 +138,13 @@ export class LocalImages implements Images, ImageSources {
 
   async collect(): Promise<void> {
     const used = (): Promise<ReadonlySet<string>> => imagesInUse(this.#options.database.read);
-    // A manifest that is out of reach may need layers that are here.
+    // An unreachable manifest may reference layers that are stored here.
     if (this.#options.isPartial === true)
       for (const digest of await used()) if ((await this.imageStore.manifest(digest)) === undefined) return;
     await this.imageStore.collect(used);
   }
 
-  /** Where the image that is built for a deployment is kept. */
+  /** Returns where to store the image that is built for a deployment. */
   async placeFor(
     project: string,
     deployment: string,
@@ -156,7 +156,7 @@ export class LocalImages implements Images, ImageSources {
     return { name, writer: await this.#remote({ ...name, actions: "pull,push", signal }, deployment) };
   }
 
-  /** Every deployment has an artifact. That of an image only names it. */
+  /** Creates the artifact that every deployment needs. For an image, the artifact contains only the image's name. */
   async artifactOf(image: string, deployment: string): Promise<Tree> {
     const folder = await mkdtemp(join(this.workDirectory, "image-"));
     try {

@@ -1,4 +1,4 @@
-/** The documents that describe an image, in the formats of OCI and of Docker. */
+/** Parses the documents that describe an image, in the OCI and Docker formats. */
 
 import { createHash } from "node:crypto";
 
@@ -8,7 +8,7 @@ import { z } from "zod";
 import { DIGEST } from "../model/image-name.ts";
 import { jsonLimitFault } from "../model/json-fault.ts";
 
-/** Of a manifest, an index or an image's configuration. They are read into memory. */
+/** The maximum size of a manifest, an index or an image configuration. These documents are read into memory. */
 export const DOCUMENT_BYTES_MAX = 4 * 1024 * 1024;
 
 const OCI_IMAGE = "application/vnd.oci.image.manifest.v1+json";
@@ -24,7 +24,7 @@ const descriptor = z.object({
   platform: z.object({ os: z.string(), architecture: z.string() }).optional(),
 });
 const version = { schemaVersion: z.literal(2) };
-// Only the formats of OCI may leave out their type.
+// Only the OCI formats may omit the media type.
 const manifest = z.union([
   z.object({
     ...version,
@@ -53,7 +53,7 @@ export interface Manifest {
   readonly parts: readonly Descriptor[];
 }
 
-/** Where the documents of one repository are read. Undefined: there is none. */
+/** Reads the documents of one repository. Each method resolves with undefined if the document does not exist. */
 export interface ImageReader {
   manifest(reference: string): Promise<Manifest | undefined>;
   document(digest: string): Promise<Uint8Array | undefined>;
@@ -61,7 +61,7 @@ export interface ImageReader {
   get(digest: string): Promise<AsyncIterable<Uint8Array> | undefined>;
 }
 
-/** Undefined if it is none. */
+/** Returns undefined if the bytes are not a valid manifest or index. */
 export function parseManifest(bytes: Uint8Array): Manifest | undefined {
   const { data } = manifest.safeParse(jsonIn(bytes));
   if (data === undefined) return undefined;
@@ -89,7 +89,7 @@ export function hexOf(digest: string): string {
   return digest.slice("sha256:".length);
 }
 
-/** Undefined if it is longer than a document may be. */
+/** Reads a document into memory. Returns undefined if it exceeds `DOCUMENT_BYTES_MAX`. */
 export async function readDocument(
   content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): Promise<Uint8Array | undefined> {

@@ -154,7 +154,7 @@ async function privateRegistry(t, file) {
   return { read, proxy, environment: logins.environment };
 }
 
-describe("a registry with its own authority behind a proxy", UNIX, () => {
+describe("a registry with a private certificate authority behind a proxy", UNIX, () => {
   for (const entry of [named("ada"), { identitytoken: "refresh" }, { registrytoken: "access" }])
     it(`accepts ${Object.keys(entry).join(" and ")}`, async (t) => {
       const { read, proxy } = await privateRegistry(t, { auths: { "r.test": entry } });

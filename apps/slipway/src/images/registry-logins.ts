@@ -46,16 +46,22 @@ const helperResponse = fields({ username: text, secret: z.string() });
 
 export interface Lookup {
   readonly credentials?: RegistryCredentials | undefined;
-  /** The credential store has failed, and nothing says that it has a login for the registry. Public images need none. */
+  /**
+   * Set if the credential store failed and nothing indicates that it has a login for the registry. Public images need no
+   * login.
+   */
   readonly storeFailure?: RegistryUnavailableError;
 }
 
-/** Credentials for registries, in a file as `docker login` writes it. It is read at each use, because tokens expire. */
+/**
+ * Reads registry credentials from a file in the format of `docker login`. The file is read on each use, because tokens
+ * expire.
+ */
 export class RegistryLogins {
   readonly file: string;
   readonly environment: Environment;
 
-  /** Without a file, Docker's own. */
+  /** If `file` is undefined, uses Docker's own config.json. */
   constructor(file: string | undefined, environment: Environment) {
     const folder = environment["DOCKER_CONFIG"] || join(environment["HOME"] ?? homedir(), ".docker");
     this.file = file ?? join(folder, "config.json");
@@ -97,7 +103,10 @@ export class RegistryLogins {
     return parse(decodeText(bytes).text, this.file);
   }
 
-  /** A helper may know the registry by its name, or only by its key in the file. */
+  /**
+   * Asks a credential helper about each server name. A helper may know the registry by its name, or only by its key in the
+   * file.
+   */
   async #ask(
     helper: string,
     servers: readonly (string | undefined)[],
@@ -109,7 +118,7 @@ export class RegistryLogins {
     return undefined;
   }
 
-  /** Errors omit the helper's output, which may contain a secret. */
+  /** Runs a credential helper. Errors omit the helper's output, which may contain a secret. */
   #run(helper: string, server: string): Promise<RegistryCredentials | undefined> {
     const program = `docker-credential-${helper}`;
     return new Promise((resolve, reject) => {

@@ -13,7 +13,7 @@ import { registryTransport, type Transport } from "./registry-transport.ts";
 const SILENCE_MS = 60_000;
 const SHOWN_CHARACTERS = 200;
 const NO_TLS = /^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/;
-/** Another try would meet the same. */
+/** Permanent errors, for which a retry would fail the same way. */
 const LASTING = /CERT|UNABLE_TO_VERIFY|^ERR_SSL_|^ENOTFOUND$/;
 
 const issued = z.object({ token: z.string(), access_token: z.string() }).partial();
@@ -25,7 +25,7 @@ export interface SessionOptions {
   readonly actions: "pull" | "pull,push";
   readonly logins: RegistryLogins;
   readonly signal: AbortSignal;
-  /** A request is given up after this time without progress. */
+  /** A request is aborted after this time without progress. */
   readonly silenceMs?: number;
   readonly fetch?: Transport;
 }
@@ -34,7 +34,7 @@ export interface Asked {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array | AsyncIterable<Uint8Array>;
-  /** The body of a successful response is returned as `content`, which the caller must read. */
+  /** If true, the body of a successful response is returned as `content`, which the caller must read. */
   readonly isStreamed?: boolean;
 }
 
@@ -42,12 +42,12 @@ export interface Answer {
   readonly status: number;
   readonly headers: Headers;
   readonly url: URL;
-  /** Empty if it is longer than a document may be. */
+  /** The response body. Empty if it exceeds the document size limit. */
   readonly bytes: Uint8Array;
   readonly content?: AsyncIterable<Uint8Array>;
 }
 
-/** Requests to one repository of a registry. It signs in when it is asked to, also again when its token has expired. */
+/** Sends requests to one repository of a registry. Authenticates when challenged, and again when the token expires. */
 export class RegistrySession {
   readonly #options: SessionOptions;
   #origin: string;
@@ -64,9 +64,10 @@ export class RegistrySession {
   }
 
   /**
-   * `path` is below the repository, or an address that the registry has named. Resolves if the answer is good, or 404.
+   * Sends a request. `path` is relative to the repository, or is a URL that the registry returned. Resolves on success or
+   * 404.
    *
-   * @throws TerminalError "registry_denied", and RegistryUnavailableError for what may pass.
+   * @throws TerminalError "registry_denied", or RegistryUnavailableError for transient failures.
    */
   async ask(path: string | URL, asked: Asked = {}): Promise<Answer> {
     let answer = await this.#send(path, asked);

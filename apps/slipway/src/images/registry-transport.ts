@@ -19,7 +19,10 @@ export interface RegistryRequest {
 
 export type Transport = (url: URL, request: RegistryRequest) => Promise<Response>;
 
-/** Follows redirects. It sends the authorization only to the first origin, and follows a redirect with a body only within it. */
+/**
+ * Creates a transport that follows redirects. It sends the authorization header only to the original origin, and redirects a
+ * request with a body only within that origin.
+ */
 export function registryTransport(tls: TlsSettings, environment: Environment): Transport {
   return async (first, { method, headers, body, signal }) => {
     const { authorization: _, ...anonymous } = headers;

@@ -40,8 +40,8 @@ function challenge(realm) {
   });
 }
 
-describe("somebody else's registry", () => {
-  it("is asked for a short name at Docker Hub's address, with a token that is renewed when it has expired", async () => {
+describe("an external registry", () => {
+  it("resolves a short name at Docker Hub, and renews an expired token", async () => {
     const asked = [];
     let valid = 1;
     const hub = repositoryOf(
@@ -65,14 +65,14 @@ describe("somebody else's registry", () => {
     assert.equal((await hub.manifest(image.digest)).digest, image.digest);
   });
 
-  it("gets no password without https", async () => {
+  it("never receives a password without HTTPS", async () => {
     const answer = (url) =>
       url.startsWith("https://r.example") ? challenge("http://r.example/token") : assert.fail(url);
     const repository = repositoryOf("r.example/api", answer, { auths: { "r.example": { auth: AUTH } } });
     await assert.rejects(repository.manifest("1"), { code: "registry_denied", message: /without https/ });
   });
 
-  it("tells what may pass from what will not", async () => {
+  it("distinguishes transient from permanent failures", async () => {
     const answering = (status) =>
       repositoryOf("r.example/api", () =>
         Response.json({ errors: [{ message: "no room" }] }, { status }),
@@ -87,7 +87,7 @@ describe("somebody else's registry", () => {
     await assert.rejects(answering(413), { code: "registry_denied", message: /no room/ });
   });
 
-  it("is given up when it says nothing", async () => {
+  it("times out if it does not respond", async () => {
     const never = (_url, _authorization, { signal }) =>
       new Promise((_, reject) => (signal.onabort = () => reject(signal.reason)));
     await assert.rejects(repositoryOf("r.example/api", never, {}, 5).manifest("1"), {
@@ -96,7 +96,7 @@ describe("somebody else's registry", () => {
     });
   });
 
-  it("is not believed when a digest is wrong", async () => {
+  it("has its content rejected if the digest does not match", async () => {
     const repository = repositoryOf(
       "r.example/api",
       () => new Response(makeImage({ content: "other" }).manifest),

@@ -12,13 +12,13 @@ import {
 } from "./manifests.ts";
 import { RegistrySession, type Answer, type SessionOptions } from "./registry-session.ts";
 
-/** A repository in somebody else's registry. What is asked for by its digest is checked against it. */
+/** A repository in an external registry. Content requested by digest is verified against that digest. */
 export class RemoteRepository implements ImageReader, ImageWriter {
   readonly #session: RegistrySession;
   readonly #name: string;
   readonly #tag: string | undefined;
 
-  /** `tag`: for the manifest that is put there. Registries delete those without one. */
+  /** `tag` is applied to the pushed manifest, because registries delete untagged manifests. */
   constructor(options: SessionOptions, tag?: string) {
     this.#session = new RegistrySession(options);
     this.#name = `${options.registry}/${options.repository}`;

@@ -5,8 +5,8 @@ import { createRandom } from "@holdfast/simulator/random";
 
 import { decideActivation } from "./activation.ts";
 
-/** Deployments end in any order, and people promote and roll back in between. */
-it("an environment never goes back to an older deployment unless somebody asks for that", () => {
+/** Deployments finish in random order, interleaved with promotions and rollbacks. */
+it("an environment never returns to an older deployment unless a user requests it", () => {
   const random = createRandom(process.env["HOLDFAST_SEED"] ?? "activation");
   for (let round = 0; round < 200; round++) {
     let live: { readonly id: string; readonly number: number } | undefined;

@@ -1,11 +1,11 @@
-/** Decides which deployment an environment leads its visitors to. A plain function: `database/activate.ts` carries the decision out. */
+/** Pure logic that decides which deployment receives an environment's traffic. `database/activate.ts` applies the decision. */
 
 export type ActivationKind =
-  /** A deployment has come to its end and wants to be live. */
+  /** A new deployment is ready to go live. */
   | "deploy"
   | "promote"
   | "rollback"
-  /** What is live, but stopped, is started again. */
+  /** The live deployment is stopped and is being restarted. */
   | "wake";
 
 export interface ActivationFacts {
@@ -13,29 +13,32 @@ export interface ActivationFacts {
   readonly target: Numbered;
   readonly live: Numbered | undefined;
   /**
-   * After a roll back: the newest deployment that had begun by then. It and what is older do not go live by themselves. Whoever deploys
-   * later means it.
+   * The number of the newest deployment that had started at the time of the last rollback. That deployment and older ones do
+   * not go live automatically. Later deployments are deliberate, so they do.
    */
   readonly heldUpTo: number | undefined;
-  /** The same after a promotion or a stop. */
+  /** Like `heldUpTo`, but for a promotion or a stop. */
   readonly overruledUpTo?: number;
-  /** Only in rollbacks that an earlier version of Slipway accepted: what was live at that time. */
+  /**
+   * The deployment that was live when the rollback was accepted. Set only for rollbacks accepted by an earlier Slipway
+   * version.
+   */
   readonly seen: string | undefined;
 }
 
 export interface Numbered {
   readonly id: string;
-  /** Counts the deployments of an environment from 1: a higher one is newer. */
+  /** The deployment's 1-based sequence number in its environment. Higher is newer. */
   readonly number: number;
 }
 
 export type Decision =
   | "switch"
-  /** Visitors are there already, or somebody was quicker. */
+  /** The target is already live, or a concurrent request changed the live deployment first. */
   | "unchanged"
-  /** It is live already; it just is no longer held. */
+  /** The target is already live. Only the hold is released. */
   | "confirm"
-  /** A rollback, promotion or stop was requested after this deployment: it has to be promoted. */
+  /** A rollback, promotion or stop was requested after this deployment, so it goes live only if promoted. */
   | "held"
   /** A later request has taken effect, and this one must not override it. */
   | "superseded";
@@ -65,15 +68,16 @@ export interface Switch {
 }
 
 /**
- * Where one roll back after another leads. Each takes back the last deployment or promotion, so none returns to what an earlier one has
- * left. `history` has the newest switches of an environment, and `startable` its deployments that were live and can be again; both begin
- * with the newest. Those from before that history come last.
+ * Returns the targets of successive rollbacks. Each rollback undoes the last deployment or promotion, so none returns to a
+ * version that an earlier rollback left. `history` holds the environment's latest switches, and `startable` holds the
+ * deployments that were live and can be started again, both newest first. Deployments older than the history come last.
  */
 export function wayBack(history: readonly Switch[], startable: readonly string[]): readonly string[] {
   const way: string[] = [];
   const wereLive = new Set<string>();
   for (const { kind, toId } of history.toReversed()) {
-    // Whoever names what a roll back has left promotes it. A roll back to what is older than the history takes back one switch.
+    // An explicit rollback to a version that an earlier rollback left counts as a promotion. A rollback to a version older
+    // than the history undoes one switch.
     const isForward = wereLive.has(toId) && !way.includes(toId);
     if (kind === "rollback" && !isForward) way.splice(way.lastIndexOf(toId));
     way.push(toId);

@@ -33,7 +33,7 @@ describe("slipway.json", () => {
     assert.deepEqual(build, { build: "", start: "node x.js", static: "dist" });
   });
 
-  it("is refused with the setting that is wrong, and what it has to be", () => {
+  it("is rejected with the invalid setting and the expected value", () => {
     const refusals: readonly (readonly [string, RegExp])[] = [
       ['{ "region": "fra" }', /no setting "region"\. Did you mean "regions"\?/],
       ['{ "buildpack": "x" }', /no setting "buildpack"\. The settings are name, install,/],
@@ -72,7 +72,7 @@ it("warns about duplicate keys at any depth, and uses the last value", () => {
   assert.deepEqual(duplicateKeyWarnings(undefined), []);
 });
 
-it("reads limits and the time to end, and refuses them without a unit or out of range", () => {
+it("reads limits and the grace period, and rejects values without a unit or out of range", () => {
   const { app } = parseSettings('{ "memory": "1.5GB", "cpus": 0.5, "grace": "2m", "port": 80 }');
   assert.deepEqual([app.memoryBytes, app.cpus, app.graceMs, app.port], [1.5 * 2 ** 30, 0.5, 120_000, 80]);
   const wrong = ['"memory": 512', '"memory": "1MB"', '"cpus": 0', '"grace": "2h"', '"grace": 5', '"port": 0'];

@@ -8,60 +8,63 @@ import { readPatch } from "./patch/read-patch.ts";
 import { lineAt } from "./user-text.ts";
 import { WORKER_NAME } from "./workers.ts";
 
-/** Name of the file with an application's settings, in its folder. */
+/** The name of the settings file in an application's directory. */
 export const SETTINGS_FILE = "slipway.json";
 
-/** Settings of an application that decide how it runs, from its `slipway.json`, with all defaults filled in. */
+/** The run-time settings from an application's `slipway.json`, with all defaults applied. */
 export interface AppSettings {
-  /** Names of the regions that it runs in. Undefined: the first region. */
+  /** The regions that the application runs in. If undefined, the first region. */
   readonly regions: readonly string[] | undefined;
   /** Number of instances in each region. */
   readonly instances: number;
-  /** How many of its regions have to be healthy before a version goes live. */
+  /** How many regions must be healthy before a version goes live. */
   readonly ready: "all" | "all but one";
-  /** Path of the health check. Undefined: `/healthz`, or the front page where there is none. */
+  /** The health check path. If undefined, `/healthz`, or the front page if that does not exist. */
   readonly health: string | undefined;
-  /** What its instances speak. "h2c" is HTTP/2 without TLS, which gRPC needs. */
+  /** The protocol of the instances. "h2c" is HTTP/2 without TLS, which gRPC requires. */
   readonly protocol: "http1" | "h2c";
-  /** How long a replaced version stays up, ms. */
+  /** How long a replaced version keeps running, in milliseconds. */
   readonly keepWarmMs: number;
-  /** A preview is stopped after this time without a visitor, ms. */
+  /** The time without requests after which a preview is stopped, in milliseconds. */
   readonly idleStopMs: number;
-  /** How long requests at the version that this one replaces may go on, ms. */
+  /** How long in-flight requests to the replaced version may continue, in milliseconds. */
   readonly drainMs: number;
-  /** Whether the version before has to end before this one starts. Undefined: if that has written files. */
+  /** Whether the previous version must stop before this one starts. If undefined, it must stop only if it has written files. */
   readonly keepsFiles: boolean | undefined;
-  /** Between SIGTERM and the kill, ms. Default: half a minute. */
+  /** The time between SIGTERM and SIGKILL, in milliseconds. Default: 30 seconds. */
   readonly graceMs?: number;
-  /** How long the release command may run before a later request stops it, ms. Default: 15 minutes. */
+  /** How long the release command may run before a later request stops it, in milliseconds. Default: 15 minutes. */
   readonly releaseGraceMs?: number;
-  /** Limits of each container. Default: none. */
+  /** The resource limits of each container. Default: none. */
   readonly memoryBytes?: number;
   readonly cpus?: number;
-  /** Where the image listens in its container. Default: the port that it exposes. */
+  /** The port that the image listens on in its container. Default: the exposed port. */
   readonly port?: number;
-  /** The documents of the patch file beside it. */
+  /** The documents of the patch file next to `slipway.json`. */
   readonly kubernetes?: readonly PatchDocument[];
 }
 
-/** Settings that decide how an application is built and started. What is undefined is found out from its files. */
+/** The settings that determine how an application is built and started. Undefined settings are detected from its files. */
 export interface BuildSettings {
   readonly name?: string;
-  /** Command lines. An empty one leaves the step out. */
+  /** The command lines of the steps. An empty string skips the step. */
   readonly install?: string;
   readonly build?: string;
   readonly start?: string;
   readonly release?: string;
-  /** Folder to serve, relative to the application's. */
+  /** The directory to serve, relative to the application's directory. */
   readonly static?: string;
   readonly processes?: readonly ProcessSetting[];
-  /** File to build an image from, relative to the application's folder. False: none, even if there is a Dockerfile. */
+  /**
+   * The file to build an image from, relative to the application's directory. False disables image builds even if there is a
+   * Dockerfile.
+   */
   readonly dockerfile?: string | false;
   /** Whether commands are passed to the image's ENTRYPOINT, or replace it. */
   readonly entrypoint?: boolean;
 }
 
-/** What is undefined is left to the Procfile, and to the default. */
+/** The settings of one worker process. Undefined fields fall back to the Procfile, then to the default. */
 export interface ProcessSetting {
   readonly name: string;
   readonly start: string | undefined;
@@ -74,13 +77,13 @@ export interface SettingsFile {
 }
 
 const HOUR_MS = 3_600_000;
-/** A roll back may wait that long, and `fetch` waits five minutes for its answer. */
+/** The default drain time. A rollback may wait this long, and `fetch` waits only five minutes for its response. */
 const DRAIN_MS = 240_000;
 const DRAIN_MS_MAX = 24 * HOUR_MS;
 const INSTANCES_MAX = 20;
 const PORT_MAX = 65_535;
 const MEGABYTE = 1024 * 1024;
-/** With less, no container starts. */
+/** A container cannot start with less memory. */
 const MEMORY_BYTES_MIN = 16 * MEGABYTE;
 const CPUS_MIN = 0.01;
 const CPUS_MAX = 1_024;
@@ -102,7 +105,7 @@ export const DEFAULT_SETTINGS: AppSettings = {
   keepsFiles: undefined,
 };
 
-/** Makes the error for a part of a setting. */
+/** Creates the error for a nested part of a setting. */
 type Fault = (reason: string, ...path: readonly string[]) => TerminalError;
 
 /** Returns the value to use, or undefined if it is not valid. */
@@ -110,7 +113,7 @@ type Reader<Value> = (value: unknown, fault: Fault) => Value | undefined;
 
 interface Setting<Value> {
   readonly read: Reader<Value>;
-  /** Completes "has to be …". */
+  /** Describes a valid value. Completes the sentence "has to be …". */
   readonly expected: string;
 }
 
@@ -211,13 +214,13 @@ const APP_SETTINGS = {
 } as const satisfies Readonly<Record<string, Setting<unknown>>>;
 
 const ALL_SETTINGS: Readonly<Record<string, Setting<unknown>>> = { ...BUILD_SETTINGS, ...APP_SETTINGS };
-/** For editors, which complete and check the file with it. */
+/** Editors use this key to complete and validate the file. */
 const SCHEMA_KEY = "$schema";
 
 /**
- * Reads the text of a `slipway.json`. Undefined stands for a missing file. Comments and a byte-order mark are taken.
+ * Parses the text of a `slipway.json`. Pass undefined for a missing file. Accepts comments and a byte-order mark.
  *
- * @throws TerminalError "settings_invalid" that names the setting and says what it has to be.
+ * @throws TerminalError "settings_invalid", naming the setting and the expected value.
  */
 export function parseSettings(content: string | undefined): SettingsFile {
   if (content === undefined) return { app: DEFAULT_SETTINGS, build: {} };
@@ -232,7 +235,7 @@ export function parseSettings(content: string | undefined): SettingsFile {
       invalid(`${reason} ${placeOf(json, key, ...path)}`),
     );
     if (read[key] === undefined) {
-      // A command may have a password in it.
+      // Do not quote a command, which may contain a password.
       const hidden = setting === command ? "is no text" : setting === processes ? "is none" : undefined;
       const found = hidden ?? `is ${JSON.stringify(value)}`;
       throw invalid(`"${key}" has to be ${setting?.expected}, and ${found}. ${placeOf(json, key)}`);
@@ -278,14 +281,14 @@ export function parseSettings(content: string | undefined): SettingsFile {
   return { app, build };
 }
 
-/** The settings of a `slipway.json` as it has them, but without the data of Secrets in "kubernetes". Throws as `parseSettings` does. */
+/** Returns the raw settings of a `slipway.json`, without the data of Secrets in "kubernetes". Throws like `parseSettings`. */
 export function settingsIn(content: string | undefined): Readonly<Record<string, unknown>> {
   const { kubernetes } = parseSettings(content).app;
   if (content === undefined) return {};
   return { ...parseObject(content.replace(/^\uFEFF/, "")), ...(kubernetes && { kubernetes }) };
 }
 
-/** Warnings about a text that `parseSettings` has accepted. Of two equal keys in an object, the last one applies. */
+/** Returns warnings about duplicate keys in a text that `parseSettings` has accepted. The last duplicate wins. */
 export function duplicateKeyWarnings(content = ""): readonly string[] {
   const warnings: string[] = [];
   const objects: Set<string>[] = [];
@@ -303,7 +306,7 @@ export function duplicateKeyWarnings(content = ""): readonly string[] {
   return warnings;
 }
 
-/** A command line, a number of instances, or an object with either or both. */
+/** Parses a process setting: a command line, an instance count, or an object with either or both. */
 function readProcess(name: string, value: unknown, fault: Fault): ProcessSetting {
   const refuse = (reason: string): TerminalError => fault(`the process "${name}" ${reason}.`, name);
   if (name === "web") throw refuse('has settings of its own: "start" and "instances"');
@@ -329,7 +332,7 @@ function checkedCommand(value: string, fault: Fault): string {
   return line;
 }
 
-/** In bytes. As for Docker, a megabyte has 1024 × 1024 of them, however it is spelled. */
+/** Parses a memory size into bytes. As in Docker, a megabyte is 1024 × 1024 bytes however it is spelled. */
 function readMemory(value: unknown): number | undefined {
   const [, number, unit] =
     (typeof value === "string" && /^(\d{1,7}(?:\.\d+)?) ?([mg])i?b?$/i.exec(value)) || [];
@@ -384,7 +387,10 @@ function isNames(value: unknown): value is readonly string[] {
   );
 }
 
-/** A reason may quote a key or value of any length. Its end has the line number. */
+/**
+ * Creates the error. Shortens the reason in the middle, because it may quote a key or value of any length and ends with the
+ * line number.
+ */
 function invalid(reason: string): TerminalError {
   const half = MESSAGE_CHARACTERS_MAX / 2;
   const shown =

@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { closestName } from "./closest-name.ts";
 
-it("suggests the closest name for a typo, and nothing for another word", () => {
+it("suggests the closest name for a typo, and nothing for an unrelated word", () => {
   const known = ["port", "status", "start", "rollback"];
   const typed = ["prot", "STATUS", "stat", "rolbak", "statu", "deploy", ""];
   assert.deepEqual(

@@ -1,16 +1,19 @@
-/** The patch: what an application adds to the objects that Slipway applies in a cluster. `patch/` reads it. */
+/**
+ * Types and helpers for the patch, which an application adds to the objects that Slipway applies in a cluster. `patch/`
+ * parses it.
+ */
 
 import { TerminalError } from "@holdfast/sdk";
 
 import type { PATCH_KINDS, PatchedContainer, PatchedPod } from "./patch/fields.ts";
 
-/** Next to slipway.json. Its documents become the setting "kubernetes". */
+/** The patch file, next to slipway.json. Its documents become the "kubernetes" setting. */
 export const PATCH_FILE = "slipway.kubernetes.yaml";
 /** Name of the application's container in each pod. */
 export const APP_CONTAINER = "app";
 /** The annotation that names the container which kubectl uses by default. */
 export const DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container";
-/** Stands for the deployed image in a container other than the application's. It is not a valid image name. */
+/** A placeholder for the deployed image in a container other than the application's. It is not a valid image name. */
 export const APP_IMAGE = "<app>";
 /** Name of the application's port. Probes and hooks can use it even if the patch renames the port. */
 export const APP_PORT = "web";
@@ -24,7 +27,7 @@ export type Fields = Readonly<Record<string, unknown>>;
 
 export interface PatchDocument {
   readonly kind: (typeof PATCH_KINDS)[number];
-  /** Its `name` is that of a process: "web", or a worker's. */
+  /** `name` is a process name: "web" or the name of a worker. */
   readonly metadata?: { readonly name?: string; readonly labels?: object; readonly annotations?: object };
   readonly spec?: {
     readonly replicas?: number;
@@ -35,7 +38,7 @@ export interface PatchDocument {
   };
   /** Other processes that get this document without `SERVER_FIELDS`. "release" stands for all commands. Only Slipway sets it. */
   readonly sharedWith?: readonly string[];
-  /** The process does not get Slipway's PORT. Only Slipway sets it. */
+  /** True if the process does not receive Slipway's PORT. Only Slipway sets it. */
   readonly omitsPort?: boolean;
 }
 
@@ -66,8 +69,8 @@ export function appContainersOf(documents: readonly PatchDocument[]): readonly P
 }
 
 /**
- * The documents of a kind for a process, in their order. A Deployment without a name is for all processes. An autoscaler or a budget
- * without a name is for the web process.
+ * Returns the documents of one kind that apply to a process, in order. An unnamed Deployment applies to all processes. An
+ * unnamed autoscaler or disruption budget applies to the web process.
  */
 export function documentsFor(
   patch: readonly PatchDocument[],

@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { commandWords } from "./command-words.ts";
 
-it("takes a plain command line apart as a shell would", () => {
+it("splits a simple command line as a shell would", () => {
   assert.deepEqual(commandWords(""), []);
   assert.deepEqual(commandWords("exec /app exec"), ["/app", "exec"]);
   assert.deepEqual(commandWords("/app  migrate --to=7"), ["/app", "migrate", "--to=7"]);

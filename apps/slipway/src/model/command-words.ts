@@ -1,17 +1,20 @@
 import { startsWithEntrypoint, type ProgramLookup } from "./entrypoint.ts";
 import type { ImageConfig } from "./interfaces/builder.ts";
 
-/** A word that a shell would take as it stands, but for its quotes. */
+/** Matches a word that a shell would not expand, apart from removing quotes. */
 const WORD = /(?:[\w@%+=:,./-]|'[^']*'|"[^"$`\\]*"|\\[^\n])+/gu;
 const QUOTED = /'([^']*)'|"([^"]*)"|\\(.)/gu;
 const VARIABLE = /\$(?:\w+|\{\w+(?::?-[\w.]*)?\})/gu;
 
-/** The program and arguments for a command line in an image. Only a line that needs a shell gets one, since many images have none. */
+/**
+ * Splits a command line into a program and arguments for an image. Uses a shell only if the line needs one, because many
+ * images have no shell.
+ */
 export function commandWords(commandLine: string): readonly string[] {
   const words = commandLine.match(WORD) ?? [];
   const isPlain = /^[ \t]*$/.test(commandLine.replaceAll(WORD, "")) && !/^\w+=/.test(words[0] ?? "");
   if (!isPlain) return ["/bin/sh", "-c", commandLine];
-  // Without a shell there is none to replace.
+  // Drop `exec`, because there is no shell to replace.
   return (words[0] === "exec" ? words.slice(1) : words).map((word) =>
     word.replaceAll(
       QUOTED,
@@ -20,7 +23,7 @@ export function commandWords(commandLine: string): readonly string[] {
   );
 }
 
-/** The words that replace ENTRYPOINT and CMD, in containers and in pods. Empty for the image's own command. */
+/** Returns the arguments that replace ENTRYPOINT and CMD in containers and pods. Empty if the image's own command is used. */
 export function containerCommand(
   commandLine: string,
   { wrapper = [], lookup = {} }: ImageConfig = {},

@@ -5,7 +5,7 @@ import { hostLabel, LABEL_CHARACTERS_MAX } from "./host-label.ts";
 /** Number of hexadecimal digits that follow the prefix. */
 export const ID_DIGITS = 8;
 
-/** An id is a host label: "shop-1a2b3c4d". */
+/** Generates a deployment ID, such as "shop-1a2b3c4d". The ID is a valid DNS label. */
 export function newDeploymentId(project: string): string {
   return deploymentIdPrefix(project) + randomBytes(ID_DIGITS / 2).toString("hex");
 }

@@ -1,4 +1,4 @@
-/** Where a source comes from. */
+/** The origin of a deployment's source. */
 export type DeploymentSource =
   | { readonly kind: "directory"; readonly directory: string; readonly folder?: string }
   | { readonly kind: "upload"; readonly upload: string; readonly folder?: string }
@@ -8,17 +8,17 @@ export type DeploymentSource =
       readonly branch: string;
       readonly commit: string;
       readonly message?: string;
-      /** It was pushed from a shallow clone. */
+      /** True if the commit was pushed from a shallow clone. */
       readonly isShallow?: true;
       readonly folder?: string;
     }
   | {
       readonly kind: "image";
-      /** As `imageText` writes it, with a tag or a digest. */
+      /** The image name with a tag or digest, as formatted by `imageText`. */
       readonly image: string;
-      /** It was pushed to this tag of Slipway's own registry. */
+      /** The tag in Slipway's own registry that the image was pushed to. */
       readonly tag?: string;
-      /** It redeploys this pushed deployment, and inherits the same settings. */
+      /** The pushed deployment that this one redeploys. Both inherit the same settings. */
       readonly settingsFrom?: string;
       /** See `WantedImage`. */
       readonly settings?: Readonly<Record<string, unknown>>;

@@ -1,31 +1,31 @@
-/** The statuses of a deployment, and which of them may follow each other. Nothing else changes a status: `database/transition.ts`. */
+/** The statuses of a deployment and the allowed transitions. Only `database/transition.ts` changes a status. */
 
 export type DeploymentStatus =
-  /** Its source is still to come. */
+  /** The source has not arrived yet. */
   | "awaiting_upload"
-  /** Waits for its turn to be built. */
+  /** The deployment is waiting for a build slot. */
   | "queued"
   | "building"
-  /** Its instances are starting. */
+  /** The instances are starting. */
   | "deploying"
-  /** It is healthy, and visited once before anybody else sees it. */
+  /** The deployment is healthy and gets one test request before it receives traffic. */
   | "verifying"
-  /** It runs. Visitors come to it if it is its environment's live one. */
+  /** The deployment is running. It receives traffic if it is its environment's live deployment. */
   | "ready"
-  /** It does not run, and can be started again from its stored artifact. */
+  /** The deployment is not running, and can be restarted from its stored artifact. */
   | "stopped"
   | "failed"
   | "cancelled"
-  /** A newer deployment has taken its place before it was live. */
+  /** A newer deployment replaced this one before it went live. */
   | "superseded";
 
 const NEXT: Readonly<Record<DeploymentStatus, readonly DeploymentStatus[]>> = {
   awaiting_upload: ["queued", "superseded", "cancelled", "failed"],
-  // Straight to stopped: built, and held because its environment was rolled back meanwhile.
+  // Directly to "stopped": the deployment is built, but held because its environment was rolled back in the meantime.
   queued: ["building", "deploying", "stopped", "superseded", "cancelled", "failed"],
   building: ["deploying", "stopped", "superseded", "cancelled", "failed"],
-  // What was live before goes back to where it came from when it cannot be started again.
-  // Back to building: it has yielded to a later request, and starts again if that one fails.
+  // Back to "stopped": a previously live deployment could not be restarted.
+  // Back to "building": the deployment has yielded to a later request, and starts again if that request fails.
   deploying: ["verifying", "building", "stopped", "superseded", "cancelled", "failed"],
   verifying: ["ready", "building", "stopped", "superseded", "cancelled", "failed"],
   ready: ["stopped"],
@@ -37,10 +37,10 @@ const NEXT: Readonly<Record<DeploymentStatus, readonly DeploymentStatus[]>> = {
 
 export const STATUSES = Object.keys(NEXT) as readonly DeploymentStatus[];
 
-/** In these, the deployment's instances are wanted. The regions' desired state follows from them alone. */
+/** The statuses in which the deployment's instances should run. They alone determine the regions' desired state. */
 export const RUNNING: readonly DeploymentStatus[] = ["deploying", "verifying", "ready"];
 
-/** In these, a workflow brings the deployment on its way for the first time. */
+/** The statuses in which a workflow is rolling out the deployment for the first time. */
 export const UNDER_WAY: readonly DeploymentStatus[] = [
   "awaiting_upload",
   "queued",
@@ -53,7 +53,7 @@ export function mayFollow(from: DeploymentStatus, to: DeploymentStatus): boolean
   return NEXT[from].includes(to);
 }
 
-/** No status follows on it. */
+/** Returns whether the status is terminal. */
 export function isFinal(status: DeploymentStatus): boolean {
   return NEXT[status].length === 0;
 }

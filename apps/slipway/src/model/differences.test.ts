@@ -7,7 +7,7 @@ import { differences, type Version } from "./differences.ts";
 const plan = { artifact: "a", start: "node server.js", settings: DEFAULT_SETTINGS, regions: ["fra"] };
 const live: Version = { sourceDigest: "sha256:1", plan, variables: { KEY: "secret", OLD: "x" } };
 
-it("names what differs, and never a variable's value", () => {
+it("lists the differences without revealing variable values", () => {
   const settings = { ...DEFAULT_SETTINGS, instances: 2 };
   const next = {
     sourceDigest: "sha256:2",
@@ -26,7 +26,7 @@ it("names what differs, and never a variable's value", () => {
   assert.doesNotMatch(JSON.stringify(found), /secret/);
 });
 
-it("finds nothing between equal versions, and no settings before there is a build", () => {
+it("finds no differences between equal versions, and no setting differences before the build", () => {
   assert.deepEqual(differences(live, live), []);
   assert.deepEqual(differences(live, { ...live, plan: undefined }), []);
 });

@@ -1,4 +1,4 @@
-/** How one version differs from another: for people, who decide whether it may go live. */
+/** Describes how two versions differ, to help a user decide whether one should go live. */
 
 import { hash } from "node:crypto";
 
@@ -6,16 +6,16 @@ import { ownCommand, type Plan } from "./plan.ts";
 
 export interface Version {
   readonly sourceDigest: string | null;
-  /** Undefined until it is built. */
+  /** Undefined until the version is built. */
   readonly plan: Plan | undefined;
   readonly variables: Readonly<Record<string, string>>;
 }
 
 export interface Difference {
   readonly kind: "source" | "setting" | "variable";
-  /** Of the setting or the variable. */
+  /** The name of the setting or variable. */
   readonly name?: string;
-  /** Undefined: there was none, or it is a variable, whose values are not shown. */
+  /** The previous value. Undefined if there was none, and for variables, whose values are never shown. */
   readonly before?: string;
   readonly after?: string;
   readonly change: "added" | "changed" | "removed";
@@ -40,7 +40,7 @@ export function differences(before: Version, after: Version): readonly Differenc
   ];
 }
 
-/** By the names that `slipway.json` has for them. */
+/** Returns a plan's settings, keyed by their names in `slipway.json`. */
 function settingsOf(plan: Plan): Readonly<Record<string, string>> {
   const { start, folder, release, regions, settings, workers = [] } = plan;
   const { instances, ready, health, protocol, keepWarmMs, idleStopMs, drainMs, keepsFiles } = settings;
@@ -54,7 +54,7 @@ function settingsOf(plan: Plan): Readonly<Record<string, string>> {
   const { graceMs, memoryBytes, cpus, port } = settings;
   const grace = graceMs === undefined ? undefined : `${graceMs / 1_000}s`;
   const terms = { grace, memory: memoryBytes && `${Math.round(memoryBytes / 2 ** 20)}MB`, cpus, port };
-  // A patch is long, and may have values of variables.
+  // Show only a hash, because a patch is long and may contain variable values.
   const kubernetes =
     settings.kubernetes && `patch ${hash("sha256", JSON.stringify(settings.kubernetes)).slice(0, 8)}`;
   const processes = Object.fromEntries(
