@@ -1,4 +1,4 @@
-/** The console in a browser, against a real server with real handlers. */
+/** Tests the console in a browser, against a real server with real handlers. */
 import assert from "node:assert/strict";
 import { before, describe, test } from "node:test";
 
@@ -22,7 +22,7 @@ describe("the console", IN_BROWSER, () => {
     await harness.reaches("deploy", "run", ({ waitingFor }) => waitingFor?.[0]?.kind === "promise");
   });
 
-  test("asks for the admin token, keeps it out of the address, and forgets it when asked to", async () => {
+  test("asks for the admin token, keeps it out of the URL, and forgets it on request", async () => {
     const page = await harness.newTab();
     await page.goto(harness.server.adminUrl);
     await page.getByLabel("Admin token").fill("wrong");
@@ -40,7 +40,7 @@ describe("the console", IN_BROWSER, () => {
     await page.close();
   });
 
-  test("has no page that is hard to read, to hear, or wider than the window", async () => {
+  test("has pages that are legible, work with a screen reader and fit the window", async () => {
     const ids = await Promise.all([
       harness.find("deploy", "run"),
       harness.find("bank", "refuse"),
@@ -52,7 +52,7 @@ describe("the console", IN_BROWSER, () => {
     });
   });
 
-  test("the overview counts what does not run, and a click shows it", async () => {
+  test("the overview counts the waiting invocations, and each count links to its list", async () => {
     const page = await harness.open("/");
     await page.getByRole("link", { name: /^1 Wait for a decision/ }).waitFor();
     await page.getByRole("link", { name: /^1 Wait for a key that another invocation holds/ }).click();
@@ -60,7 +60,7 @@ describe("the console", IN_BROWSER, () => {
     await page.getByRole("row", { name: /Key shop\// }).waitFor();
   });
 
-  test("the list filters and sorts, and its address shows others the same", async () => {
+  test("the list filters and sorts, and its URL can be shared", async () => {
     const page = await harness.open("/invocations");
     await heading(page, "7 invocations");
     await page.getByLabel("Service", { exact: true }).fill("bank");
@@ -93,7 +93,7 @@ describe("the console", IN_BROWSER, () => {
     await other.getByText("No invocation matches these filters").waitFor();
   });
 
-  test("the header keeps to one line on a phone while something is wrong", async () => {
+  test("the header stays on one line on a phone while there is a problem", async () => {
     const page = await harness.openApart("/");
     await page.setViewportSize({ width: 360, height: 800 });
     await page.route("**/health", async (route) => {
@@ -107,7 +107,7 @@ describe("the console", IN_BROWSER, () => {
     await page.close();
   });
 
-  test("names and errors of others stay text", async () => {
+  test("untrusted names and errors are rendered as text", async () => {
     const page = await harness.open("/invocations?service=shop");
     await heading(page, "2 invocations");
     const shown = HOSTILE.replace("\u202E", String.raw`\u202e`);
@@ -118,7 +118,7 @@ describe("the console", IN_BROWSER, () => {
     assert.match(await page.title(), /^bank\/refuse/);
   });
 
-  test("a viewer sees why something waits, but no payload, and nothing to press that would be refused", async () => {
+  test("a viewer sees why an invocation waits, but no payloads and no buttons that the role cannot use", async () => {
     const { id } = await harness.find("deploy", "run");
     const page = await harness.open(`/invocations/${id}`, TOKENS["vera:viewer"]);
     await heading(page, /^Waits for promise `approval`/);
@@ -145,7 +145,7 @@ describe("the console", IN_BROWSER, () => {
     await page.getByRole("row", { name: /bank\/add/ }).waitFor();
   });
 
-  test("the services page says what can be called, and where its work is done", async () => {
+  test("the services page shows the callable services and their deployments", async () => {
     const page = await harness.open("/services");
     await heading(page, "3 services can be called");
     await page.getByText(harness.handlers.url).waitFor();
@@ -153,7 +153,7 @@ describe("the console", IN_BROWSER, () => {
     await page.getByRole("row", { name: /deploy/ }).waitFor();
   });
 
-  test("an operator decides what a workflow waits for", async () => {
+  test("an operator settles the promise that a workflow is waiting for", async () => {
     const { id } = await harness.find("deploy", "run");
     const page = await harness.open(`/invocations/${id}`);
     const form = page.getByRole("form", { name: "Decide approval" });
@@ -175,14 +175,14 @@ describe("the console", IN_BROWSER, () => {
     await heading(page, /^Done after/);
   });
 
-  test("a result of nine million characters does not stop the page", async () => {
+  test("a result of nine million characters does not freeze the page", async () => {
     const page = await harness.open(`/invocations/${(await harness.find("bank", "statement")).id}`);
     await page.getByText("step print").click();
     await page.getByText("the beginning of 9,000,002 bytes").waitFor();
     assert.ok((await page.content()).length < 1_000_000);
   });
 
-  test("an operator pauses, resumes and kills, by keyboard as well", async () => {
+  test("an operator pauses, resumes and kills an invocation, including with the keyboard", async () => {
     const { id } = await harness.find("bank", "charge");
     const page = await harness.open(`/invocations/${id}`, TOKENS["otto:operator"]);
     const enter = async (name: string): Promise<void> => {

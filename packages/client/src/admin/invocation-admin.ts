@@ -244,8 +244,8 @@ export class InvocationAdmin implements ActionMethods {
   /**
    * Polls a bulk action and yields its progress until it has finished.
    *
-   * @example for await (const { done } of admin.invocations.followBulk(await admin.invocations.bulk(request)))
-   * console.log(done);
+   * @example
+   * for await (const { done } of admin.invocations.followBulk(await admin.invocations.bulk(request))) console.log(done);
    */
   async *followBulk(begun: BulkProgress): AsyncGenerator<BulkProgress, void, undefined> {
     let progress = begun;

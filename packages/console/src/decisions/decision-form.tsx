@@ -1,4 +1,4 @@
-/** Settles one promise or awakeable: with a value, or with the reason why not. */
+/** A form that resolves a promise or awakeable with a value, or rejects it with a reason. */
 import type { AdminClient, DecisionInfo } from "@holdfast/client";
 import { shownLine } from "@holdfast/protocol";
 import { fieldOf } from "@holdfast/ui";
@@ -10,7 +10,7 @@ import { Problem, useWork } from "../parts/use-work.tsx";
 
 type DecisionFormProps = {
   readonly decision: Pick<DecisionInfo, "promise" | "awakeable" | "schema">;
-  /** Of a promise. */
+  /** The workflow run that owns the promise. Not used for an awakeable. */
   readonly workflow: { readonly service: string; readonly key?: string; readonly scope?: string };
   readonly onDone: (said: string) => void;
 };
@@ -66,7 +66,7 @@ type Settling = {
   readonly reject: (reason: string) => Promise<boolean>;
 };
 
-/** Both resolve with false if there was an outcome already. */
+/** Returns functions that settle the decision. Both return false if it was already settled. */
 function settlingOf(
   admin: AdminClient,
   { promise, awakeable = "" }: DecisionFormProps["decision"],

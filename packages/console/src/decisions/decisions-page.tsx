@@ -1,4 +1,4 @@
-/** The promises and awakeables that invocations wait for, the oldest first. */
+/** Lists the promises and awakeables that invocations are waiting for, oldest first. */
 import type { DecisionInfo, InvocationSummary, OpenDecision } from "@holdfast/client";
 import { linkTo, Name, shownCount, shownDuration, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
@@ -21,7 +21,7 @@ export function DecisionsPage(): JSX.Element {
   const answer = useAnswer(() => admin.decisions({ limit }), [limit], EVERY_MS);
   const { value, at = 0, askAgain } = answer;
   const [said, setSaid] = useState("");
-  /** Somebody may be writing in these: they stay, also if they are settled elsewhere. */
+  /** The expanded decisions. The user may be typing in them, so they stay visible even if they are settled elsewhere. */
   const [opened, setOpened] = useState<readonly OpenDecision[]>([]);
   if (value === undefined)
     return unanswered(answer, { title: "Decisions", failed: "The decisions could not be read" });
@@ -140,7 +140,7 @@ function Decision({ decision, isGone, now, onToggle, onDone }: DecisionProps): J
   );
 }
 
-/** The question, if the schema has one, otherwise the name. */
+/** Shows the decision's name, preceded by its question if the schema has one. */
 function Asked({
   decision: { promise, awakeable = "", schema },
 }: {
@@ -171,7 +171,7 @@ type InvocationDecisionsProps = {
   readonly onDone: () => void;
 };
 
-/** What one invocation waits for, on its own page. */
+/** Shows the decisions that an invocation is waiting for, on the invocation's page. */
 export function InvocationDecisions({
   decisions,
   invocation,

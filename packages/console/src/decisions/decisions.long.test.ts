@@ -1,4 +1,4 @@
-/** People decide what workflows and other handlers wait for. */
+/** Tests settling the promises and awakeables that workflows and other handlers are waiting for. */
 import assert from "node:assert/strict";
 import { before, describe, test } from "node:test";
 
@@ -40,18 +40,19 @@ describe("decisions in the console", IN_BROWSER, () => {
     await until(async () => (await harness.holdfast.admin.decisions()).items.length === 3, "three decisions");
   });
 
-  test("no page is hard to read, to hear, or wider than the window", async () => {
+  test("every page is legible, works with a screen reader and fits the window", async () => {
     const { id } = await harness.find("release", "run");
     await harness.checkUse(["/decisions", `/invocations/${id}`], async (page, path) => {
       if (path !== "/decisions") return;
       await heading(page, /^3 decisions/);
       for (const summary of await page.locator(".decisions summary").all()) await summary.click();
-      // This form complains. Another one would settle its decision, and any of them may be the first.
+      // Submit this form by name, because it fails validation. The other forms would settle their decisions, and the forms
+      // can appear in any order.
       await press(page.getByRole("form", { name: "Decide approval" }), "Resolve");
     });
   });
 
-  test("a workflow gets the value that was filled in, after what was wrong has been said", async () => {
+  test("a workflow receives the entered value after the validation errors are corrected", async () => {
     const page = await harness.open("/decisions");
     await heading(page, /^3 decisions are open, the oldest for/);
     await page.getByText("Ship it to everybody?").click();
@@ -68,7 +69,7 @@ describe("decisions in the console", IN_BROWSER, () => {
     await form.getByLabel("hours").fill("3");
     await resolve.click();
     await page.getByText("Resolved approval.").waitFor();
-    await heading(page, /^3 decisions are open/); // The workflow now waits for the next one.
+    await heading(page, /^3 decisions are open/); // The workflow is now waiting for its next promise.
     const { value } = await harness.holdfast.admin.promise("release", "shop@42", "approval");
     assert.deepEqual(value?.json, {
       ok: true,
@@ -77,7 +78,7 @@ describe("decisions in the console", IN_BROWSER, () => {
     });
   });
 
-  test("a promise that nobody waits for yet can be settled, too", async () => {
+  test("a promise can be settled before the workflow waits for it", async () => {
     const { items } = await harness.holdfast.admin.invocations.list({ service: "release", key: HOSTILE });
     const page = await harness.open(`/invocations/${items[0]?.id}`);
     await page.getByText("Settle a promise ahead of time").click();
@@ -90,7 +91,7 @@ describe("decisions in the console", IN_BROWSER, () => {
     assert.equal(settled.status, "resolved");
   });
 
-  test("an awakeable is settled, or rejected with a reason that the handler gets", async () => {
+  test("an awakeable is resolved, or rejected with a reason that the handler receives", async () => {
     const page = await harness.open("/decisions");
     await page.getByText(/^sign_1/).click();
     const form = page.getByRole("form", { name: /^Decide sign_1/ });
@@ -103,7 +104,7 @@ describe("decisions in the console", IN_BROWSER, () => {
     assert.match((await harness.find("ask", "person")).failure?.message ?? "", /not before Monday/);
   });
 
-  test("what somebody writes stays on the page when another one was faster", async () => {
+  test("typed input stays on the page when another user settles the decision first", async () => {
     await harness.send(["ask", "person"]);
     await harness.reaches("ask", "person", ({ waitingFor }) => waitingFor?.[0]?.kind === "awakeable");
     const page = await harness.open("/decisions");

@@ -1,4 +1,7 @@
-/** A workflow's promises that it does not wait for yet. They can be settled before: the workflow then goes on at once. */
+/**
+ * Lists the promises that a workflow is not yet waiting for. If one is settled in advance, the workflow continues
+ * immediately when it reaches that promise.
+ */
 import type { InvocationDetail } from "@holdfast/client";
 import { errorText, Name } from "@holdfast/ui";
 import type { JSX } from "preact";

@@ -1,4 +1,4 @@
-/** One group of failures: how many, what, where, since when, and what to do about it. */
+/** Shows one failure group: its count, message, location, first occurrence and actions. */
 import type { FailureGroupInfo, FailureReport } from "@holdfast/protocol";
 import { inOneLine } from "@holdfast/protocol";
 import { linkTo, Name, shownCount, shownMoment, StateMark, type State } from "@holdfast/ui";
@@ -8,7 +8,7 @@ import { Moment } from "../parts/names.tsx";
 import { TagCounts } from "../parts/tags.tsx";
 import { TryAgain } from "./try-again.tsx";
 
-/** The command line takes the beginning of an id as well. */
+/** The length of a shortened deployment id. The CLI also accepts id prefixes. */
 const ID_LENGTH = "dp_".length + 6;
 
 type FailureRowProps = {
@@ -68,7 +68,7 @@ export function FailureRow({ group, report, now, onDone }: FailureRowProps): JSX
 const WIDTH = 4;
 const HEIGHT = 28;
 
-/** 24 bars for the time, with a line where the deployment came that the failure began with. */
+/** A 24-bar histogram over time. A line marks the deployment with which the failure started. */
 function Parts({
   group: { parts, newWith },
   report,

@@ -1,4 +1,4 @@
-/** What goes wrong, in groups of one cause: first what began with the last deployment. */
+/** Lists failures grouped by cause. Groups that started with the latest deployment come first. */
 import { counted, type FailureGroupInfo, type FailureReport } from "@holdfast/protocol";
 import { parseDuration } from "@holdfast/protocol";
 import { linkTo, queryText, shownCount, shownMoment, StateMark } from "@holdfast/ui";
@@ -36,7 +36,7 @@ export function FailuresPage({ query }: { readonly query: Readonly<Record<string
   if (value === undefined)
     return unanswered(answer, { title: "Failures", failed: "The failures could not be read" });
   const { items } = value;
-  // Other services may have had a deployment since.
+  // Include groups that started with any deployment, because other services may have been deployed since.
   const begun = items
     .filter(({ newWith }) => newWith !== undefined)
     .toSorted((a, b) => deployedAt(b) - deployedAt(a));
@@ -108,7 +108,10 @@ function deployedAt({ newWith }: FailureGroupInfo): number {
   return Date.parse(newWith?.at ?? "");
 }
 
-/** The answer to the first question after a deployment. `begun`: what began with one, the newest first. */
+/**
+ * Returns the heading, which states how many failure groups a deployment introduced. `begun` holds the groups that started
+ * with a deployment, newest first.
+ */
 function headingOf(
   { items, lastDeployment }: FailureReport,
   begun: readonly FailureGroupInfo[],
@@ -125,7 +128,7 @@ function headingOf(
   return `${shownCount(count)} of ${all} began with ${which}`;
 }
 
-/** What the numbers leave out. */
+/** Explains which failures the counts do not include. */
 function Limits({
   report,
   now,

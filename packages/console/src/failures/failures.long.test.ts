@@ -1,4 +1,4 @@
-/** After a deployment: which failures are new, and all of them tried again once they are mended. */
+/** Tests finding the new failures after a deployment, and retrying all of them once the cause is fixed. */
 import assert from "node:assert/strict";
 import { before, describe, test } from "node:test";
 
@@ -14,7 +14,7 @@ const CALLS = 12;
 let isMended = false;
 let priced = 0;
 
-/** Two versions of one service: the newer one has a mistake. */
+/** Two versions of one service. The newer one has a bug. */
 const first = service("billing", {
   charge: async (ctx, order: number) => ctx.run("card", () => order),
   remind: async (_ctx, order: number) => {
@@ -53,7 +53,7 @@ describe("the failures page", IN_BROWSER, () => {
     await until(async () => (await failed()) === CALLS + 2, "the new failures");
   });
 
-  test("says at a glance which failures began with the last deployment", async () => {
+  test("shows which failures started with the latest deployment", async () => {
     const page = await harness.open("/failures");
     await heading(page, /^1 of 2 kinds of failure began with the last deployment/);
     const groups = page.getByRole("list").filter({ has: page.getByText(/^New since/) });
@@ -63,23 +63,23 @@ describe("the failures page", IN_BROWSER, () => {
     await heading(page, `${CALLS} invocations`);
   });
 
-  test("a later deployment of another service does not hide them", async () => {
+  test("still shows them after a later deployment of another service", async () => {
     await harness.deploy([service("stock", { count: async () => 0 })]);
     const page = await harness.open("/failures");
     await heading(page, /^1 of 2 kinds of failure began with the deployment of/);
     await page.getByRole("heading", { name: "Began with a deployment" }).waitFor();
   });
 
-  test("is not hard to read, to hear, or wider than the window", async () => {
+  test("is legible, works with a screen reader and fits the window", async () => {
     await harness.checkUse(["/failures", "/failures?within=1h"]);
   });
 
-  test("tries all of a group again, and those that were mended are done", async () => {
+  test("retries all invocations in a group, which complete once the cause is fixed", async () => {
     const page = await harness.open("/failures");
     await press(page, `Try these ${CALLS} again…`);
     const dialog = page.getByRole("dialog", { name: "Try failed invocations again" });
     await dialog.getByText(`${CALLS / 2} that have ended run again`).waitFor();
-    // Some may go on by themselves before the others are asked to.
+    // Some invocations may be retried automatically before the bulk action reaches them.
     isMended = true;
     await press(dialog, /^Try \d+ again$/);
     await page.getByText(/^\d+ are on the way/).waitFor();

@@ -1,4 +1,4 @@
-/** Tries many failed invocations once more. Counts them first, and says afterwards what was not done. */
+/** Retries failed invocations in bulk. Counts them first, and afterwards reports the ones that were not retried. */
 import type { AdminClient, BulkProgress } from "@holdfast/client";
 import { counted, shownLine, tryAgain, type BulkRequest, type InvocationFilter } from "@holdfast/protocol";
 import { errorText, shownCount } from "@holdfast/ui";
@@ -11,7 +11,7 @@ const LOOK_MS = 300;
 
 type TryAgainProps = {
   readonly filter: InvocationFilter;
-  /** There is no button without any, but what was said stays. */
+  /** The number of invocations to retry. At 0, the button is hidden but the status message stays. */
   readonly count: number;
   readonly onDone: () => void;
 };
@@ -92,7 +92,7 @@ function questionOf(plan: readonly BulkProgress[] | undefined, total: number): s
 
 const REASONS_MAX = 5;
 
-/** Where those that have ended begin, with the most frequent reasons. */
+/** Lists the most frequent reasons that explain where the completed invocations would restart. */
 function Reasons({ plan }: { readonly plan: readonly BulkProgress[] }): JSX.Element {
   const reasons = plan.flatMap((each) => each.reasons ?? []);
   return (
@@ -143,7 +143,7 @@ function sum(plan: readonly BulkProgress[], of: (progress: BulkProgress) => numb
 
 type RunOptions = { readonly dryRun?: boolean; readonly onProgress?: (done: number) => void };
 
-/** One after the other, each to its end. */
+/** Runs the requests sequentially, waiting for each to finish. */
 async function runEach(
   { invocations }: AdminClient,
   requests: readonly BulkRequest[],

@@ -1,4 +1,4 @@
-/** A form has the fields of a zod schema, and says what is wrong with each. */
+/** Tests that a form has the fields of a zod schema and validates each of them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -32,7 +32,7 @@ function entered(texts: Readonly<Record<string, string | Draft>>): Draft {
   return { text: "", parts: { ...draftFor(field).parts, ...parts } };
 }
 
-test("each property has a field of its kind", () => {
+test("each property gets a field of the matching kind", () => {
   assert.equal(field.kind, "group");
   const kinds = field.kind === "group" ? field.fields.map((each) => [each.name, each.field.kind]) : [];
   assert.deepEqual(kinds, [
@@ -48,7 +48,7 @@ test("each property has a field of its kind", () => {
   assert.equal(field.kind === "group" && field.fields[0]?.field.hint, "Ship it?");
 });
 
-test("what is filled in is a value of the schema, without what was left out", () => {
+test("the entered input becomes a valid value, without the omitted fields", () => {
   const later = {
     text: "1",
     parts: { 1: { text: "", parts: { kind: { text: "0", parts: {} }, hours: { text: "2.5", parts: {} } } } },
@@ -69,7 +69,7 @@ test("what is filled in is a value of the schema, without what was left out", ()
   assert.deepEqual(order.parse(value), value);
 });
 
-test("each field says what is wrong with it", () => {
+test("each field reports its own validation problem", () => {
   const to = { text: "", parts: { "a/b": { text: "x", parts: {} } } };
   const { problems } = valueOf(field, entered({ percent: "250", note: "too long", to, tags: "x" }));
   assert.deepEqual(Object.fromEntries(problems), {
@@ -89,7 +89,7 @@ test("each field says what is wrong with it", () => {
     assert.equal(valueOf(field, entered({ percent: text })).problems.get("/percent"), expected);
 });
 
-test("what a schema does not say is asked for as JSON, and no schema makes it fail", () => {
+test("anything that a schema does not describe is entered as JSON, and no schema causes an error", () => {
   const tree: unknown = {
     $defs: { t: { type: "object", properties: { t: { $ref: "#/$defs/t" } } } },
     $ref: "#/$defs/t",

@@ -1,29 +1,29 @@
-/** What somebody has entered so far, and the value that it stands for. */
+/** Models the input that the user has entered so far, and converts it to a value. */
 import { roundedInteger, roundedIntegerMessage } from "@holdfast/protocol";
 
 import type { Field, NamedField } from "./field.ts";
 
 export type Draft = {
-  /** Of texts, numbers and JSON; of choices the place in their list. "" for nothing. */
+  /** The entered text for strings, numbers and JSON, or the selected index for choices. "" if nothing was entered. */
   readonly text: string;
-  /** Of groups by name, of variants by their place in the list. */
+  /** The nested drafts, keyed by name for groups and by index for variants. */
   readonly parts: Readonly<Record<string, Draft>>;
 };
 
-/** By JSON pointer, as in the server's errors: "" for the whole value, "/to/name". */
+/** Validation messages by JSON pointer, as in the server's errors: "" for the whole value, "/to/name" for a field. */
 export type Problems = ReadonlyMap<string, string>;
 
 export const EMPTY: Draft = { text: "", parts: {} };
 
-/** Shorter texts are repeated in the message. */
+/** The longest input that is quoted in a validation message. */
 const SHOWN_MAX = 60;
 
-/** The JSON pointer of a part. */
+/** Returns the JSON pointer of a nested field. */
 export function placeIn(at: string, name: string): string {
   return `${at}/${name.replaceAll("~", "~0").replaceAll("/", "~1")}`;
 }
 
-/** With the values that the schema gives, and examples where it asks for JSON that has to be there. */
+/** Returns the initial draft, filled with the schema's defaults and with examples for required JSON fields. */
 export function draftFor(field: Field, isRequired = true, preset?: unknown): Draft {
   switch (field.kind) {
     case "group":
@@ -44,7 +44,7 @@ export function draftFor(field: Field, isRequired = true, preset?: unknown): Dra
     }
     case "variants":
       return {
-        // A value that may be null is seldom null.
+        // Preselect the non-null variant, because a nullable value is rarely null.
         text: isRequired && isNullable(field.variants) ? "0" : "",
         parts: Object.fromEntries(field.variants.map((each, place) => [place, draftFor(each.field)])),
       };
@@ -71,7 +71,7 @@ function partOf(preset: unknown, { name }: NamedField): unknown {
     : undefined;
 }
 
-/** The value, with what is wrong with it. `undefined` if nothing was entered. */
+/** Returns the draft's value and its validation problems. The value is `undefined` if nothing was entered. */
 export function valueOf(
   field: Field,
   draft: Draft,
@@ -123,7 +123,7 @@ function read(
       return readNumber(field, text, problem);
     case "text": {
       const { minLength = 0, maxLength = Infinity } = field.limits;
-      // Libraries count characters beyond U+FFFF as one or as two.
+      // Libraries count a character beyond U+FFFF as either one or two, so accept both counts.
       if (text.length < minLength) problem(`${shown(text)} has fewer than ${minLength} characters.`);
       if (Array.from(text).length > maxLength)
         problem(`${shown(text)} has more than ${maxLength} characters.`);
@@ -145,7 +145,8 @@ function readGroup(
     const value = read(field, parts[name] ?? EMPTY, isNeeded, place, found);
     return value === undefined ? [] : [[name, value] as const];
   });
-  // One that may be left out is, if nothing in it was entered. What has only one possible value is no entry.
+  // An optional group is omitted if nothing was entered in it. A field with only one possible value does not count as
+  // entered.
   const isEntered = fields.some(
     ({ name, field }) =>
       entries.some(([each]) => each === name) && !(field.kind === "choice" && field.choices.length === 1),

@@ -1,4 +1,7 @@
-/** What a form asks for, from a JSON Schema. What the schema does not say, or says too deeply, is asked for as JSON. */
+/**
+ * Derives form fields from a JSON Schema. Anything that the schema does not describe, or nests too deeply, is entered as
+ * JSON.
+ */
 import { exampleOf } from "./schema-example.ts";
 
 export type Choice = { readonly label: string; readonly value: unknown };
@@ -19,7 +22,7 @@ export type NamedField = {
   readonly name: string;
   readonly isRequired: boolean;
   readonly field: Field;
-  /** The value that the schema gives if there is none. */
+  /** The schema's default value. */
   readonly preset: unknown;
 };
 
@@ -52,13 +55,13 @@ type Schema = TextLimits &
     readonly additionalProperties?: unknown;
   };
 
-/** Groups within groups. */
+/** The maximum nesting depth of groups. */
 const DEPTH_MAX = 3;
-/** More fields are harder to fill in than JSON. */
+/** The maximum number of fields in a group. Beyond that, JSON is easier to enter. */
 const FIELDS_MAX = 40;
-/** A text that may be longer gets more than one line. */
+/** A string that may be longer than this gets a multiline input. */
 const LINE_LENGTH = 200;
-/** References to references. */
+/** The maximum length of a chain of `$ref`s. */
 const REFERENCES_MAX = 10;
 
 export function fieldOf(schema: unknown): Field {
@@ -105,7 +108,7 @@ function textField({ maxLength, minLength, pattern, format }: Schema, hint: stri
 
 function groupOf(schema: Schema, hint: string, root: unknown, depth: number): Field | undefined {
   const properties = Object.entries(schema.properties ?? {});
-  // Without properties, the names are up to whoever fills it in.
+  // An object without declared properties may have arbitrary keys.
   const isOpen = properties.length === 0 && schema.additionalProperties !== false;
   if (depth >= DEPTH_MAX || properties.length > FIELDS_MAX || isOpen) return undefined;
   const required = new Set(schema.required);
@@ -121,7 +124,7 @@ function groupOf(schema: Schema, hint: string, root: unknown, depth: number): Fi
   };
 }
 
-/** Choices if all of them are values, otherwise one field for each. */
+/** Returns a single choice field if all branches are constants, and otherwise one variant per branch. */
 function variantsOf(
   branches: readonly unknown[],
   hint: string,
@@ -140,7 +143,7 @@ function variantsOf(
   return { kind: "variants", hint, variants };
 }
 
-/** Its title, or the value that tells it from the others. */
+/** Returns a variant's label: its title, or the value that distinguishes it from the other variants. */
 function labelOf(schema: Schema, field: Field, index: number): string {
   if (typeof schema.title === "string") return schema.title;
   if (field.kind === "choice") return field.choices.map(({ label }) => label).join(" or ");
@@ -151,7 +154,7 @@ function labelOf(schema: Schema, field: Field, index: number): string {
   return typeof schema.type === "string" ? schema.type : `variant ${index + 1}`;
 }
 
-/** A schema for each of several types. */
+/** Splits a schema that has several types into one schema per type. */
 function typesOf(schema: Schema): readonly Schema[] | undefined {
   const { type } = schema;
   return Array.isArray(type)
@@ -163,7 +166,7 @@ function choiceOf(value: unknown): Choice {
   return { label: typeof value === "string" && value !== "" ? value : JSON.stringify(value), value };
 }
 
-/** Follows "#/$defs/name" within the same schema. */
+/** Resolves references such as "#/$defs/name" within the same schema. */
 function resolved(given: unknown, root: unknown): Schema {
   let schema = asSchema(given);
   for (let steps = 0; typeof schema.$ref === "string" && steps < REFERENCES_MAX; steps++) {

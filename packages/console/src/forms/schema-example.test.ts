@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { exampleOf } from "./schema-example.ts";
 
-test("an example has what a schema requires", () => {
+test("an example has the fields that the schema requires", () => {
   const schema = {
     type: "object",
     required: ["ok", "percent", "plan", "to"],

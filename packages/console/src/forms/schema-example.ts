@@ -1,4 +1,7 @@
-/** A value to begin with, from a JSON Schema: it has the fields that are required. Empty if the schema does not say what it is. */
+/**
+ * Returns the JSON for an initial value that has the required fields of a JSON Schema. Returns an empty string if the schema
+ * does not specify a type.
+ */
 export function exampleOf(schema: unknown): string {
   const example = valueFor(schema, 0);
   return example === undefined ? "" : JSON.stringify(example, null, 2);

@@ -1,8 +1,8 @@
-/** Reads JSON that a person has typed or edited. */
+/** Parses JSON that the user has typed or edited. */
 
 /**
- * Throws an error to show next to the field. Every integer beyond the safe range is rejected, not only one that parsing changes now:
- * a field that was filled with a stored value already holds the rounded digits.
+ * Parses the JSON, or throws an error to show next to the field. Rejects every integer outside the safe range, even one that
+ * parsing would not change, because a field prefilled with a stored value already holds rounded digits.
  */
 export function typedJson(text: string): unknown {
   let value: unknown;

@@ -1,4 +1,4 @@
-/** Fields for a value: those of its schema, with the names that it gives them, or JSON. */
+/** A form for entering a value, either through the named fields of its schema or as JSON. */
 import { HoldfastClientError } from "@holdfast/client";
 import { decodeValue, shownLine } from "@holdfast/protocol";
 import type { ComponentChildren, JSX } from "preact";
@@ -8,19 +8,25 @@ import { draftFor, EMPTY, placeIn, valueOf, type Draft, type Problems } from "./
 import { fieldOf, type Field, type NamedField } from "./field.ts";
 import { exampleOf } from "./schema-example.ts";
 
-/** More choices than these are a menu. */
+/** More choices than this are shown as a dropdown instead of radio buttons. */
 const RADIOS_MAX = 4;
 const NO_PROBLEMS: Problems = new Map();
 
 export type ValueForm = {
   readonly fields: JSX.Element;
-  /** The value as a handler gets it; undefined if the fields say what is wrong. */
+  /**
+   * Returns the value as a handler will receive it. If it is invalid, shows the problems at the fields and returns
+   * undefined.
+   */
   readonly read: () => { readonly value: unknown } | undefined;
-  /** Shows what the server says about the value at its fields. False if it says nothing about it. */
+  /** Shows the server's validation errors at the fields. Returns false if the error contains none. */
   readonly refuse: (error: unknown) => boolean;
 };
 
-/** `label`: for a value without a name of its own. `schema` undefined: nothing is known about it, and it may be left out. */
+/**
+ * Creates the form. `label` is used for a value that has no name of its own. If `schema` is undefined, any value is accepted
+ * and the value is optional.
+ */
 export function useValueForm(schema: unknown, label: string): ValueForm {
   const field = useMemo(() => fieldOf(schema), [JSON.stringify(schema)]);
   const [draft, setDraft] = useState(() => draftFor(field));
@@ -35,7 +41,7 @@ export function useValueForm(schema: unknown, label: string): ValueForm {
     const found = valueOf(shownField, shownDraft, isRequired && json === undefined);
     setProblems(found.problems);
     if (found.problems.size > 0) return undefined;
-    // Dates and the like have the form that the ingress takes: {"$date": "…"}.
+    // Dates and similar values use the format that the ingress accepts: {"$date": "…"}.
     const bytes = new TextEncoder().encode(found.value === undefined ? "" : JSON.stringify(found.value));
     return { value: decodeValue(bytes) };
   };
@@ -82,7 +88,7 @@ export function useValueForm(schema: unknown, label: string): ValueForm {
 
 type InputProps = {
   readonly field: Field;
-  /** Undefined for the whole value, if its parts have names. */
+  /** The field's label. Undefined for the top-level value if it consists of named fields. */
   readonly name: string | undefined;
   readonly isRequired: boolean;
   readonly draft: Draft;
@@ -99,7 +105,7 @@ function FieldInput(props: InputProps): JSX.Element {
     case "variants": {
       const labels = field.variants.map(({ label }) => label);
       const chosen = field.variants[draft.text === "" ? -1 : Number(draft.text)];
-      // What is wrong with the chosen one stands at its own field.
+      // Problems with the chosen variant are shown at its own field.
       const isAtField =
         chosen !== undefined && chosen.field.kind !== "group" && chosen.field.kind !== "choice";
       return (
@@ -157,12 +163,12 @@ function Group(props: InputProps & { readonly fields: readonly NamedField[] }): 
   );
 }
 
-/** Radio buttons for a few, a menu for many. */
+/** Shows a few choices as radio buttons, and many as a dropdown. */
 function Choices(props: InputProps & { readonly labels: readonly string[] }): JSX.Element | null {
   const { labels, isRequired, draft, onChange, field } = props;
   const id = useId();
   const choose = (text: string): void => onChange({ ...draft, text });
-  // Nothing to choose: the only value is given.
+  // There is nothing to choose, because the only possible value is preselected.
   if (labels.length === 1 && isRequired && field.kind === "choice") return null;
   if (labels.length > RADIOS_MAX) {
     return (
@@ -245,7 +251,7 @@ function Label({ name = "", field, isRequired }: InputProps): JSX.Element {
   );
 }
 
-/** What to know before, and what is wrong. */
+/** Shows a field's hint and its validation problem. */
 function Notes({ field, id, at, problems }: InputProps & { readonly id: string }): JSX.Element {
   const problem = problems.get(at);
   const hint = [field.hint, limitsOf(field)].filter(Boolean).join(". ");
@@ -295,7 +301,7 @@ function limitsOf(field: Field): string {
   return maxLength === undefined ? "" : `Up to ${maxLength} characters`;
 }
 
-/** What is wrong with parts that have no field here. */
+/** Shows the problems with parts of the value that have no field in the form. */
 function Elsewhere({
   problems,
   field,

@@ -1,4 +1,4 @@
-/** What is around every page: navigation, the health of the server, and the sign-in. */
+/** The frame around every page: navigation, server health and sign-in. */
 import type { HealthInfo } from "@holdfast/client";
 import { incidentCountsText, OPEN_STATUSES, pauseLine, shownLine } from "@holdfast/protocol";
 import {
@@ -169,7 +169,7 @@ function healthText({ value: health, error }: Answer<HealthInfo>): JSX.Element |
   );
 }
 
-/** What is wrong with the server comes before everything else. */
+/** Shows the server's problems above all other content. */
 function Problems({ health }: { readonly health: Answer<HealthInfo> }): JSX.Element {
   const { value, error, at, askAgain } = health;
   return (

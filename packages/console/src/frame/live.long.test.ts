@@ -1,4 +1,4 @@
-/** Pages follow what happens, over one connection, and without it. */
+/** Tests that pages stay up to date, both with and without the connection for changes. */
 import assert from "node:assert/strict";
 import { connect, createServer, type Socket } from "node:net";
 import { describe, test } from "node:test";
@@ -14,7 +14,7 @@ import { sampleServices } from "../testing/sample-services.ts";
 describe("live changes", IN_BROWSER, () => {
   const harness = new ConsoleHarness(sampleServices);
 
-  /** Lets time pass on the page's clock. After each second it gets the answers to what it has asked. */
+  /** Advances the page's clock. After each second, gives the page time to receive its pending responses. */
   async function pass(page: Page, seconds: number): Promise<void> {
     for (let second = 0; second < seconds; second++) {
       await page.clock.runFor(1_000);
@@ -22,7 +22,7 @@ describe("live changes", IN_BROWSER, () => {
     }
   }
 
-  test("a page asks when something has changed, and otherwise hardly ever", async () => {
+  test("a page refetches when something changes, and rarely otherwise", async () => {
     const page = await harness.openApart("/");
     await page.clock.install();
     await page.reload();
@@ -30,7 +30,8 @@ describe("live changes", IN_BROWSER, () => {
     const asked: string[] = [];
     page.on("request", (request) => request.url().endsWith("/health") && asked.push(request.url()));
     await pass(page, 15);
-    // Once more, because something may have changed before it was connected, and once because times on the page grow old.
+    // One request is allowed because something may have changed before the page connected, and one because the displayed
+    // times go stale.
     assert.ok(asked.length <= 2, `${asked.length} times`);
     await harness.send(["shop", "a", "open"]);
     await harness.send(["shop", "a", "sell"]);
@@ -39,7 +40,7 @@ describe("live changes", IN_BROWSER, () => {
     await page.close();
   });
 
-  test("the page of one invocation follows it to its end", async () => {
+  test("an invocation's page updates until the invocation completes", async () => {
     const id = await harness.send(["deploy", "live@1", "run"], "shop");
     const page = await harness.open(`/invocations/${id}`);
     await heading(page, /^Waits for promise/);
@@ -47,7 +48,7 @@ describe("live changes", IN_BROWSER, () => {
     await heading(page, /^Done after/);
   });
 
-  test("a lost connection is shown, and taken up again", async () => {
+  test("a lost connection is shown and then restored", async () => {
     const port = Number(new URL(harness.server.adminUrl).port);
     const sockets = new Set<Socket>();
     const network = createServer((socket) => {
@@ -79,7 +80,7 @@ describe("live changes", IN_BROWSER, () => {
     await cut();
   });
 
-  test("behind a proxy that cuts the connection, pages ask every few seconds", async () => {
+  test("behind a proxy that drops the connection, pages poll every few seconds", async () => {
     const page = await harness.openApart("/", ["**/changes*"]);
     await page.clock.install();
     await page.reload();

@@ -1,15 +1,15 @@
 /**
- * One connection for the whole tab, over which the server says that something has changed. Pages then ask again for what they show. While
- * there is none, or a proxy keeps its lines back, they ask every few seconds.
+ * Maintains one connection per tab, over which the server announces changes. Pages then refetch their data. While there is
+ * no connection, or a proxy buffers the stream, pages poll every few seconds instead.
  */
 import type { AdminClient } from "@holdfast/client";
 
-/** Before another try, ms: doubled with each one that fails. */
+/** The delay before reconnecting, in milliseconds. It doubles after each failed attempt. */
 const AGAIN_MS_MIN = 1_000;
 const AGAIN_MS_MAX = 15_000;
 
 type Listener = {
-  /** Only changes of this one. */
+  /** If set, the listener is notified only of changes to this invocation. */
   readonly invocation: string | undefined;
   readonly changed: () => void;
 };
@@ -19,7 +19,7 @@ export class Live {
   readonly #listeners = new Set<Listener>();
   #isConnected = false;
   #stop: AbortController | undefined;
-  /** The one that the connection is about. */
+  /** The invocation that the current connection is watching. */
   #invocation: string | undefined;
   #againMs = AGAIN_MS_MIN;
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -32,19 +32,25 @@ export class Live {
     return this.#isConnected;
   }
 
-  /** `changed` is also called when the connection is there again, and when it is lost. */
+  /**
+   * Adds a listener and returns a function that removes it. `changed` is also called when the connection is lost or
+   * restored.
+   */
   listen(invocation: string | undefined, changed: () => void): () => void {
     const listener = { invocation, changed };
     this.#listeners.add(listener);
     this.#follow();
     return () => {
       this.#listeners.delete(listener);
-      // Another page may listen in the same moment.
+      // Defer, because another page may be about to start listening.
       setTimeout(() => this.#follow());
     };
   }
 
-  /** Opens or closes connections as the listeners need. A hidden tab has none: browsers allow six to a server, for all tabs. */
+  /**
+   * Opens or closes the connection as the listeners require. A hidden tab has no connection, because browsers allow only six
+   * per server across all tabs.
+   */
   readonly #follow = (): void => {
     if (this.#listeners.size > 0) document.addEventListener("visibilitychange", this.#follow);
     else document.removeEventListener("visibilitychange", this.#follow);
@@ -71,7 +77,7 @@ export class Live {
         this.#tell(isOfInvocation);
       }
     } catch {
-      // Pages notice by themselves what is wrong, and say so.
+      // Pages detect and report errors through their own requests.
     }
     if (signal.aborted) return;
     const wasConnected = this.#isConnected;

@@ -1,4 +1,4 @@
-/** A page: its heading is the answer, its last line is how to get the same without the page. */
+/** The page layout. The heading states the main result, and the last line shows the equivalent command. */
 import { shellWord } from "@holdfast/protocol";
 import { ADDRESS, errorText, linkTo, Sheet } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
@@ -7,22 +7,22 @@ import { SameOutside } from "./same-outside.tsx";
 import { useSession } from "./session.ts";
 import type { Answer } from "./use-answer.ts";
 
-/** The default address of the command line. */
+/** The CLI's default admin URL. */
 const CLI_ADDRESS = "http://localhost:9070";
 
 type Same = {
-  /** Words behind `holdfast`. Undefined if it has no command for this. */
+  /** The arguments of the equivalent `holdfast` command. Undefined if there is none. */
   readonly cli: readonly string[] | undefined;
-  /** Path and query of the admin API. */
+  /** The path and query of the equivalent admin API request. */
   readonly path: string;
-  /** What to post there. Default: a GET. */
+  /** The body to POST. If absent, the request is a GET. */
   readonly body?: unknown;
-  /** The statement that gives the same. */
+  /** The equivalent SQL statement. */
   readonly sql?: string | undefined;
 };
 
 type PageProps = {
-  /** For the window, and for the list of open tabs. */
+  /** The title of the browser window or tab. */
   readonly title: string;
   readonly heading: ComponentChildren;
   readonly same?: Same;
@@ -40,15 +40,18 @@ export function Page({ title, heading, same, children }: PageProps): JSX.Element
 
 type UnansweredWords = {
   readonly title: string;
-  /** Default: the title. */
+  /** The heading while loading. Defaults to the title. */
   readonly heading?: string;
   /** The heading after an error. */
   readonly failed: string;
-  /** Default "Reading…". */
+  /** The text shown while loading is slow. Defaults to "Reading…". */
   readonly slow?: string;
 };
 
-/** A page before its first answer. It is no component: the heading has the focus, and must stay the same element when the answer comes. */
+/**
+ * Renders a page before its first response. This is deliberately not a component, because the heading has the focus and must
+ * remain the same element when the response arrives.
+ */
 export function unanswered({ error, isSlow }: Answer<unknown>, words: UnansweredWords): JSX.Element {
   const { title, heading = title, failed, slow = "Reading…" } = words;
   return (

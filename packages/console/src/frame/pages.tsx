@@ -1,4 +1,4 @@
-/** The pages of the console. Each is a folder, and a line here. */
+/** The pages of the console. Each page has a directory and an entry in this file. */
 import type { Place } from "@holdfast/ui";
 import type { JSX } from "preact";
 
@@ -23,15 +23,15 @@ import { ServicesPage } from "../services/services-page.tsx";
 import { SqlPage } from "../sql/sql-page.tsx";
 
 type PageInfo = {
-  /** In the navigation. Absent if only links lead to it. */
+  /** The label in the navigation. Absent if the page is reached only through links. */
   readonly name?: string;
-  /** First part of its addresses; "" for the one without. */
+  /** The first segment of the page's URLs, or "" for the home page. */
   readonly section: string;
-  /** Undefined if there is no such page. `rest` is what follows the section in the address. */
+  /** Renders the page, or returns undefined if there is no such page. `rest` holds the URL segments after the section. */
   readonly show: (rest: readonly string[], query: Place["query"]) => JSX.Element | undefined;
 };
 
-/** In the order of the navigation. */
+/** All pages, in navigation order. */
 export const PAGES: readonly PageInfo[] = [
   { name: "Overview", section: "", show: () => <Overview /> },
   {

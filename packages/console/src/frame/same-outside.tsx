@@ -1,12 +1,12 @@
-/** The last line of a page: how to get the same without it. */
+/** The last line of a page, which shows the commands that return the same data. */
 import { CopyButton } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 type SameOutsideProps = {
-  /** By the name of the way, in the order in which they are offered. Those that are undefined are not possible. */
+  /** The commands by label, such as "CLI" or "curl", in display order. Undefined commands are not offered. */
   readonly commands: Readonly<Record<string, string | undefined>>;
-  /** Beside the command of one way. */
+  /** Renders extra content next to the command with this label. */
   readonly beside?: (way: string) => JSX.Element | undefined;
 };
 

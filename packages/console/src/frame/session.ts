@@ -1,4 +1,4 @@
-/** The connection to the server that the page came from, and the token for it. */
+/** The session with the server that served the console, including its token. */
 import { connect, HoldfastClientError, type AdminClient, type Identity, type Role } from "@holdfast/client";
 import { roleCovers } from "@holdfast/protocol";
 import { ADDRESS, defineSession } from "@holdfast/ui";
@@ -11,7 +11,7 @@ export type Session = {
   readonly admin: AdminClient;
   readonly live: Live;
   readonly hasToken: boolean;
-  /** Forgets the token, and asks for one. */
+  /** Forgets the token and shows the sign-in form. */
   readonly end: () => void;
 };
 
@@ -21,12 +21,12 @@ export const { SessionProvider, useSession, storedToken, storeToken } =
 const identityContext = createContext<Identity | undefined>(undefined);
 export const IdentityProvider = identityContext.Provider;
 
-/** Undefined until the server has said who one is. */
+/** Returns the token's name and role, or undefined until the server has reported them. */
 export function useIdentity(): Identity | undefined {
   return useContext(identityContext);
 }
 
-/** Whether the server lets this token do what needs the role: for buttons that would only be refused. */
+/** Returns true if the token has at least the given role. Used to hide buttons whose requests the server would reject. */
 export function useMay(needs: Role): boolean {
   const identity = useIdentity();
   return identity !== undefined && roleCovers(identity.role, needs);
@@ -45,7 +45,7 @@ export function isUnreachable(error: unknown): boolean {
   return error instanceof HoldfastClientError && error.code === "unreachable";
 }
 
-/** The client for what the operator has confirmed. */
+/** Returns a client that sends the reason that the operator entered, if any. */
 export function withReason(admin: AdminClient, reason: string): AdminClient {
   return reason === "" ? admin : admin.because(reason);
 }

@@ -1,26 +1,29 @@
-/** Asks the server, and keeps the last answer on the page until there is a newer one. */
+/** A hook that fetches data from the server and keeps showing the last response until a newer one arrives. */
 import { useEffect, useState } from "preact/hooks";
 
 import { isUnauthorized, useSession } from "./session.ts";
 
-/** From here on people wonder whether something happens. */
+/** After this delay, users start to wonder whether anything is happening. */
 const SLOW_MS = 300;
-/** A live page waits this many times as long as the last answer took, so that it can never keep a server busy. */
+/**
+ * A live page waits this many times the duration of its last request before refetching, so that it cannot keep a server
+ * busy.
+ */
 const LIVE_REST = 20;
-/** But no longer than this, or one slow answer would keep news from the page. */
+/** The cap on that wait. Otherwise one slow response would delay updates for too long. */
 const REST_MS_MAX = 10_000;
-/** Time between two requests while nothing says whether something has changed. */
+/** The polling interval while no change notifications are available. */
 const UNKNOWN_MS = 5_000;
-/** Sentences of the server say how long something takes, so they grow old while nothing changes. */
+/** The refresh interval when nothing changes. The server's messages contain durations, which go stale. */
 const OLD_MS = 20_000;
 
 export type Answer<Value> = {
   readonly value: Value | undefined;
-  /** Of the last request, if it failed. `value` is then an older one. */
+  /** The error of the last request, if it failed. `value` is then from an earlier request. */
   readonly error: unknown;
-  /** When the value came. */
+  /** The time at which `value` was received. */
   readonly at: number | undefined;
-  /** A request is under way for so long that the page says so. */
+  /** True if a request has been in flight long enough to show a loading message. */
   readonly isSlow: boolean;
   readonly askAgain: () => void;
 };
@@ -28,10 +31,10 @@ export type Answer<Value> = {
 type State<Value> = Omit<Answer<Value>, "askAgain">;
 
 /**
- * @param inputs What the request is made of. It is sent again when one of them changes.
- * @param everyMs Send it again when something has changed, but only after this time or later, as long as the page can be seen. Default:
- *   only once.
- * @param invocation Only changes of this one matter.
+ * @param inputs The values that the request depends on. The request is repeated when one of them changes.
+ * @param everyMs The minimum interval between refetches after a change, while the page is visible. By default, the request
+ * is sent only once.
+ * @param invocation If set, only changes to this invocation trigger a refetch.
  */
 export function useAnswer<Value>(
   ask: () => Promise<Value>,
@@ -104,7 +107,7 @@ function after(ms: number, signal: AbortSignal, then: () => void): void {
   signal.addEventListener("abort", () => clearTimeout(timer));
 }
 
-/** A page in a hidden tab sends no requests. */
+/** Calls `then` once the tab is visible, so that a hidden tab sends no requests. */
 function whenVisible(signal: AbortSignal, then: () => void): void {
   if (!document.hidden) then();
   else document.addEventListener("visibilitychange", then, { once: true, signal });

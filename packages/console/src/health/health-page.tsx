@@ -1,4 +1,4 @@
-/** The server itself: its log and checkpoint, disk and memory, versions, and the settings that were changed. */
+/** The server's health page: log and checkpoint, disk and memory, versions, and non-default settings. */
 import type { AdminClient, ClusterInfo, ConfigEntryInfo, HealthInfo, VersionInfo } from "@holdfast/client";
 import { incidentCountsText, shownBytes, shownLine, shownSetting } from "@holdfast/protocol";
 import { linkTo, Name, shownCount } from "@holdfast/ui";
@@ -26,7 +26,7 @@ type Known = {
   readonly health: HealthInfo;
   readonly version: VersionInfo;
   readonly changed: readonly ConfigEntryInfo[];
-  /** Undefined if the server shares its log with no other. */
+  /** Undefined if the server does not share its log. */
   readonly cluster: ClusterInfo | undefined;
 };
 
@@ -60,7 +60,7 @@ export function HealthPage(): JSX.Element {
   );
 }
 
-/** The problems themselves stand above the heading, as on every page. */
+/** Returns the heading. The problems themselves appear above it, as on every page. */
 function headingOf({ status, problems, incidents }: HealthInfo): string {
   if (status !== "ok") return `The server is ${status}`;
   const open = incidentCountsText(incidents);
@@ -80,7 +80,7 @@ function versionFacts({ version, runtime, restateProtocol, ingressUrl }: Version
   ];
 }
 
-/** `leader`: the server that they are about, if there are several. */
+/** Returns the health facts. In a cluster, `leader` names the server that they describe. */
 function healthFacts(health: HealthInfo, leader: string | undefined, now: number): readonly Fact[] {
   const { startedAt, runningAttempts, deployments, memory, partitions } = health;
   const [log] = partitions;

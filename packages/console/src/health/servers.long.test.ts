@@ -1,4 +1,4 @@
-/** Servers that share a log, on the page for health. */
+/** Tests how the health page shows servers that share a log. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 
@@ -44,7 +44,7 @@ describe("the servers of a cluster", options, () => {
     directory[Symbol.dispose]();
   });
 
-  test("a viewer sees who leads, and nothing to press", async () => {
+  test("a viewer sees the leader but no handover button", async () => {
     const page = await harness.open("/health", TOKENS["vera:viewer"]);
     const rows = page.locator(".servers li");
     await rows.filter({ hasText: "Follows since" }).waitFor();
@@ -52,7 +52,7 @@ describe("the servers of a cluster", options, () => {
     assert.equal(await page.getByRole("button", { name: /lead/ }).count(), 0);
   });
 
-  test("an operator lets another one lead, and the page goes on", async () => {
+  test("an operator hands over leadership, and the page keeps working", async () => {
     const before = await leading();
     const page = await harness.open("/health", TOKENS["otto:operator"]);
     await press(page, "Let another server lead…");
@@ -66,7 +66,7 @@ describe("the servers of a cluster", options, () => {
     assert.deepEqual([items[0]?.name, items[0]?.target, items[0]?.reason], ["otto", before, "a new disk"]);
   });
 
-  test("are not hard to read, to hear, or wider than the window", async () => {
+  test("are legible, work with a screen reader and fit the window", async () => {
     await harness.checkUse(["/health"]);
   });
 });

@@ -1,4 +1,4 @@
-/** The servers that share a log: which one leads, how far behind the others are, and a button that lets another one lead. */
+/** Lists the servers that share a log, with the leader, each follower's lag, and a handover button. */
 import type { ClusterInfo, ClusterServerInfo } from "@holdfast/client";
 import { Name, Question, shownCount, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";

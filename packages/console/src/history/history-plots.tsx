@@ -1,4 +1,4 @@
-/** The plots of a service, of a key's queue, and of the disk. */
+/** The history plots for a service, a key's queue and the disk. */
 import {
   shownBytes,
   type HistoryFilter,
@@ -115,7 +115,7 @@ function HandlerPlots({ history, series }: HandlerPlotsProps): JSX.Element {
 
 type KeyProps = { readonly service: string; readonly name: string; readonly scope: string | undefined };
 
-/** Nothing for a key that has had no queue. */
+/** Plots a key's queue length. Renders nothing if the key has had no queue. */
 export function QueueHistory({ service, name, scope }: KeyProps): JSX.Element | null {
   const history = useHistory({ service, key: name, last: "7d" });
   const series = history?.series.find((one) => one.scope === scope);
