@@ -1,4 +1,4 @@
-/** The console: the page of the admin port. tools/package/console.mjs makes one file of it. */
+/** The entry point of the console, which is served on the admin port. tools/package/console.mjs bundles it into one file. */
 import { render } from "preact";
 
 import { Console } from "./frame/frame.tsx";

@@ -1,4 +1,4 @@
-/** What an operator can do with an invocation. What cannot be undone is asked for once more. */
+/** The actions that an operator can take on an invocation. Irreversible actions ask for confirmation. */
 import type { InvocationAction, InvocationActionResponse, InvocationDetail } from "@holdfast/client";
 import { ACTION_NAMES, actionInfo, type ActionOffer } from "@holdfast/protocol";
 import { errorText, Question } from "@holdfast/ui";
@@ -15,7 +15,7 @@ const OFFERS: readonly Offer[] = ACTION_NAMES.flatMap((action) =>
   actionInfo(action).offers.map((offer) => ({ ...offer, action })),
 ).toSorted((a, b) => placeOf(a) - placeOf(b));
 
-/** From the most likely to the last resort. */
+/** Returns an action's sort position, from the most likely action to the last resort. */
 function placeOf({ look, question }: ActionOffer): number {
   if (look !== undefined) return look === "main" ? 0 : 4;
   return question === undefined ? 1 : question.inputs === undefined ? 3 : 2;
@@ -27,7 +27,7 @@ function said({ done }: Offer, { outcome, reason }: InvocationActionResponse): s
   return reason === undefined ? done : `${done} (${reason})`;
 }
 
-/** The fields that were typed into a dialog. An empty input gives none. */
+/** Converts the inputs of a dialog to request fields. Empty inputs are omitted. */
 function fieldsOf({ action }: Offer, typed: Readonly<Record<string, string>>): Record<string, unknown> {
   const fields: Record<string, unknown> = {};
   for (const [name, text] of Object.entries(typed)) {
@@ -136,7 +136,7 @@ function Offers({ detail, onDone, onRestart }: ActionsProps): JSX.Element {
   );
 }
 
-/** What can be done with a completed one. */
+/** The restart actions for a completed invocation. */
 function Restarts({
   detail: { status, result, journalKept, restartedAs, journal },
   onRestart,

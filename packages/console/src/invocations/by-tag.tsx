@@ -1,4 +1,4 @@
-/** Counts the invocations of the list by a tag. Only on request, because the server reads all of them for it. */
+/** Counts the listed invocations by tag. This runs only on request, because the server has to read all of them. */
 import { BY_TAG, parseTagFilter } from "@holdfast/protocol";
 import { errorText } from "@holdfast/ui";
 import type { JSX } from "preact";

@@ -1,4 +1,4 @@
-/** A value of the journal. The server sends the beginning of a large one, and the whole of it on request. */
+/** Shows a journal value. The server sends only the beginning of a large value, and the full value on request. */
 import type { ValuePreview } from "@holdfast/protocol";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -7,7 +7,7 @@ import { useSession } from "../frame/session.ts";
 import { StoredValue } from "../parts/stored-value.tsx";
 import { Problem, useWork } from "../parts/use-work.tsx";
 
-/** A browser takes seconds to lay out more. */
+/** The largest value that is shown in full. A browser takes seconds to lay out more. */
 const READ_BYTES_MAX = 4 * 1024 * 1024;
 
 type EntryValueProps = {
@@ -23,7 +23,7 @@ export function EntryValue({ label, value, entry: { id, index } }: EntryValuePro
   const isText = value.base64 === undefined;
   const read = async (): Promise<void> => {
     const bytes = await admin.invocations.payload(id, index);
-    // Not parsed, because that would round whole numbers above 2^53.
+    // Do not parse the value, because that would round integers above 2^53.
     setWhole({ bytes: bytes.length, text: new TextDecoder().decode(bytes) });
   };
   const save = async (): Promise<void> => {

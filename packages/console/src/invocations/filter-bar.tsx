@@ -1,4 +1,4 @@
-/** The filters of the list: what is on as chips, and a small form to add one. */
+/** The list's filter bar: the active filters as chips, and a small form to add one. */
 import {
   formatTagFilter,
   INVOCATION_FILTERS,
@@ -18,7 +18,7 @@ import { waitState } from "../parts/invocation-state.ts";
 import { findField } from "./list-keys.tsx";
 import { checkedFilter, type Filters } from "./list-query.ts";
 
-/** How a chip reads: "Service payments". */
+/** The label of each chip, as in "Service payments". */
 const LABELS: Readonly<Record<FilterName, string>> = {
   ids: "Id is one of",
   idPrefix: "Id begins with",
@@ -90,7 +90,7 @@ export function FilterBar({ filters, services, onChange }: FilterBarProps): JSX.
   );
 }
 
-/** A tag is added to those with other names. Any other filter takes the place of the one before. */
+/** Adds a filter. A tag is added to the tags with other names. Any other filter replaces its previous value. */
 function withFilter(filters: Filters, name: FilterName, value: string): Filters {
   const tag = name === "tags" ? splitTag(value) : undefined;
   if (tag === undefined) return { ...filters, [name]: value };
@@ -102,7 +102,7 @@ function wordsFor(name: FilterName, value: string): readonly string[] {
   return tags === undefined ? value.split(",").map((each) => wordFor(name, each)) : tagTexts(tags);
 }
 
-/** As the list writes it. */
+/** Returns a filter value as the list displays it. */
 function wordFor(name: FilterName, value: string): string {
   const reason = name === "reason" ? INVOCATION_REASONS.find((each) => each === value) : undefined;
   return reason === undefined ? value : waitState(reason).word;

@@ -1,4 +1,4 @@
-/** The list and the overview of many invocations: selecting, acting on many, saved views and single keys. */
+/** Tests the list and the overview with many invocations: selection, bulk actions, saved views and keyboard shortcuts. */
 import assert from "node:assert/strict";
 import { before, describe, test } from "node:test";
 
@@ -47,7 +47,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
     await until(async () => (await statuses()).every((status) => status === "backing-off"), "the failures");
   });
 
-  test("selected rows are paused and resumed at once, and others stay as they are", async () => {
+  test("selected rows are paused and resumed without confirmation, and other rows are unchanged", async () => {
     const page = await harness.open("/invocations?reason=retry");
     await heading(page, "6 invocations");
     await choose(page, 0);
@@ -61,7 +61,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
     assert.equal((await statuses()).filter((status) => status === "paused").length, 2);
   });
 
-  test("the overview resumes all that are paused, after it has said how many", async () => {
+  test("the overview resumes all paused invocations after showing their count", async () => {
     const page = await harness.open("/");
     await page
       .getByRole("link", { name: /bank\/charge/ })
@@ -77,7 +77,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
     await until(async () => !(await statuses()).includes("paused"), "nothing is paused");
   });
 
-  test("all that match are tried again once the cause is mended", async () => {
+  test("all matching invocations are retried once the cause is fixed", async () => {
     const page = await harness.open("/invocations?reason=retry&service=bank");
     await heading(page, "6 invocations");
     await choose(page, 0);
@@ -89,7 +89,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
     await until(async () => (await statuses()).every((status) => status === "completed"), "all are paid");
   });
 
-  test("single keys move, select, open and find, and can be turned off", async () => {
+  test("keyboard shortcuts move, select, open and find, and can be turned off", async () => {
     const page = await harness.open("/invocations?service=bank");
     await heading(page, "7 invocations");
     await page.getByRole("row", { name: /bank/ }).nth(1).waitFor();
@@ -111,7 +111,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
     await page.waitForURL(/#\/invocations\/inv_/);
   });
 
-  test("a list is sorted by a text, and kept under a name by the browser", async () => {
+  test("a list is sorted by a text column and saved as a named view in the browser", async () => {
     const page = await harness.open("/invocations");
     await heading(page, "8 invocations");
     await press(page, "Target");
@@ -134,7 +134,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
     await page.getByRole("link", { name: "by <b>service</b>" }).waitFor({ state: "detached" });
   });
 
-  test("the starts of delayed calls are moved from the list, and the calls cancelled", async () => {
+  test("delayed calls are rescheduled and cancelled from the list", async () => {
     const page = await harness.open("/invocations?reason=scheduled");
     await heading(page, "1 invocation");
     await choose(page, 0);
@@ -154,7 +154,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
     assert.equal((await harness.find("bank", "later")).status, "completed");
   });
 
-  test("has nothing that is hard to read or to hear while rows are selected and a question is open", async () => {
+  test("is legible and works with a screen reader while rows are selected and a dialog is open", async () => {
     await harness.checkUse(["/", "/invocations?sort=reason"], async (page, path) => {
       if (path === "/") return;
       await page.getByRole("checkbox").nth(1).check();

@@ -1,4 +1,4 @@
-/** The list of invocations. Its filters, order and page are in the address. */
+/** The list of invocations. Its filters, sort order and page are stored in the URL. */
 import type { InvocationSummary, Page as ListPage } from "@holdfast/client";
 import {
   INVOCATION_SORTS,
@@ -52,7 +52,7 @@ const SORT_NAMES: Readonly<Record<InvocationSort, string>> = {
   status: "Status",
   deployment: "Deployment",
 };
-/** These sorts list only those that have a value for them. */
+/** These sort orders list only invocations with the given status, because the others have no value to sort by. */
 const ONLY_STATUS: Partial<Record<InvocationSort, string>> = { duration: "completed", start: "scheduled" };
 const DIRECTION_NAMES = {
   created: { desc: "newest first", asc: "oldest first" },
@@ -60,7 +60,7 @@ const DIRECTION_NAMES = {
   text: { desc: "Z to A", asc: "A to Z" },
 } as const;
 
-/** What the page shows of a list: its rows, how many there are, and the services to choose from. */
+/** Fetches the data for the list: its rows, the total count, and the services for the filter. */
 function useInvocations(list: ListQuery) {
   const { admin } = useSession();
   const { filters, sort } = list;
@@ -69,7 +69,7 @@ function useInvocations(list: ListQuery) {
     async () => ({ ...(await admin.invocations.list(optionsOf(list, Date.now()))), asked }),
     [asked],
   );
-  // The rows of the last request stay until there are new ones. Their cursor is of no use to this one.
+  // The previous request's rows stay visible until new ones arrive, but their cursor is not valid for the new query.
   const nextCursor = page.value?.asked === asked ? page.value.nextCursor : undefined;
   const byStatus = useAnswer(
     () => admin.invocations.count("status", filterOf(filters, Date.now())),
@@ -95,7 +95,7 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
   const show = (change: Partial<ListQuery>): void =>
     goTo(PATH, writeListQuery({ ...list, cursor: undefined, ...change }));
   const [selection, setSelection] = useState(NONE);
-  // What is selected is what can be seen, or all of it.
+  // Clear the selection when the query changes. A selection consists of visible rows, or of all matches.
   useEffect(() => setSelection(NONE), [asked]);
   const bulk = useBulk(refresh);
   const status = ONLY_STATUS[sort];
@@ -218,7 +218,7 @@ function Table({ page: { items }, list, now, onSort, selection, onSelect }: Tabl
     <SortedHeading sort={sort} text={text} list={list} onSort={onSort} />
   );
   return (
-    // Roles, because `display` takes them away where the table is a list.
+    // The roles are explicit because the `display` override removes them when the table is laid out as a list.
     <table class="list" role="table" aria-label="Invocations">
       <thead role="rowgroup">
         <tr role="row">
@@ -266,7 +266,7 @@ function Table({ page: { items }, list, now, onSort, selection, onSelect }: Tabl
   );
 }
 
-/** For sorts that no heading offers, and for phones, where the table has none. */
+/** The sort control, for sort orders that have no column header and for phones, where the table has no headers. */
 function SortBy({ list: { sort, order }, onSort }: Pick<TableProps, "list" | "onSort">): JSX.Element {
   return (
     <p class="sort-by">
@@ -323,7 +323,7 @@ function SortedHeading({ sort, text, list, onSort }: SortedHeadingProps): JSX.El
 
 type RowProps = {
   readonly summary: InvocationSummary;
-  /** The names that have columns. */
+  /** The names of the tags that have columns. */
   readonly tags: readonly string[];
   readonly filters: Filters;
   readonly shortId: string;

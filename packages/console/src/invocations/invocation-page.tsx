@@ -1,4 +1,4 @@
-/** One invocation: why it does not go on, what can be done about it, and all it has done. */
+/** The page of one invocation: why it is waiting, the available actions, and everything that it has done. */
 
 import type { InvocationDetail } from "@holdfast/client";
 import { counted } from "@holdfast/protocol";
@@ -25,7 +25,7 @@ import { RunAgain, type Restart } from "./run-again.tsx";
 import { StartTime } from "./start-time.tsx";
 import { TimeSpent } from "./time-spent.tsx";
 
-/** Quick enough to watch it work. */
+/** Short enough to watch the invocation make progress. */
 const EVERY_MS = 400;
 const AUDIT_ENTRIES_SHOWN = 10;
 
@@ -91,7 +91,7 @@ function headingOf(detail: InvocationDetail): string {
   return sentence === "" ? "Runs" : sentence;
 }
 
-/** The last one, with its stack trace, while it matters. */
+/** Shows the final failure with its stack trace, or the latest failure while the invocation is in flight. */
 function Failure({
   detail: { failure, lastFailure, status },
 }: {
@@ -107,7 +107,7 @@ function Failure({
   );
 }
 
-/** What operators did to it. */
+/** Shows the audit log entries for the invocation. */
 function WhoDidWhat({
   detail,
   now,

@@ -8,7 +8,7 @@ import { journalRows } from "./journal-rows.ts";
 const at = "2030-01-01T00:00:00.000Z";
 const failure = { message: "no such column" };
 
-test("the journal marks what has failed", () => {
+test("the journal marks failed entries", () => {
   const entries = [
     { index: 0, type: "Input", at, attempt: 1 },
     { index: 1, type: "Run", name: "build", at, attempt: 1, completed: true, completedBy: 2 },
@@ -29,7 +29,7 @@ test("the journal marks what has failed", () => {
   );
 });
 
-test("what has no result goes on only until the invocation ends", () => {
+test("a command without a result ends when the invocation completes", () => {
   const entries = [
     { index: 1, type: "Sleep", at, attempt: 1, completed: false },
   ] as unknown as JournalEntryInfo[];

@@ -1,29 +1,29 @@
-/** The journal as rows on one scale of time: each command with its result, and the waits that no command stands for. */
+/** Converts a journal to timeline rows: each command with its result, and the waits that have no command. */
 import type { InvocationDetail, JournalEntryInfo } from "@holdfast/client";
 import type { InvocationEvent, WaitInfo } from "@holdfast/protocol";
 
-/** How the row's bar is filled. */
+/** The fill style of the row's bar. */
 export type Fill = "code" | "retry" | "call" | "sleep" | "ask" | "queue" | "stop";
 
 export type JournalRow = {
   readonly key: string;
-  /** As in the journal, absent for what is not in it. */
+  /** The entry's index in the journal. Absent if the row is not a journal entry. */
   readonly index?: number;
-  /** What it is, e.g. "step". */
+  /** The kind of row, such as "step". */
   readonly what: string;
   readonly name?: string;
   readonly fill: Fill;
-  /** Its outcome is a failure. The handler may have caught it. */
+  /** True if the outcome is a failure. The handler may have caught it. */
   readonly hasFailed?: boolean;
-  /** The invocation ended before it had a result. */
+  /** True if the invocation completed before this command had a result. */
   readonly wasLeft?: boolean;
   readonly from: number;
-  /** Undefined while it goes on. */
+  /** The end time. Undefined while the row is still in progress. */
   readonly to: number | undefined;
-  /** The attempt that wrote it, if it is not the one of the row before. */
+  /** The attempt that wrote the entry, if it differs from that of the previous row. */
   readonly attempt?: number;
   readonly command?: JournalEntryInfo;
-  /** The notification with its result. */
+  /** The notification that contains the command's result. */
   readonly outcome?: JournalEntryInfo;
   readonly event?: InvocationEvent;
 };
@@ -53,7 +53,7 @@ const WAIT_WORDS: Readonly<Partial<Record<WaitInfo["kind"], string>>> = {
   operator: "paused",
 };
 
-/** `entries` may be more than the details have. */
+/** Builds the rows. `entries` may contain more entries than `detail` does. */
 export function journalRows(
   detail: InvocationDetail,
   entries: readonly JournalEntryInfo[],
@@ -75,7 +75,7 @@ export function journalRows(
     }
   };
   for (const entry of entries) {
-    // Part of the row of its command, as is the id of a callee.
+    // A completion is shown in its command's row, and so is a callee's id.
     if (completions.has(entry.index) || entry.type === "CallInvocationIdCompletion") continue;
     addEventsUntil(Date.parse(entry.at));
     const outcome = entry.completedBy === undefined ? undefined : byIndex.get(entry.completedBy);
@@ -126,7 +126,7 @@ function eventRow(event: InvocationEvent, place: number): JournalRow {
   };
 }
 
-/** What it waits for at this moment, as far as no command says so. */
+/** Returns rows for the current waits that no command represents. */
 function waitRows({ waitingFor = [] }: InvocationDetail): readonly JournalRow[] {
   return waitingFor.flatMap(({ kind, detail, since, entryIndex }, place) => {
     const fill = WAIT_FILLS[kind];
@@ -138,7 +138,7 @@ function waitRows({ waitingFor = [] }: InvocationDetail): readonly JournalRow[] 
   });
 }
 
-/** "Run" as "step", "SetState" as "set state". */
+/** Converts an entry type to its label, such as "Run" to "step" and "SetState" to "set state". */
 export function wordsOf(type: string): string {
   return WORDS[type]?.[0] ?? type.replace(/(?<=[a-z])(?=[A-Z])/g, " ").toLowerCase();
 }

@@ -1,4 +1,4 @@
-/** The journal of an invocation, which is its timeline as well. Callees open in place, on the same scale. */
+/** Shows an invocation's journal as a timeline. Callees expand in place, on the same time scale. */
 import type { InvocationDetail, JournalEntryInfo } from "@holdfast/client";
 import { attemptsOf, counted, executedTimes, shownLine } from "@holdfast/protocol";
 import { CopyButton, errorText, linkTo, Name, shownCount, shownDuration } from "@holdfast/ui";
@@ -14,13 +14,13 @@ import { journalRows, type JournalRow } from "./journal-rows.ts";
 import type { Restart } from "./run-again.tsx";
 import { useEntries } from "./use-entries.ts";
 
-/** Of the timeline, in milliseconds. */
+/** The time range of the timeline, in epoch milliseconds. */
 export type Scale = { readonly from: number; readonly to: number };
 
 const TICKS_MAX = 5;
 const LABELLED = 0.88;
 const PERCENT = 100;
-/** What people count in: 1, 2, 5, 10 … ms, then seconds, minutes, hours and days. */
+/** Round tick intervals: 1, 2, 5, 10 … ms, then seconds, minutes, hours and days. */
 const TICK_SIZES = [
   [1, [1, 2, 5, 10, 20, 50, 100, 200, 500]],
   [1_000, [1, 2, 5, 10, 15, 30]],
@@ -76,7 +76,7 @@ function tickOf({ from, to }: Scale): number {
 function Axis({ scale }: { readonly scale: Scale }): JSX.Element {
   const tick = tickOf(scale);
   const length = scale.to - scale.from;
-  // At the very end there is no room for one.
+  // There is no room for a label at the very end of the axis.
   const count = Math.floor((length * LABELLED) / tick) + 1;
   return (
     <div class="axis" aria-hidden="true">
@@ -94,7 +94,7 @@ function Axis({ scale }: { readonly scale: Scale }): JSX.Element {
 
 type AttemptsProps = { readonly detail: InvocationDetail; readonly scale: Scale; readonly now: number };
 
-/** When a process worked on it, on the scale of the journal. */
+/** Shows when the attempts ran, on the journal's time scale. */
 function Attempts({ detail, scale, now }: AttemptsProps): JSX.Element | null {
   const attempts = attemptsOf(detail, now);
   if (detail.breaks === undefined || attempts.length === 0) return null;
@@ -118,7 +118,7 @@ type RowsProps = {
   readonly entries: readonly JournalEntryInfo[];
   readonly scale: Scale;
   readonly now: number;
-  /** Absent while the invocation has not ended, and for callees. */
+  /** Absent while the invocation is in flight, and for callees. */
   readonly onRestart?: OnRestart;
 };
 
@@ -135,7 +135,7 @@ function Rows({ detail, entries, scale, now, ...rest }: RowsProps): JSX.Element 
 }
 
 type RowProps = {
-  /** Of the invocation. */
+  /** The id of the invocation. */
   readonly id: string;
   readonly row: JournalRow;
   readonly scale: Scale;
@@ -190,7 +190,7 @@ function placeOn(scale: Scale, from: number, to: number): { readonly left: strin
   return { left: `${place(from)}%`, width: `${place(to) - place(from)}%` };
 }
 
-/** What a row shows when it is opened. */
+/** The contents of an expanded row. */
 function Inside({ id, row, scale, now, onRestart }: RowProps): JSX.Element {
   const { command, outcome, event, from } = row;
   const failure = outcome?.failure ?? command?.failure ?? event?.failure ?? command?.lastStepFailure;

@@ -1,6 +1,6 @@
 /**
- * Single keys for the list: J and K go from row to row, X selects one, / goes to the field that finds an id or key. Enter needs nothing:
- * the link of the row has the focus.
+ * Keyboard shortcuts for the list. J and K move between rows, X selects a row, and / focuses the search field for ids and
+ * keys. Enter needs no handler, because the row's link has the focus.
  */
 import type { JSX } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
@@ -10,10 +10,10 @@ const FIND_FIELD = "find";
 
 export const findField = { id: FIND_FIELD } as const;
 
-/** Says what they do. They can be turned off, because speech input can press them by mistake. */
+/** Enables and explains the shortcuts. They can be turned off, because speech input can trigger them by accident. */
 export function ListKeys(): JSX.Element {
   const [isOn, setIsOn] = useState(() => localStorage.getItem(STORED_AS) !== "off");
-  // An ordinary effect runs after the page is painted, and would miss a key that is pressed before.
+  // A regular effect runs after the page is painted, and would miss a key pressed before then.
   useLayoutEffect(() => {
     if (!isOn) return undefined;
     addEventListener("keydown", follow);
@@ -60,7 +60,7 @@ function isTyping(): boolean {
   return focused instanceof HTMLSelectElement || focused instanceof HTMLTextAreaElement;
 }
 
-/** Returns false for other keys. */
+/** Handles a shortcut. Returns false if the key is not a shortcut. */
 function press(key: string): boolean {
   const rows = [...document.querySelectorAll<HTMLElement>(".list tbody tr")];
   const current = rows.findIndex((row) => row.contains(document.activeElement));

@@ -5,7 +5,7 @@ import { apiPath, checkedFilter, cliWords, optionsOf, readListQuery, writeListQu
 
 const NOW = Date.parse("2030-01-02T00:00:00Z");
 
-test("an address is read as it was written, without what the list does not know", () => {
+test("a URL query round-trips, without its unknown parameters", () => {
   const query = { status: "paused,queued", createdAfter: "24h", sort: "duration", order: "asc", cursor: "c" };
   const list = readListQuery({ ...query, unknown: "x" });
   assert.deepEqual(writeListQuery(list), query);
@@ -18,7 +18,7 @@ test("an address is read as it was written, without what the list does not know"
   assert.deepEqual([sort, order], ["created", "desc"]);
 });
 
-test("a filter says what is wrong with its value", () => {
+test("a filter reports why its value is invalid", () => {
   assert.equal(checkedFilter("service", "", NOW), "Enter a value.");
   assert.match(checkedFilter("createdAfter", "soon", NOW) ?? "", /"soon" is no time/);
   assert.match(checkedFilter("longerThan", "long", NOW) ?? "", /"long" is no duration/);
@@ -30,7 +30,7 @@ test("a filter says what is wrong with its value", () => {
     assert.equal(checkedFilter(name, value, NOW), undefined, value);
 });
 
-test("the command line gets its own options, and nothing that it would refuse", () => {
+test("the equivalent command uses the CLI's option names, and is omitted if the CLI would reject it", () => {
   const words = (query: Readonly<Record<string, string>>) => cliWords(readListQuery(query))?.slice(2);
   assert.deepEqual(words({ createdAfter: "2h", sort: "duration" }), ["--after", "2h", "--sort", "duration"]);
   assert.deepEqual(words({ key: "-x" }), ["--key=-x"]);
@@ -38,7 +38,7 @@ test("the command line gets its own options, and nothing that it would refuse", 
   assert.equal(words({ idPrefix: "inv_1a", service: "shop" }), undefined);
 });
 
-test("the admin API gets times, and texts in percent-encoding", () => {
+test("the admin API path has absolute times and percent-encoded strings", () => {
   const list = readListQuery({ key: "a&b", createdAfter: "24h", order: "asc" });
   assert.equal(
     apiPath(list, NOW),

@@ -1,4 +1,4 @@
-/** From the address of the list to the request for it. */
+/** Converts between the list's URL and its API request. */
 import type { InvocationFilter, ListOptions } from "@holdfast/client";
 import {
   INVOCATION_FILTERS,
@@ -17,7 +17,7 @@ import {
   usualDirection,
 } from "@holdfast/protocol";
 
-/** As people write them: times may be relative, as on the command line, so that a kept link stays true. */
+/** Filter values as the user typed them. Times may be relative, as in the CLI, so that a saved link stays current. */
 export type Filters = Readonly<Partial<Record<FilterName, string>>>;
 
 export type ListQuery = {
@@ -27,10 +27,10 @@ export type ListQuery = {
   readonly cursor: string | undefined;
 };
 
-/** Filters with several values, separated by commas. */
+/** The filter kinds that take comma-separated values. */
 const LISTS: ReadonlySet<FilterKind> = new Set(["texts", "statuses", "reasons"]);
 
-/** Passes over what the list does not know, which an older link may have. */
+/** Parses the URL query. Ignores unknown parameters, which an older link may contain. */
 export function readListQuery(query: Readonly<Record<string, string>>): ListQuery {
   const names = Object.keys(INVOCATION_FILTERS) as FilterName[];
   const filters: Partial<Record<FilterName, string>> = {};
@@ -44,7 +44,7 @@ export function readListQuery(query: Readonly<Record<string, string>>): ListQuer
   };
 }
 
-/** Only what is not the default, so that links stay short. */
+/** Builds the URL query. Omits default values, so that links stay short. */
 export function writeListQuery({
   filters,
   sort,
@@ -65,7 +65,7 @@ export function filterOf(filters: Filters, now: number): InvocationFilter {
     entries.map(([name, value]) => {
       const { kind } = INVOCATION_FILTERS[name];
       if (kind === "time") return [name, timeOf(value, now) ?? value];
-      // The server refuses a tag without a name, and says why.
+      // Send an invalid tag filter as a nameless tag, which the server rejects with an explanation.
       if (kind === "tags") return [name, parseTagFilter(value) ?? { "": value }];
       return [name, LISTS.has(kind) ? value.split(",") : value];
     }),
@@ -76,7 +76,7 @@ export function optionsOf({ filters, sort, order, cursor }: ListQuery, now: numb
   return { ...filterOf(filters, now), sort, order, ...(cursor === undefined ? {} : { cursor }) };
 }
 
-/** What is wrong with a value, if anything is. */
+/** Returns the validation message for a filter value, or undefined if the value is valid. */
 export function checkedFilter(name: FilterName, value: string, now: number): string | undefined {
   const { kind } = INVOCATION_FILTERS[name];
   if (value === "") return "Enter a value.";
@@ -88,7 +88,10 @@ export function checkedFilter(name: FilterName, value: string, now: number): str
   return undefined;
 }
 
-/** The words for `holdfast invocations list`. Undefined if it has none for this: it takes ids, or filters. */
+/**
+ * Returns the arguments of the equivalent `holdfast invocations list` command. Returns undefined if there is none, because
+ * the command cannot combine ids with filters.
+ */
 export function cliWords({ filters, sort, order }: ListQuery): readonly string[] | undefined {
   const entries = Object.entries(filters) as Array<[FilterName, string]>;
   const ids = entries.filter(([name]) => optionOf(name) === undefined);
@@ -112,7 +115,7 @@ function optionOf(name: FilterName): string | undefined {
   return info.option;
 }
 
-/** The path of the admin API. */
+/** Returns the path of the equivalent admin API request. */
 export function apiPath(query: ListQuery, now: number): string {
   const { filters, sort, order } = query;
   const filter = Object.entries({ ...filterOf(filters, now), tags: filters.tags })

@@ -4,12 +4,12 @@ import { test } from "node:test";
 import { readListQuery } from "./list-query.ts";
 import { sqlOf } from "./list-sql.ts";
 
-/** What stands behind WHERE. */
+/** Returns the WHERE condition of the statement for a query. */
 function where(query: Readonly<Record<string, string>>): string | undefined {
   return /WHERE (.*) ORDER/.exec(sqlOf(readListQuery(query)) ?? "")?.[1];
 }
 
-test("a list has a statement that finds the same, with names as texts", () => {
+test("a list has an equivalent statement, with names quoted as string literals", () => {
   assert.equal(
     sqlOf(readListQuery({})),
     "SELECT id, target, status, waiting_for, created_at FROM sys_invocation ORDER BY created_at DESC LIMIT 50",
@@ -21,7 +21,7 @@ test("a list has a statement that finds the same, with names as texts", () => {
   assert.equal(where({ status: "queued,ready,paused" }), "status IN ('pending', 'ready', 'paused')");
 });
 
-test("a list that no column can tell has none", () => {
+test("a list that the columns cannot express has no statement", () => {
   for (const query of [{ status: "queued" }, { longerThan: "5s" }, { sort: "duration" }] as const)
     assert.equal(sqlOf(readListQuery(query)), undefined, JSON.stringify(query));
 });

@@ -1,4 +1,4 @@
-/** The statement that lists the same invocations. */
+/** Builds the SQL statement that is equivalent to the list's query. */
 import { parseDuration, parseTagFilter } from "@holdfast/protocol";
 
 import type { ListQuery } from "./list-query.ts";
@@ -10,7 +10,7 @@ const equals =
   (value) =>
     `${column} = ${quoted(value)}`;
 
-/** A filter that is not here has no column, or one with another meaning. */
+/** The SQL condition for each filter. A filter is absent if it has no column with the same meaning. */
 const CONDITIONS: Readonly<Record<string, Condition>> = {
   ids: (value) => `id IN (${value.split(",").map(quoted).join(", ")})`,
   idPrefix: (value) => `substr(id, 1, ${value.length}) = ${quoted(value)}`,
@@ -30,7 +30,7 @@ const CONDITIONS: Readonly<Record<string, Condition>> = {
   caller: equals("invoked_by_id"),
 };
 
-/** Undefined if there is none for these filters, or this order. */
+/** Returns the statement, or undefined if these filters or this sort order have no SQL equivalent. */
 export function sqlOf({ filters, sort, order }: ListQuery): string | undefined {
   if (sort !== "created") return undefined;
   const conditions = Object.entries(filters).map(([name, value]) => CONDITIONS[name]?.(value));
@@ -47,13 +47,13 @@ function tagsAre(text: string): string | undefined {
   );
 }
 
-/** Restate's word "pending" is for a queue of either kind, so there is one for both statuses or none. */
+/** Restate's status "pending" covers both "queued" and "ready", so the filter must include both or neither. */
 function statusIs(statuses: readonly string[]): string | undefined {
   if (statuses.includes("queued") !== statuses.includes("ready")) return undefined;
   return `status IN (${statuses.map((status) => quoted(status === "queued" ? "pending" : status)).join(", ")})`;
 }
 
-/** A query does not know which deployments can be reached, on which these depend. */
+/** The excluded reasons depend on whether a deployment is reachable, which SQL queries cannot see. */
 function reasonIs(reasons: readonly string[]): string | undefined {
   if (reasons.some((reason) => ["no-process", "retry", "running"].includes(reason))) return undefined;
   return `reason IN (${reasons.map(quoted).join(", ")})`;

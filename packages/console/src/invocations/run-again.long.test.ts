@@ -1,4 +1,4 @@
-/** Runs that failed, run again from the console, and two runs side by side. */
+/** Tests restarting failed runs from the console, and comparing two runs side by side. */
 import assert from "node:assert/strict";
 import { before, describe, test } from "node:test";
 
@@ -9,7 +9,7 @@ import { heading, press } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 
-/** Steps that fail until they are mended, and how often each was executed. */
+/** The steps that fail until they are fixed, and the execution count of each step. */
 const broken = new Set(["migrate", "charge"]);
 const executed = new Map<string, number>();
 
@@ -40,7 +40,7 @@ const bills = service(
 );
 const services: readonly Servable[] = [release, orders, bills];
 
-describe("running again in the console", IN_BROWSER, () => {
+describe("restarts in the console", IN_BROWSER, () => {
   const harness = new ConsoleHarness(services);
   let released: string;
   let ordered: string;
@@ -52,7 +52,7 @@ describe("running again in the console", IN_BROWSER, () => {
     await harness.reaches("orders", "place", ({ result }) => result === "failure");
   });
 
-  test("its dialogs and the comparison are not hard to read, to hear, or wider than the window", async () => {
+  test("the dialogs and the comparison are legible, work with a screen reader and fit the window", async () => {
     await harness.checkUse(
       [
         `/invocations/${ordered}`,
@@ -68,7 +68,7 @@ describe("running again in the console", IN_BROWSER, () => {
     );
   });
 
-  test("a failed workflow runs again from its failed step with one click", async () => {
+  test("a failed workflow restarts from its failed step with one click", async () => {
     broken.delete("migrate");
     const page = await harness.open(`/invocations/${released}`);
     await press(page, "Run again from the failed step");
@@ -90,7 +90,7 @@ describe("running again in the console", IN_BROWSER, () => {
     await page.getByText("step build").waitFor();
   });
 
-  test("what would be repeated is shown before, and can be left", async () => {
+  test("the steps that would be repeated are shown first, and the restart can be cancelled", async () => {
     const page = await harness.open(`/invocations/${ordered}`);
     await press(page, "Run again from the failed step");
     const dialog = page.getByRole("dialog", { name: "Run this again from the failed step?" });
@@ -99,7 +99,7 @@ describe("running again in the console", IN_BROWSER, () => {
     assert.equal((await harness.find("orders", "place")).id, ordered);
   });
 
-  test("a run goes on with another result of a step", async () => {
+  test("a run continues with an edited step result", async () => {
     const page = await harness.open(`/invocations/${ordered}`);
     await page.getByText("step charge").first().click();
     await press(page, "Edit the result and restart…");
@@ -115,7 +115,7 @@ describe("running again in the console", IN_BROWSER, () => {
     assert.equal(executed.get("charge"), 1);
   });
 
-  test("a run begins again from any of its steps", async () => {
+  test("a run restarts from any of its steps", async () => {
     broken.clear();
     const page = await harness.open(`/invocations/${ordered}`);
     await page.getByText("step reserve").first().click();
@@ -126,7 +126,7 @@ describe("running again in the console", IN_BROWSER, () => {
     assert.deepEqual([executed.get("reserve"), executed.get("charge")], [2, 2]);
   });
 
-  test("a paused run's step is given its result, and a text that is no JSON is not taken", async () => {
+  test("a paused run's step can be given a result, and invalid JSON is rejected", async () => {
     const id = await harness.send(["bills", "pay"]);
     const page = await harness.open(`/invocations/${id}`);
     const give = async (text: string): Promise<void> => {

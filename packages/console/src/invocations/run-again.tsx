@@ -1,6 +1,6 @@
 /**
- * Runs an ended invocation again: from its failed step, from its input, from a step, or with another input or result. Before
- * something that has succeeded is repeated, this says so and asks.
+ * Restarts a completed invocation: from its failed step, from its input, from a chosen step, or with a different input or
+ * result. Asks for confirmation before repeating anything that succeeded.
  */
 import type { InvocationActionResponse, InvocationDetail, RestartPlan, RestartStep } from "@holdfast/client";
 import { capitalized, type InvocationActionRequest } from "@holdfast/protocol";
@@ -14,14 +14,14 @@ import { useSession, withReason } from "../frame/session.ts";
 import { Problem } from "../parts/use-work.tsx";
 
 export type Restart = {
-  /** The question. */
+  /** The question shown as the dialog's title. */
   readonly title: string;
   readonly fromCommand: number | "failed";
-  /** The result of that command as JSON, for an operator to change. */
+  /** The result of the command `fromCommand` as JSON, for the operator to edit. */
   readonly result?: string;
-  /** The input as JSON, likewise. */
+  /** The input as JSON, for the operator to edit. */
   readonly input?: string;
-  /** Asks only if something that has succeeded would be repeated. */
+  /** If true, asks for confirmation only if the restart would repeat something that succeeded. */
   readonly isDirect?: boolean;
 };
 
@@ -38,7 +38,7 @@ export function RunAgain({ detail: { id }, asked, onClose }: RunAgainProps): JSX
   const dialog = useRef<HTMLDialogElement>(null);
   const [plan, setPlan] = useState<InvocationActionResponse>();
   const [problem, setProblem] = useState<string>();
-  // What is kept depends on the input, so its plan is shown first.
+  // The kept steps depend on the input, so the plan for an edited input is shown before the restart.
   const [isTyped, setIsTyped] = useState(false);
   const { title, fromCommand, result, input, isDirect = false } = asked;
 
@@ -97,7 +97,7 @@ export function RunAgain({ detail: { id }, asked, onClose }: RunAgainProps): JSX
   );
 }
 
-/** Throws if what was typed cannot be sent. */
+/** Builds the restart options. Throws if the entered text is invalid. */
 function optionsOf({ fromCommand, result, input }: Restart, typed: string): RestartOptions {
   if (result !== undefined && typeof fromCommand === "number")
     return { result: { command: fromCommand, value: typedJson(typed) } };

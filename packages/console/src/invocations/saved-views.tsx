@@ -1,4 +1,4 @@
-/** Lists that are often looked at: some that everyone has, and those that this browser keeps under a name. */
+/** Saved views of the list: the built-in ones, and named views that are stored in this browser. */
 import { OPEN_STATUSES } from "@holdfast/protocol";
 import { fieldOf, linkTo, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
@@ -88,13 +88,13 @@ function focus(field: HTMLInputElement | null): void {
   field?.focus();
 }
 
-/** The same for the same query, whatever the order of its names. */
+/** Serializes a query so that the order of its keys does not matter. */
 function textOf(query: Readonly<Record<string, string | undefined>>): string {
   const given = Object.entries(query).filter(([, value]) => value !== undefined);
   return JSON.stringify(Object.fromEntries(given.sort(([a], [b]) => (a < b ? -1 : 1))));
 }
 
-/** Passes over what is no view: the store of the browser can be changed by anyone who uses it. */
+/** Reads the stored views and ignores invalid ones, because the user can modify the browser's storage. */
 function storedViews(): readonly View[] {
   try {
     const stored: unknown = JSON.parse(localStorage.getItem(STORED_AS) ?? "[]");

@@ -1,4 +1,4 @@
-/** What to do with the selected rows, from harmless to final. */
+/** The actions for the selected rows, ordered from harmless to irreversible. */
 import type { InvocationFilter, InvocationSummary } from "@holdfast/client";
 import { shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
@@ -6,7 +6,7 @@ import type { JSX } from "preact";
 import { OFFERS } from "../parts/bulk-offers.ts";
 import type { Bulk } from "../parts/bulk.tsx";
 
-/** Ids, or all that match the filters of the list. */
+/** The selected ids, or "all" for every invocation that matches the list's filters. */
 export type Selection = ReadonlySet<string> | "all";
 
 type SelectionBarProps = {
@@ -14,7 +14,7 @@ type SelectionBarProps = {
   readonly onChange: (selection: Selection) => void;
   /** The rows on this page. */
   readonly items: readonly InvocationSummary[];
-  /** How many match, if that is known. */
+  /** The number of matching invocations, if known. */
   readonly total: number | undefined;
   readonly filter: InvocationFilter;
   readonly bulk: Bulk;

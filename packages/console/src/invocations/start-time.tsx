@@ -1,4 +1,4 @@
-/** Moves the start of an invocation that has not begun. */
+/** A form that reschedules an invocation that has not started. */
 import type { InvocationDetail } from "@holdfast/client";
 import { parseDuration, parseInstant, type Duration } from "@holdfast/protocol";
 import { errorText, fieldOf, shownMoment } from "@holdfast/ui";

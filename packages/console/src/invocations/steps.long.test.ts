@@ -1,4 +1,4 @@
-/** What the page of an invocation says of a step: its key, its executions, and the whole of a large result. */
+/** Tests what an invocation's page shows for a step: its idempotency key, its executions, and a large result in full. */
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { describe, test } from "node:test";
@@ -24,7 +24,7 @@ const bills = service("bills", {
 describe("a step in the console", IN_BROWSER, () => {
   const harness = new ConsoleHarness([bills]);
 
-  test("has its key and executions, and its result can be read and saved whole", async () => {
+  test("shows its key and executions, and its full result can be viewed and saved", async () => {
     const id = await harness.send(["bills", "pay"]);
     await harness.reaches("bills", "pay", ({ result }) => result === "success");
     const page = await harness.open(`/invocations/${id}`);

@@ -1,4 +1,4 @@
-/** An operator finds failures by a tag in the console, and mends their input. */
+/** Tests finding failures by tag in the console and fixing their input. */
 import assert from "node:assert/strict";
 import { before, describe, test } from "node:test";
 
@@ -35,7 +35,7 @@ describe("tags and edits in the console", IN_BROWSER, () => {
     }
   });
 
-  test("failures and counts name the values of a tag, and each leads to its list", async () => {
+  test("failures and counts show a tag's values, and each value links to its list", async () => {
     const page = await harness.open("/failures");
     const top = async (name) => (await page.getByRole("link", { name, exact: true }).boundingBox()).y;
     assert.equal(await top("ada"), await top("bob"), "values stand in one line");
@@ -48,11 +48,11 @@ describe("tags and edits in the console", IN_BROWSER, () => {
     await page.getByText(/^customer: ada \(3\)/).waitFor();
   });
 
-  test("a long value makes no page hard to read, to hear, or wider than the window", async () => {
+  test("pages with a long value are legible, work with a screen reader and fit the window", async () => {
     await harness.checkUse(["/failures", "/invocations", `/invocations/${ids.get(ODD)}`]);
   });
 
-  test("many get another input, but only after their plan was shown", async () => {
+  test("a bulk restart with an edited input runs only after its plan is shown", async () => {
     const page = await harness.open("/invocations?tags=customer%3Dada");
     await page.locator("tbody tr").first().waitFor();
     await page.getByRole("checkbox").first().check();
@@ -80,7 +80,7 @@ describe("tags and edits in the console", IN_BROWSER, () => {
     assert.deepEqual([shipped, charged.length], [Array(3).fill("ada 89073"), 6]);
   });
 
-  test("one gets another input, after its changes were shown", async () => {
+  test("a single restart with an edited input runs after its changes are shown", async () => {
     const page = await harness.open(`/invocations/${ids.get("bob")}`);
     await press(page, "Edit the input…");
     const dialog = page.getByRole("dialog", { name: "Run this again with another input?" });

@@ -1,4 +1,4 @@
-/** One bar for the whole time of an invocation. Its parts add up. */
+/** A stacked bar that breaks down an invocation's total duration. */
 import type { InvocationDetail } from "@holdfast/client";
 import { TIME_WORDS, TIMED_ENTRIES_MAX, capitalized, timeSpent, type TimeKind } from "@holdfast/protocol";
 import { shownDuration } from "@holdfast/ui";
@@ -22,7 +22,7 @@ const FILLS: Readonly<Record<TimeKind, string>> = {
 type TimeSpentProps = { readonly detail: InvocationDetail; readonly now: number };
 
 export function TimeSpent({ detail, now }: TimeSpentProps): JSX.Element | null {
-  // After an error the bar says how much is not read.
+  // If fetching fails, the bar shows the remaining time as unread.
   const { entries } = useEntries(detail, TIMED_ENTRIES_MAX);
   if (detail.breaks === undefined || !detail.journalKept) return null;
   const { totalMs, parts } = timeSpent(detail, entries, now);

@@ -1,4 +1,4 @@
-/** The journal of an invocation beyond the beginning that its details have. */
+/** Fetches an invocation's journal beyond the first entries that its details include. */
 import type { InvocationDetail, JournalEntryInfo } from "@holdfast/client";
 import { useEffect, useState } from "preact/hooks";
 
@@ -6,7 +6,7 @@ import { useSession } from "../frame/session.ts";
 
 type Entries = { readonly entries: readonly JournalEntryInfo[]; readonly error: unknown };
 
-/** Reads until there are `wanted` entries. Those that were open are read again when the journal has grown. */
+/** Fetches entries until there are `wanted` of them. Entries that had no result are refetched when the journal grows. */
 export function useEntries({ id, journal, journalEntries }: InvocationDetail, wanted: number): Entries {
   const { admin } = useSession();
   const [further, setFurther] = useState<readonly JournalEntryInfo[]>([]);
@@ -21,7 +21,7 @@ export function useEntries({ id, journal, journalEntries }: InvocationDetail, wa
         const { items } = await admin.invocations.journal(id, { from: journal.length + known.length });
         if (isLeft || items.length === 0) return;
         known = [...known, ...items];
-        // What is behind these stays on the page until it is read again.
+        // Later entries stay on the page until they are refetched.
         setFurther([...known, ...further.slice(known.length)]);
       }
       setError(undefined);

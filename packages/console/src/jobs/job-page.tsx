@@ -1,4 +1,4 @@
-/** One job: how far it is, who ordered it, and a line for each invocation that was refused. */
+/** The page of one job: its progress, who started it, and a line for each rejected invocation. */
 import type { BulkProgress } from "@holdfast/client";
 import { tagTexts } from "@holdfast/protocol";
 import { errorText, linkTo, Name, shownCount } from "@holdfast/ui";

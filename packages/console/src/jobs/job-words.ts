@@ -1,11 +1,11 @@
-/** What a job does and how far it is, in words. */
+/** Formats a job's action and progress as text. */
 import type { BulkProgress } from "@holdfast/client";
 import { actionInfo, counted } from "@holdfast/protocol";
 import { shownCount } from "@holdfast/ui";
 
 import type { BarPart } from "../parts/bar.tsx";
 
-/** "Cancel 412 invocations" */
+/** Returns a heading such as "Cancel 412 invocations". */
 export function jobHeading({ action, matched }: BulkProgress): string {
   return `${actionInfo(action).title} ${counted(matched, "invocation")}`;
 }
@@ -20,7 +20,7 @@ export function whoOrdered({ by }: BulkProgress): string {
   return by?.name ?? by?.role ?? "somebody";
 }
 
-/** All that a job is about. */
+/** Splits a job's invocations by outcome, for its progress bar. */
 export function jobParts({
   action,
   matched,

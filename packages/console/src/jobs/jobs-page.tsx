@@ -1,4 +1,4 @@
-/** Actions on many invocations, the newest first. */
+/** Lists bulk actions, newest first. */
 
 import type { BulkProgress } from "@holdfast/client";
 import { counted } from "@holdfast/protocol";

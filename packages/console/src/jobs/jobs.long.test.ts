@@ -1,4 +1,4 @@
-/** Jobs and the record of who did what, in a browser. */
+/** Tests jobs and the audit log in a browser. */
 import assert from "node:assert/strict";
 import { before, describe, test } from "node:test";
 
@@ -10,7 +10,7 @@ import { heading, press } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness, TOKENS } from "../testing/console-harness.ts";
 import { HOSTILE, sampleServices } from "../testing/sample-services.ts";
 
-describe("jobs and who did what", IN_BROWSER, () => {
+describe("jobs and the audit log", IN_BROWSER, () => {
   const harness = new ConsoleHarness(sampleServices);
   let job: string;
 
@@ -28,12 +28,12 @@ describe("jobs and who did what", IN_BROWSER, () => {
     await until(async () => (await invocations.bulkProgress(job)).finished);
   });
 
-  test("are not hard to read, to hear, or wider than the window", async () => {
+  test("are legible, work with a screen reader and fit the window", async () => {
     const paths = ["/jobs", `/jobs/${job}`, "/audit", "/audit?name=nobody", "/jobs/bulk_none"];
     await harness.checkUse(paths);
   });
 
-  test("a job has its numbers, its reason, and a line for each that was refused", async () => {
+  test("a job shows its counts, its reason, and a line for each rejected invocation", async () => {
     const page = await harness.open("/jobs");
     await heading(page, "No job runs");
     await page.getByRole("link", { name: "Kill 2 invocations" }).click();
@@ -46,7 +46,7 @@ describe("jobs and who did what", IN_BROWSER, () => {
     await heading(page, /^Done after/);
   });
 
-  test("a reason that is given in a dialog is in the record, with the name", async () => {
+  test("a reason entered in a dialog appears in the audit log with the operator's name", async () => {
     const { id } = await harness.find("bank", "add");
     const page = await harness.open(`/invocations/${id}`, TOKENS["otto:operator"]);
     await press(page, "Run again…");

@@ -1,4 +1,4 @@
-/** How many invocations may run at once, and how fast: the rules, with how many run and wait under each. */
+/** Lists the concurrency and rate limit rules, with the number of running and waiting invocations under each. */
 import type { LimitRuleUse } from "@holdfast/client";
 import { counted, ruleText } from "@holdfast/protocol";
 import { linkTo, shownCount, StateMark } from "@holdfast/ui";
@@ -14,7 +14,7 @@ import { PauseForm } from "./pause-form.tsx";
 import { RuleForm } from "./rule-form.tsx";
 
 const EVERY_MS = 5_000;
-/** In place of the pattern of a rule that is being changed. No rule has these. */
+/** Sentinel values of `edited` for a new rule and a new pause. Neither is a valid pattern. */
 const NEW_RULE = "";
 const NEW_PAUSE = " ";
 
@@ -22,7 +22,7 @@ export function LimitsPage(): JSX.Element {
   const { admin } = useSession();
   const answer = useAnswer(() => admin.limitRules.list(), [], EVERY_MS);
   const { value, askAgain } = answer;
-  /** Pattern of the rule that is being changed. */
+  /** The pattern of the rule that is being edited. */
   const [edited, setEdited] = useState<string>();
   const [said, setSaid] = useState("");
   const mayAct = useMay("operator");
@@ -72,7 +72,8 @@ export function LimitsPage(): JSX.Element {
 
 function headingOf(rules: readonly LimitRuleUse[]): string {
   if (rules.length === 0) return "Nothing limits how many invocations run at once";
-  // An invocation counts under the rules of its scope, and of each part of its limit key.
+  // Use the maximum instead of the sum, because an invocation counts under the rules of its scope and of each part of its
+  // limit key.
   const most = Math.max(...rules.map(({ waiting }) => waiting));
   if (most === 0) return "No invocation waits for its turn";
   const [fullest] = rules.filter(({ waiting }) => waiting === most);

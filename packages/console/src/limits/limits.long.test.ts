@@ -1,4 +1,4 @@
-/** Limits on scopes are set, changed and removed. */
+/** Tests setting, changing and removing limit rules. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 
@@ -18,7 +18,7 @@ const builds = service("builds", {
 describe("limits in the console", IN_BROWSER, () => {
   const harness = new ConsoleHarness([builds]);
 
-  test("a rule is set, and the page counts who waits for it", async () => {
+  test("a rule is set, and the page counts the invocations that wait for it", async () => {
     const { limitRules, services } = harness.holdfast.admin;
     const page = await harness.open("/limits");
     await heading(page, "Nothing limits how many invocations run at once");
@@ -40,7 +40,7 @@ describe("limits in the console", IN_BROWSER, () => {
     assert.equal((await limitRules.list())[0]?.concurrency, 1);
   });
 
-  test("a change of a rule that somebody else has changed says so", async () => {
+  test("editing a rule that another user has changed reports the conflict", async () => {
     const { limitRules } = harness.holdfast.admin;
     const page = await harness.open("/limits");
     await press(page, "Change the rule tenant-1");
@@ -57,7 +57,7 @@ describe("limits in the console", IN_BROWSER, () => {
     await heading(page, "Nothing limits how many invocations run at once");
   });
 
-  test("a handler gets a rate; its service is paused, which every page says, and goes on with that rate", async () => {
+  test("a rate limit survives pausing and resuming its service, and every page shows the pause", async () => {
     const page = await harness.open("/limits");
     await press(page, "Add a rule…");
     const form = page.getByRole("form", { name: "Add a rule" });
@@ -76,7 +76,7 @@ describe("limits in the console", IN_BROWSER, () => {
     assert.equal((await harness.holdfast.admin.limitRules.list())[0]?.rate, "5/1m");
   });
 
-  test("no page is hard to read, to hear, or wider than the window", async () => {
+  test("every page is legible, works with a screen reader and fits the window", async () => {
     await harness.holdfast.admin.limitRules.set({ pattern: "*/*", concurrency: 5, description: HOSTILE });
     await harness.holdfast.admin.limitRules.pause({ handler: "builds", because: HOSTILE });
     await harness.checkUse(["/limits"], async (page) => {

@@ -1,4 +1,4 @@
-/** Pauses a service, handler, key or scope, with the reason that everything which waits then shows. */
+/** A form that pauses a service, handler, key or scope. The reason is shown on every invocation that waits for the pause. */
 import { HANDLER_RULE } from "@holdfast/protocol";
 import { fieldOf } from "@holdfast/ui";
 import type { JSX } from "preact";
@@ -8,7 +8,7 @@ import { Problem, useWork } from "../parts/use-work.tsx";
 import { nameIn, NameFields } from "./rule-name.tsx";
 
 type PauseFormProps = {
-  /** Or a handler or key of one. Without it, the form asks what to pause. */
+  /** The service, handler or key to pause. If absent, the form asks what to pause. */
   readonly service?: string;
   readonly onDone: (said: string) => void;
   readonly onLeave: () => void;

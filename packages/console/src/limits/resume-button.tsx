@@ -1,4 +1,4 @@
-/** Ends a pause, wherever it is named. */
+/** A button that ends a pause. It appears wherever the pause is shown. */
 import type { LimitRuleInfo } from "@holdfast/client";
 import { shownLine, shownPattern } from "@holdfast/protocol";
 import { Name } from "@holdfast/ui";

@@ -1,4 +1,4 @@
-/** Sets or removes one rule, with the version that was read: nobody's change is lost. */
+/** A form that sets or removes one rule. It sends the version that it read, so that concurrent changes are not lost. */
 import { HoldfastClientError, type LimitRuleInfo, type LimitRuleOptions } from "@holdfast/client";
 import { ruleText, shownPattern } from "@holdfast/protocol";
 import { fieldOf } from "@holdfast/ui";
@@ -10,7 +10,7 @@ import { Problem, useWork } from "../parts/use-work.tsx";
 import { nameIn, NameFields } from "./rule-name.tsx";
 
 type RuleFormProps = {
-  /** Undefined for one that does not exist. */
+  /** The rule to edit. Undefined for a new rule. */
   readonly rule?: LimitRuleInfo;
   readonly onDone: (said: string) => void;
   readonly onLeave: () => void;
@@ -18,7 +18,7 @@ type RuleFormProps = {
 
 export function RuleForm({ rule: first, onDone, onLeave }: RuleFormProps): JSX.Element {
   const { admin } = useSession();
-  /** As it was read last. */
+  /** The rule as last read from the server. */
   const [rule, setRule] = useState(first);
   const { isBusy, problem, submitting } = useWork();
 
@@ -123,7 +123,7 @@ function Fields({ rule }: { readonly rule: LimitRuleInfo | undefined }): JSX.Ele
   );
 }
 
-/** The server checks the limits. */
+/** Reads the rule from the form. The server validates the limits. */
 function ruleIn(
   event: SubmitEvent,
   before: LimitRuleInfo | undefined,

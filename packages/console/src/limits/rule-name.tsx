@@ -1,4 +1,4 @@
-/** The fields that say what a rule or a pause is for. */
+/** The form fields that select the target of a rule or a pause. */
 import { HANDLER_RULE } from "@holdfast/protocol";
 import { fieldOf } from "@holdfast/ui";
 import type { JSX } from "preact";
@@ -18,7 +18,7 @@ export function NameFields(): JSX.Element {
   );
 }
 
-/** The pattern of the rule. */
+/** Returns the rule's pattern from the submitted form. */
 export function nameIn(event: SubmitEvent): string {
   const [scope, handler] = [fieldOf(event, "pattern"), fieldOf(event, "handler")];
   if ((scope === "") === (handler === "")) throw new Error("Name either a scope or a handler.");
