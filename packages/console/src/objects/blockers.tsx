@@ -1,4 +1,7 @@
-/** Who blocks whom: each waits for the next one, down to the real cause. A deadlock is a ring, which comes back to its first. */
+/**
+ * Shows a chain of blocked invocations, in which each waits for the next, down to the root cause. A deadlock is shown as a
+ * cycle.
+ */
 import type { BlockedBy, InvocationSummary } from "@holdfast/client";
 import { linkTo, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
@@ -26,7 +29,7 @@ export function Blockers({ by: { chain, circleFrom } }: { readonly by: BlockedBy
   );
 }
 
-/** Those that keep an invocation under a limit waiting. */
+/** Lists the invocations that hold the concurrency slots that another invocation is waiting for. */
 export function SlotHolders({ holders }: { readonly holders: readonly InvocationSummary[] }): JSX.Element {
   return (
     <>

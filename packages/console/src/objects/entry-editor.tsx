@@ -1,4 +1,4 @@
-/** Changes one entry of a state. If somebody else has changed the state since it was read, both values are shown. */
+/** Edits one state entry. If the state has changed since it was read, both values are shown. */
 import { HoldfastClientError, type StateInfo } from "@holdfast/client";
 import { fieldOf, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
@@ -13,7 +13,7 @@ type Change = { readonly entries?: Readonly<Record<string, unknown>>; readonly r
 
 type EntryEditorProps = {
   readonly state: StateInfo;
-  /** Undefined for one that does not exist. */
+  /** The name of the entry. Undefined for a new entry. */
   readonly entry: string | undefined;
   readonly save: (change: Change, expectedVersion: number) => Promise<unknown>;
   readonly read: () => Promise<StateInfo>;
@@ -21,7 +21,7 @@ type EntryEditorProps = {
 };
 
 export function EntryEditor({ state, entry, save, read, onDone }: EntryEditorProps): JSX.Element {
-  /** The state as others have changed it meanwhile. */
+  /** The server's current state, after a version conflict. */
   const [theirs, setTheirs] = useState<StateInfo>();
   const { isBusy, problem, submitting } = useWork();
 

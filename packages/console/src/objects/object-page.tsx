@@ -1,4 +1,4 @@
-/** One key: who holds it and why it is not done, who waits for it, and its state. */
+/** The page of one key: the invocation that holds its lock and why that has not completed, the queue, and the state. */
 import type { InvocationSummary, KeyQueue } from "@holdfast/client";
 import { counted, shownLine } from "@holdfast/protocol";
 import { linkTo, Name, shownCount, shownDuration, StateMark } from "@holdfast/ui";
@@ -108,7 +108,7 @@ function Queue({ value: { queue, queued }, now }: { readonly value: KeyQueue; re
   );
 }
 
-/** Who waits for the answer. */
+/** Shows the caller of an invocation. */
 function Caller({ of: { invokedBy } }: { readonly of: InvocationSummary }): JSX.Element {
   if (invokedBy?.kind === "schedule") return <>called by the schedule {invokedBy.name}</>;
   if (invokedBy?.kind === "outbox") return <>called by a row of the outbox</>;

@@ -1,4 +1,4 @@
-/** The state of a key. Each entry is changed with the version that was read, so that nobody's change is lost. */
+/** Shows the state of a key. Each change sends the version that was read, so that concurrent changes are not lost. */
 import { errorText, shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -11,13 +11,13 @@ import { LENGTH_MAX, previewOf, textOf } from "./state-text.ts";
 
 export type ObjectAddress = {
   readonly service: string;
-  /** `key` is Preact's own. */
+  /** The object's key. Preact reserves the prop name `key`. */
   readonly name: string;
   readonly scope: string | undefined;
 };
 
 type StateProps = ObjectAddress & {
-  /** The version that the server has. */
+  /** The current version on the server. */
   readonly newest: number;
 };
 
@@ -93,7 +93,7 @@ type EntryProps = {
 
 function Entry({ name, value, onEdit }: EntryProps): JSX.Element {
   const text = textOf(value);
-  // What a viewer gets in its place.
+  // A viewer receives this placeholder instead of the value.
   const hidden = (value as { readonly $hidden?: unknown } | null)?.$hidden;
   if (onEdit === undefined)
     return (

@@ -1,4 +1,4 @@
-/** Keys of objects: those with the longest queues first. One is found by typing how it begins. */
+/** Lists the keys of objects, longest queue first, with a search by prefix. */
 
 import type { ObjectInfo } from "@holdfast/client";
 import { counted } from "@holdfast/protocol";
@@ -23,7 +23,7 @@ import { Problem } from "../parts/use-work.tsx";
 
 const PATH = ["objects"];
 const EVERY_MS = 5_000;
-/** Between the last key that is typed and the search. */
+/** The delay between the last keystroke and the search. */
 const TYPING_MS = 250;
 
 export function ObjectsPage({ query }: { readonly query: Place["query"] }): JSX.Element {
@@ -88,7 +88,7 @@ function headingOf(items: readonly ObjectInfo[] | undefined): string {
 
 type FinderProps = { readonly query: Place["query"]; readonly services: readonly string[] };
 
-/** What is typed goes into the address, without a step for each letter in the browser's history. */
+/** The search form. It stores the input in the URL without adding a history entry for each keystroke. */
 function Finder({ query: { service = "", prefix = "" }, services }: FinderProps): JSX.Element {
   const [typed, setTyped] = useState(prefix);
   const show = (change: Readonly<Record<string, string>>): void => {
@@ -130,7 +130,7 @@ function Finder({ query: { service = "", prefix = "" }, services }: FinderProps)
 
 function Keys({ items, now }: { readonly items: readonly ObjectInfo[]; readonly now: number }): JSX.Element {
   return (
-    // Roles, because `display` takes them away where the table is a list.
+    // The roles are explicit because the `display` override removes them when the table is laid out as a list.
     <table class="list" role="table" aria-label="Keys">
       <thead role="rowgroup">
         <tr role="row">

@@ -1,4 +1,4 @@
-/** Who holds a key, who waits for it, and its state. */
+/** Tests the pages that show a key's lock holder, queue and state. */
 import assert from "node:assert/strict";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
@@ -27,7 +27,7 @@ const cart = object("cart", {
   fillLarge: async (ctx) => ctx.state.set("large", "x".repeat(LARGE)),
 });
 
-/** With these handlers, a call may wait for its own caller. */
+/** These handlers let a call wait for its own caller, which creates a deadlock. */
 const ring = restate.object({
   name: "ring",
   handlers: {
@@ -60,7 +60,7 @@ describe("objects in the console", IN_BROWSER, () => {
   });
   after(() => void others.close());
 
-  test("no page is hard to read, to hear, or wider than the window", async () => {
+  test("every page is legible, works with a screen reader and fits the window", async () => {
     const keys = [HOSTILE, "large", "nobody"].map((key) => `/objects/cart/${encodeURIComponent(key)}`);
     const { id } = await harness.find("cart", "pay");
     const paths = ["/objects", "/objects?prefix=none", ...keys, "/objects/ring/a", `/invocations/${id}`];
@@ -81,7 +81,7 @@ describe("objects in the console", IN_BROWSER, () => {
     assert.deepEqual(await failedCommands(harness, paths), []);
   });
 
-  test("somebody new finds who holds a key, from the overview on", async () => {
+  test("a new user can get from the overview to the invocation that holds a key", async () => {
     const page = await harness.open("/");
     await page.getByRole("link", { name: "Who holds it" }).click();
     await heading(page, /keys have a queue, and in the longest 2 wait/);
@@ -99,7 +99,7 @@ describe("objects in the console", IN_BROWSER, () => {
     );
   });
 
-  test("one that waits leads to who holds its key, and to the cause", async () => {
+  test("a queued invocation links to the holder of its key and to the root cause", async () => {
     const { items } = await harness.holdfast.admin.invocations.list({
       status: ["queued"],
       service: "cart",
@@ -112,7 +112,7 @@ describe("objects in the console", IN_BROWSER, () => {
     await heading(page, /^Held by pay/);
   });
 
-  test("a deadlock is shown as a ring, which ends when one is killed", async () => {
+  test("a deadlock is shown as a cycle, and killing one invocation resolves it", async () => {
     const page = await harness.open("/objects/ring/a");
     await page.getByText(/: a deadlock, until one of them is cancelled or killed$/).waitFor();
     assert.equal(await page.locator(".blockers .ring").count(), await page.locator(".blockers li").count());
@@ -121,7 +121,7 @@ describe("objects in the console", IN_BROWSER, () => {
     await heading(page, "Nobody holds this key");
   });
 
-  test("an entry is changed with the version that was read, and a conflict shows both", async () => {
+  test("an entry is saved with the version that was read, and a conflict shows both values", async () => {
     const { state } = harness.holdfast.admin;
     const page = await harness.open("/objects/cart/bob");
     await press(page, "Change count");
@@ -148,7 +148,7 @@ describe("objects in the console", IN_BROWSER, () => {
     await until(async () => (await state.get("cart", "bob")).entries["vip"] === true, "the new entry");
   });
 
-  test("a value of ten million characters does not stop the page", async () => {
+  test("a value of ten million characters does not freeze the page", async () => {
     const page = await harness.open("/objects/cart/large");
     await page.getByText("the beginning of 10,000,002 bytes").waitFor();
     await page.getByText("It is too long to be changed here").waitFor();

@@ -1,10 +1,10 @@
-/** Entries of a state as text. */
+/** Formats state entries as text. */
 import type { ValuePreview } from "@holdfast/protocol";
 
-/** Longer texts are shown in part, and not edited in the page. */
+/** Longer values are truncated and cannot be edited in the console. */
 export const LENGTH_MAX = 100_000;
 
-/** "" if there is no such entry. */
+/** Returns the value as JSON, or "" if the entry does not exist. */
 export function textOf(value: unknown): string {
   return value === undefined ? "" : JSON.stringify(value, null, 2);
 }

@@ -14,7 +14,7 @@ export function Acknowledgement({ incident, onChange }: Props): JSX.Element | nu
   const { admin } = useSession();
   const isAllowed = useMay("operator");
   const { isBusy, problem, perform } = useWork();
-  /** The incident's calls when the form was opened. The page keeps updating while the operator types. */
+  /** The incident's call count when the form was opened. The page keeps updating while the operator types. */
   const [seenCalls, setSeenCalls] = useState<number>();
   if (acknowledged !== undefined) {
     const remove = async (): Promise<void> => {

@@ -1,4 +1,4 @@
-/** One incident: its impact, cause and outlook, and each suggested action as a button and as a command. */
+/** Shows one incident: its impact, cause and outlook, and each suggested action as a button and as a command. */
 import {
   incidentTimes,
   withClockTimes,
@@ -23,14 +23,14 @@ export function markOf({ severity, kind, healedAt }: Incident): Pick<State, "mar
   return { mark: kind === "pause" || kind === "paused-runs" ? "pause" : "retry", tone: "calm" };
 }
 
-/** A sentence of the server, with its times in the browser's zone. */
+/** Shows a message from the server, with its times converted to the browser's time zone. */
 export function Said({ children }: { readonly children: string }): JSX.Element {
   return <Name>{withClockTimes(children, Date.now())}</Name>;
 }
 
 type Props = { readonly incident: Incident; readonly bulk: Bulk; readonly onChange: () => void };
 
-/** In full, under its title. */
+/** Shows an incident in full under its title. */
 export function IncidentCard({ incident, bulk, onChange }: Props): JSX.Element {
   return (
     <article class={`incident ${incident.severity}`} aria-labelledby={incident.id}>
@@ -46,7 +46,7 @@ export function IncidentCard({ incident, bulk, onChange }: Props): JSX.Element {
   );
 }
 
-/** A line that leads to its page. */
+/** Shows an incident as one line that links to its page. */
 export function IncidentLine({ incident }: Pick<Props, "incident">): JSX.Element {
   const { id, title, impact, cause, healedAt } = incident;
   const more = [healedAt === undefined ? undefined : incidentTimes(incident), impact, cause];
@@ -131,7 +131,10 @@ export function IncidentFacts({ incident, bulk, onChange }: Props): JSX.Element 
 
 type AffectedProps = { readonly term: string; readonly section: string; readonly names: readonly string[] };
 
-/** A single one is not listed, because the incident's actions link to it. */
+/**
+ * Lists the affected invocations or schedules. A single item is not listed, because the incident's actions already link to
+ * it.
+ */
 function Affected({ term, section, names }: AffectedProps): JSX.Element | null {
   if (names.length < 2) return null;
   return (

@@ -1,4 +1,4 @@
-/** The incidents of the bad morning, on a real server: in the API, at the webhook, and in the browser. */
+/** Tests the incidents of the "bad morning" scenario on a real server: in the API, at the webhook and in the browser. */
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { test } from "node:test";
@@ -9,7 +9,7 @@ import { IN_BROWSER, launch } from "../../../ui/src/testing/browser.ts";
 import { badMorning } from "../testing/bad-morning.ts";
 
 test(
-  "the bad morning has five incidents and a poisoned order; five are sent, and one pages",
+  "the bad morning has five incidents and a poisoned order; five alerts are sent, and one is urgent",
   IN_BROWSER,
   async () => {
     await using opened = new AsyncDisposableStack();
@@ -23,7 +23,7 @@ test(
     opened.defer(() => void receiver.close());
     const webhook = `http://127.0.0.1:${receiver.address().port}/secret-path`;
     const { holdfast, deployments } = await badMorning(opened, { "incidents.webhook": webhook });
-    // The disk of this machine may be one too.
+    // The test machine's own disk may also raise an incident.
     const ofShop = (all) => all.filter(({ service }) => service !== undefined);
     const names = (all) => ofShop(all).map(({ severity, kind, service }) => `${severity} ${kind} ${service}`);
 

@@ -1,4 +1,7 @@
-/** The incidents, worst first. Below them: low-priority and resolved incidents, and what open invocations are waiting for. */
+/**
+ * The overview page. Lists the incidents, most severe first, followed by low-priority and resolved incidents and by what
+ * in-flight invocations are waiting for.
+ */
 import { OPEN_STATUSES, type Incident, type WaitReason } from "@holdfast/protocol";
 import { errorText, linkTo, shownCount, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
@@ -11,11 +14,11 @@ import { waitState } from "../parts/invocation-state.ts";
 import { IncidentCard, IncidentLine, Said } from "./incident.tsx";
 import { useIncidents } from "./use-incidents.ts";
 
-/** A count needs a checkpoint, and a busy server makes one this often anyway. */
+/** Counting requires a checkpoint, and a busy server writes one this often anyway. */
 const COUNT_EVERY_MS = 10_000;
 const HEALED_SHOWN = 5;
 
-/** With another page that says more about them. */
+/** The text for each wait reason, optionally with a link to a page that has more detail. */
 const REASONS: Readonly<Record<WaitReason, readonly [text: string, section?: string, link?: string]>> = {
   "no-process": ["No process answers for their deployment"],
   paused: ["Paused, until someone resumes them"],
@@ -88,7 +91,10 @@ function Lines({
   );
 }
 
-/** Counts again at once when one of the `incidents` comes or goes, so that the two do not contradict each other. */
+/**
+ * Counts in-flight invocations by reason. Recounts immediately when `incidents` changes, so that the counts do not
+ * contradict the incidents.
+ */
 function OpenCounts({ incidents }: { readonly incidents: string }): JSX.Element | null {
   const { admin } = useSession();
   const { value } = useAnswer(

@@ -1,4 +1,4 @@
-/** The server's incidents, kept up to date. */
+/** Fetches the server's incidents and keeps them up to date. */
 import type { IncidentReport } from "@holdfast/protocol";
 import { createContext, type Context } from "preact";
 import { useContext, useEffect, useRef } from "preact/hooks";
@@ -11,7 +11,10 @@ const EVERY_MS = 2_000;
 /** Called when the open incidents change, so that the header never contradicts the page. */
 export const OnIncidentsChange: Context<() => void> = createContext<() => void>(() => {});
 
-/** For some seconds the server repeats its last look, which lacks the change that made the page ask. Then the page asks again. */
+/**
+ * The server caches its last incident scan for a few seconds, so a response can miss the change that triggered the request.
+ * If a response repeats the previous scan, this hook fetches again.
+ */
 export function useIncidents(): Answer<IncidentReport> {
   const { admin } = useSession();
   const answer = useAnswer(() => admin.incidents(), [], EVERY_MS);

@@ -1,8 +1,8 @@
-/** One bar for a whole, and its legend. The parts add up. */
+/** A stacked bar whose parts add up to a total, and its legend. */
 import { shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-/** `fill`: one of those in `bar.css`. */
+/** One segment of a bar. `fill` is one of the fills in `bar.css`. */
 export type BarPart = { readonly title: string; readonly fill: string; readonly amount: number };
 
 export function Bar({ parts }: { readonly parts: readonly BarPart[] }): JSX.Element {
@@ -17,9 +17,9 @@ export function Bar({ parts }: { readonly parts: readonly BarPart[] }): JSX.Elem
 
 type BarWithLegendProps = {
   readonly parts: readonly BarPart[];
-  /** The last entry of the legend. */
+  /** The total, shown as the last entry of the legend. */
   readonly whole?: Omit<BarPart, "fill">;
-  /** Default: as a count. */
+  /** Formats an amount. By default, amounts are formatted as counts. */
   readonly shown?: (amount: number) => string;
 };
 

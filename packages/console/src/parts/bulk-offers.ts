@@ -1,18 +1,18 @@
-/** What can be done with many invocations at once. */
+/** The bulk actions that the console offers. */
 import type { BulkRequest, InvocationFilter } from "@holdfast/client";
 import { actionInfo, type InvocationAction, type InvocationStatus } from "@holdfast/protocol";
 
 export type BulkOffer = {
-  /** On the button. */
+  /** The button label. */
   readonly name: string;
   readonly request: Omit<BulkRequest, "filter">;
-  /** Those of others stay as they are. */
+  /** The statuses that the action applies to. Invocations with other statuses are left unchanged. */
   readonly statuses: readonly InvocationStatus[];
-  /** As a request: "Kill 3". */
+  /** Returns the action as an imperative, such as "Kill 3". */
   readonly toDo: (what: string) => string;
-  /** Behind a number: "killed". */
+  /** The past participle that follows a count, such as "killed". */
   readonly done: string;
-  /** What to know before. Without it, rows that someone has selected one by one need no question. */
+  /** The warning shown in the confirmation dialog. Without one, individually selected rows need no confirmation. */
   readonly warning?: string;
 };
 
@@ -32,7 +32,7 @@ export const START_NOW: BulkOffer = {
 };
 export const MOVE_START: BulkOffer = {
   name: "Move the start",
-  // To begin with: someone may choose another time.
+  // This is only the initial delay. The operator can change it.
   request: { action: "reschedule", delay: "1d" },
   statuses: actionInfo("reschedule").appliesTo,
   toDo: (what) => `Move the start of ${what}`,
@@ -99,7 +99,10 @@ export const TO_NEWEST: BulkOffer = {
     "The newest code has replayed their journals, without executing anything. What would stop there stays where it is.",
 };
 
-/** The buttons for a selection in the list, from harmless to final. Every action is named, so that a new one is not forgotten. */
+/**
+ * The buttons for a selection in the list, ordered from harmless to irreversible. The type requires every action, so that a
+ * new one is not forgotten.
+ */
 const BY_ACTION: Readonly<Record<InvocationAction, readonly BulkOffer[]>> = {
   resume: [TRY_NOW, RESUME],
   reschedule: [START_NOW, MOVE_START],
@@ -114,7 +117,10 @@ const BY_ACTION: Readonly<Record<InvocationAction, readonly BulkOffer[]>> = {
 
 export const OFFERS: readonly BulkOffer[] = Object.values(BY_ACTION).flat();
 
-/** Only those that can be changed, so that the others need not be refused one by one. */
+/**
+ * Builds the request, restricted to the statuses that the action applies to, so that the server does not reject the other
+ * invocations one by one.
+ */
 export function requestFor({ request, statuses }: BulkOffer, filter: InvocationFilter): BulkRequest {
   const status = filter.status?.filter((each) => statuses.includes(each)) ?? statuses;
   return { ...request, filter: { ...filter, status } };

@@ -1,4 +1,7 @@
-/** Acts on many invocations: the server counts first, then someone decides, then there is progress. The server goes on without the page. */
+/**
+ * Runs a bulk action: the server counts the matches, the operator confirms, and the progress is shown. The server continues
+ * even if the page is closed.
+ */
 import type { BulkProgress, BulkRequest, InvocationFilter } from "@holdfast/client";
 import { counted, parseDuration } from "@holdfast/protocol";
 import { errorText, fieldOf, linkTo, Name, REASON_FIELD, ReasonField, shownCount } from "@holdfast/ui";
@@ -14,7 +17,7 @@ const REFUSALS_SHOWN = 10;
 type Job = {
   readonly offer: BulkOffer;
   readonly request: BulkRequest;
-  /** Of the dry run, until someone has decided. */
+  /** The result of the dry run, until the operator confirms or cancels. */
   readonly plan?: BulkProgress;
   readonly progress?: BulkProgress;
   readonly problem?: string;
@@ -23,12 +26,12 @@ type Job = {
 type See = (progress: BulkProgress) => void;
 
 export type Bulk = {
-  /** `isAsked`: show how many it would be, and do nothing without a yes. */
+  /** Starts an action. If `isAsked` is true, first shows the count and waits for confirmation. */
   readonly begin: (offer: BulkOffer, filter: InvocationFilter, isAsked: boolean) => void;
   readonly isBusy: boolean;
-  /** Whether the role of the token may do it. */
+  /** True if the token's role allows bulk actions. */
   readonly isAllowed: boolean;
-  /** The question, the progress and the result. */
+  /** The confirmation dialog, the progress and the result. */
   readonly shown: JSX.Element;
 };
 
@@ -52,7 +55,7 @@ export function useBulk(onDone: () => void): Bulk {
   };
   const ask = (offer: BulkOffer, request: BulkRequest): void => {
     setJob({ offer, request });
-    // An answer may come after someone has closed the question, or asked another one.
+    // A response may arrive after the operator has closed the dialog or opened another one.
     void follow({ ...request, dryRun: true }, (plan) =>
       setJob((last) => (last?.request === request ? { ...last, plan } : last)),
     );
@@ -106,7 +109,10 @@ export function useBulk(onDone: () => void): Bulk {
 const withDelay = (job: Job, delay: string | undefined): Job =>
   delay === undefined ? job : { ...job, request: { ...job.request, delay } };
 
-/** With another result they go on behind that step, whatever the offer says. */
+/**
+ * Applies an edit to the request. With an edited result, the invocations resume after that step, regardless of the offer's
+ * `fromCommand`.
+ */
 function withEdit({ offer, request: { filter } }: Job, edit: RestartEdit): BulkRequest {
   const { fromCommand: _, ...rest } = offer.request;
   return { ...(edit.result === undefined ? offer.request : rest), ...edit, filter };
@@ -116,7 +122,7 @@ type QuestionProps = {
   readonly onEdit: (edit: RestartEdit) => void;
   readonly job: Job;
   readonly plan: BulkProgress | undefined;
-  /** `delay`: until they start, for those that have not. */
+  /** Called on confirmation. `delay` is the new start delay for invocations that have not started. */
   readonly onYes: (reason: string, delay: string | undefined) => void;
   readonly onNo: () => void;
 };
@@ -192,7 +198,7 @@ function Question({
   );
 }
 
-/** Where the invocations would move, and how many of them were not fully checked. */
+/** Shows where the invocations would move, and how many of them were not fully checked. */
 function MoveRemarks({ plan }: { readonly plan: BulkProgress | undefined }): JSX.Element | null {
   if (plan?.reasons === undefined) return null;
   return (
@@ -245,7 +251,7 @@ function Progress({ offer, progress, onStop }: ProgressProps): JSX.Element {
   );
 }
 
-/** What was not done, or would not be, and why. */
+/** Lists the invocations that were or would be left unchanged, with the reasons. */
 function Rest({ progress }: { readonly progress: BulkProgress }): JSX.Element | null {
   const { dryRun, failedCount, failed, leftOutCount, leftOut } = progress;
   if (failedCount + leftOutCount === 0) return null;

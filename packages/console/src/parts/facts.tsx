@@ -2,7 +2,7 @@ import type { ComponentChildren, JSX } from "preact";
 
 export type Fact = readonly [name: string, value: ComponentChildren];
 
-/** Names with their values. One without a value is left out. */
+/** Shows a list of names and values. Facts without a value are omitted. */
 export function Facts({ facts }: { readonly facts: readonly Fact[] }): JSX.Element {
   const given = facts.filter(([, value]) => value !== undefined);
   return (

@@ -1,4 +1,4 @@
-/** A failure with what helps to mend it. */
+/** Shows a failure with its code, hint and stack trace. */
 import type { FailureInfo } from "@holdfast/protocol";
 import { shownLines } from "@holdfast/protocol";
 import { StateMark } from "@holdfast/ui";

@@ -1,4 +1,4 @@
-/** The word and the icon for each state of an invocation. */
+/** The label and icon for each state of an invocation. */
 import type { InvocationSummary } from "@holdfast/client";
 import type { WaitReason } from "@holdfast/protocol";
 import type { State } from "@holdfast/ui";

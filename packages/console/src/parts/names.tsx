@@ -1,4 +1,4 @@
-/** Names, ids and times. A name is the user's text: it may hold markup, another writing direction and control characters. */
+/** Renders names, ids and times. A name is untrusted text that may contain markup, bidirectional text and control characters. */
 import type { InvocationSummary } from "@holdfast/client";
 import { Name, shownMoment } from "@holdfast/ui";
 import type { JSX } from "preact";
@@ -6,7 +6,7 @@ import type { JSX } from "preact";
 const PREFIX = "inv_";
 const ID_LENGTH = PREFIX.length + 6;
 
-/** The target of an invocation: `deploy/shop@42/run`. */
+/** Shows the target of an invocation, such as `deploy/shop@42/run`. */
 export function Target({
   of: { service, key, handler },
 }: {
@@ -25,7 +25,7 @@ export function Target({
   );
 }
 
-/** The beginnings by which the ids of one list can be told apart. The command line takes them as well. */
+/** Shortens ids to prefixes that are unique within the list. The CLI also accepts these prefixes. */
 export function shortIds(ids: readonly string[]): readonly string[] {
   const sorted = ids.toSorted();
   const places = new Map(sorted.map((id, index) => [id, index]));

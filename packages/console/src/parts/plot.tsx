@@ -1,4 +1,4 @@
-/** Values over time. It knows nothing of what they mean. Pointing at it, or the arrow keys, read one interval. */
+/** A generic time series plot. Hovering or using the arrow keys shows the values of one interval. */
 import { shownLine } from "@holdfast/protocol";
 import { shownMoment } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
@@ -6,9 +6,9 @@ import { useState } from "preact/hooks";
 
 export type PlotLine = {
   readonly name: string;
-  /** Default: the colour of text. */
+  /** The line's color. Defaults to the text color. */
   readonly tone?: "retry" | "stop";
-  /** By the start of their interval. */
+  /** The values, keyed by the start time of their interval. */
   readonly values: ReadonlyMap<number, number>;
 };
 
@@ -16,18 +16,18 @@ export type PlotRange = { readonly from: number; readonly to: number; readonly s
 
 type PlotProps = {
   readonly title: string;
-  /** What it says, in words, for those who would rather read. */
+  /** A text summary of the plot. */
   readonly children: ComponentChildren;
   readonly range: PlotRange;
   readonly lines: readonly PlotLine[];
   readonly marks?: ReadonlyArray<{ readonly at: number; readonly name: string }>;
   readonly shown: (value: number) => string;
-  /** An interval without a value is 0. Default: it is unknown, and the line goes past it. */
+  /** If true, an interval without a value counts as 0. By default, its value is unknown and the line continues across it. */
   readonly counts?: boolean;
 };
 
 const SIZE = 100;
-/** A line at the very top would look like a border. */
+/** Leaves headroom, because a line at the very top would look like a border. */
 const HEIGHT_USED = 88;
 const MOVES: Readonly<Record<string, number>> = {
   ArrowLeft: -1,
@@ -46,7 +46,7 @@ export function Plot(props: PlotProps): JSX.Element {
   const times = Array.from({ length: last + 1 }, (_, step) => from + step * stepMs);
   const top = Math.max(0, ...lines.flatMap(({ values }) => [...values.values()]));
   const x = (at: number): number => ((at - from) / (times.length * stepMs)) * SIZE;
-  // A value stands in the middle of its interval.
+  // Each value is drawn in the middle of its interval.
   const pathOf = (line: PlotLine): string =>
     pathThrough(
       times.map((at) => [x(at + stepMs / 2), valueAt(props, line, at)]),
@@ -106,7 +106,10 @@ function valueAt({ counts = false }: PlotProps, { values }: PlotLine, at: number
   return values.get(at) ?? (counts ? 0 : undefined);
 }
 
-/** A single point is a dot. Through intervals without a value the line stays level: a slope would begin before its cause. */
+/**
+ * Builds the SVG path. A single point is drawn as a dot. The line stays level across intervals without a value, because a
+ * slope would show a change before it happened.
+ */
 function pathThrough(
   points: ReadonlyArray<readonly [x: number, value: number | undefined]>,
   top: number,
@@ -121,7 +124,7 @@ function pathThrough(
   return path;
 }
 
-/** "14:00:00: calls 12, release of dp_1" */
+/** Formats the values of one interval, such as "14:00:00: calls 12, release of dp_1". */
 function readingAt(props: PlotProps, at: number): string {
   const { range, lines, marks = [], shown } = props;
   const values = lines.map((line) => {

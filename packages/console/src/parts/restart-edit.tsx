@@ -1,4 +1,4 @@
-/** What an operator changes for many restarts, and what they would then keep and do again. */
+/** The form for editing the input or a step result in a bulk restart, and the table of steps that would be kept or repeated. */
 import type { BulkRequest } from "@holdfast/client";
 import type { RestartStepCount } from "@holdfast/protocol";
 import { errorText, fieldOf, Name, shownCount } from "@holdfast/ui";
@@ -11,7 +11,7 @@ import { Problem } from "./use-work.tsx";
 export type RestartEdit = Pick<BulkRequest, "patch" | "result">;
 
 type EditFormProps = {
-  /** Something was typed that is not in the plan yet. */
+  /** Called when the operator types something that the plan does not yet reflect. */
   readonly onTyped: () => void;
   readonly onEdit: (edit: RestartEdit) => void;
 };

@@ -1,12 +1,12 @@
 import type { InvocationSummary } from "@holdfast/client";
 import { capitalized, inOneLine, invocationNote, shortText } from "@holdfast/protocol";
 
-/** It stands in headings and rows. The page of the invocation has more of a failure below. */
+/** The maximum length of a sentence in a heading or row. The invocation's page shows more of a failure further down. */
 const LENGTH_MAX = 500;
 
-/** Why the invocation does not go on, or the failure with which it ended. Empty if there is nothing to say. */
+/** Returns why the invocation is waiting, or the failure that it completed with. Returns an empty string if there is neither. */
 export function sentenceOf(summary: InvocationSummary): string {
   const note = inOneLine(shortText(invocationNote(summary), LENGTH_MAX));
-  // The message of a failure stays as it was written.
+  // A failure message keeps its original capitalization.
   return summary.status === "completed" ? note : capitalized(note);
 }

@@ -1,4 +1,4 @@
-/** An input or a result, as far as the server shows it. */
+/** Shows an input or a result, to the extent that the server includes it. */
 import { counted, type ValuePreview } from "@holdfast/protocol";
 import { shownLine, shownLines } from "@holdfast/protocol";
 import type { JSX } from "preact";
@@ -19,7 +19,7 @@ export function StoredValue({ label, value }: StoredValueProps): JSX.Element {
         </span>
       </figcaption>
       {hidden === true && <p>You may not see inputs and results.</p>}
-      {/* Can be scrolled by keyboard, too. */}
+      {/* `tabIndex` allows scrolling with the keyboard. */}
       {bytes > 0 && hidden !== true && (
         <pre tabIndex={0} aria-label={shownLine(label)} dir="auto">
           {shownLines(shown)}

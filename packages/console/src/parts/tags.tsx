@@ -1,4 +1,4 @@
-/** Tags of invocations, each as a link to the list of all that have it. */
+/** Shows invocation tags, each as a link to the list of all invocations with that tag. */
 import { formatTagFilter, type Tags, type TagValues } from "@holdfast/protocol";
 import { linkTo, Name, shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
@@ -6,7 +6,7 @@ import type { JSX } from "preact";
 type TagLinkProps = {
   readonly name: string;
   readonly value: string;
-  /** The query of the list without this tag, and the tags that it has. */
+  /** The list's current query, without this tag. `others` holds the tags that the list is already filtered by. */
   readonly query?: Readonly<Record<string, string | undefined>>;
   readonly others?: Tags | undefined;
 };
@@ -19,7 +19,7 @@ export function TagLink({ name, value, query, others }: TagLinkProps): JSX.Eleme
   );
 }
 
-/** "customer: ada 12, bob 3, and 18 more" */
+/** Shows a tag's most frequent values, such as "customer: ada (12), bob (3), and 18 more". */
 export function TagCounts({
   name,
   values: { distinct, top },

@@ -1,4 +1,4 @@
-/** Work that begins with a press. Until it is done, its buttons are off; what went wrong is said. */
+/** Tracks an async action that a button starts. Its buttons are disabled until it finishes, and any error is shown. */
 import { shownLine } from "@holdfast/protocol";
 import { errorText, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
@@ -9,7 +9,7 @@ type Work = {
   readonly problem: string | undefined;
   readonly setProblem: (problem: string | undefined) => void;
   readonly perform: (work: () => Promise<void>) => Promise<void>;
-  /** For the `onSubmit` of a form. */
+  /** Wraps an action as a form's `onSubmit` handler. */
   readonly submitting: (work: (event: SubmitEvent) => Promise<void>) => (event: SubmitEvent) => void;
 };
 

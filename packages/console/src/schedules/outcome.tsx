@@ -1,4 +1,4 @@
-/** What became of a due time, as a mark and in words. */
+/** Shows the outcome of an occurrence as an icon and text. */
 import type { ScheduleTime } from "@holdfast/client";
 import { scheduleOutcomeText } from "@holdfast/protocol";
 import { Name, StateMark, type State } from "@holdfast/ui";

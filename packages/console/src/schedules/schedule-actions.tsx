@@ -1,4 +1,4 @@
-/** What an operator can do with one schedule. */
+/** The actions that an operator can take on a schedule. */
 import type { ScheduleInfo } from "@holdfast/client";
 import { counted, scheduleOutcomeText } from "@holdfast/protocol";
 import { fieldOf, goTo, Question, shownCount } from "@holdfast/ui";

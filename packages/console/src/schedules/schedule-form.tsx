@@ -1,4 +1,4 @@
-/** Creates a schedule, or shows when it would run. */
+/** A form that creates a schedule or previews when it would run. */
 import type { ScheduleInfo, ScheduleOptions } from "@holdfast/client";
 import { decodeValue, OVERLAPS } from "@holdfast/protocol";
 import { fieldOf, goTo } from "@holdfast/ui";
@@ -11,7 +11,7 @@ import { Problem, useWork } from "../parts/use-work.tsx";
 import { NextTimes } from "./next-times.tsx";
 import { ScheduleWarnings } from "./schedule-warnings.tsx";
 
-/** Each option that is a text, with its label and what to type. */
+/** The string options, each with its label and a hint. */
 const FIELDS = [
   ["cron", "Cron expression", "0 2 * * MON-FRI"],
   ["zone", "Time zone", "Europe/Berlin; UTC if it is empty"],
@@ -112,7 +112,7 @@ function Fields(): JSX.Element {
   );
 }
 
-/** The server checks them. */
+/** Reads the options from the form. The server validates them. */
 function optionsIn(event: SubmitEvent): ScheduleOptions {
   const texts = [...FIELDS.map(([name]) => name), "overlap"].map(
     (name) => [name, fieldOf(event, name)] as const,

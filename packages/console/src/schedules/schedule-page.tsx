@@ -1,4 +1,4 @@
-/** One schedule: its settings, its next times, and what became of the past ones. */
+/** The page of one schedule: its settings, its next occurrences, and the outcomes of past occurrences. */
 import type { ScheduleInfo, ScheduleTime } from "@holdfast/client";
 import { scheduleTargetText, scheduleTimingText } from "@holdfast/protocol";
 import { linkTo, Name, shownCount } from "@holdfast/ui";

@@ -1,4 +1,4 @@
-/** All schedules, each with its next time and its last outcome. */
+/** Lists all schedules, each with its next occurrence and last outcome. */
 import type { ScheduleInfo } from "@holdfast/client";
 import { scheduleStatusText, scheduleTargetText, scheduleTimingText } from "@holdfast/protocol";
 import { fieldOf, goTo, linkTo, Name, queryText, shownCount, StateMark, type Place } from "@holdfast/ui";

@@ -1,4 +1,4 @@
-/** Schedules are created, run, paused, backfilled and deleted. */
+/** Tests creating, running, pausing, backfilling and deleting schedules. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 
@@ -17,7 +17,7 @@ const reports = service("reports", {
 describe("schedules in the console", IN_BROWSER, () => {
   const harness = new ConsoleHarness([reports]);
 
-  test("one is created, run, paused, backfilled and deleted", async () => {
+  test("a schedule is created, run, paused, backfilled and deleted", async () => {
     const { schedules } = harness.holdfast.admin;
     const page = await harness.open("/schedules");
     await heading(page, "1 schedule");
@@ -59,7 +59,7 @@ describe("schedules in the console", IN_BROWSER, () => {
     await heading(page, "1 schedule");
   });
 
-  test("no page is hard to read, to hear, or wider than the window", async () => {
+  test("every page is legible, works with a screen reader and fits the window", async () => {
     const { schedules } = harness.holdfast.admin;
     await schedules.create("w".repeat(200), reports.nightly, {
       every: "1d",

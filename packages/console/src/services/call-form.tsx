@@ -1,4 +1,4 @@
-/** Calls a handler from the page, and shows what comes of it. */
+/** A form that calls a handler and shows the outcome. */
 import {
   parseDuration,
   shownLine,
@@ -105,7 +105,7 @@ function Text({ name, label, hint, isRequired = false }: TextProps): JSX.Element
   );
 }
 
-/** What the invocation does, until it has ended. */
+/** Shows the invocation's progress until it completes, and then its outcome. */
 function Outcome({ sent: { id, isKnown } }: { readonly sent: Sent }): JSX.Element {
   const { admin } = useSession();
   const [isOver, setIsOver] = useState(false);

@@ -1,4 +1,4 @@
-/** The invocations and schedules that are not known to be compatible with some code. */
+/** Lists the invocations and schedules that a replay check did not find compatible. */
 import { checkSentence, scheduleSentence, type CheckGroup, type CheckReport } from "@holdfast/protocol";
 import { linkTo, Name, shownCount, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";

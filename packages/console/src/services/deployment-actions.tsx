@@ -1,4 +1,4 @@
-/** What can be done with one deployment. What would break or lose something is said, and asked for once more. */
+/** The actions on a deployment. A destructive action explains its consequences and asks for confirmation. */
 import { HoldfastClientError, type AdminClient, type DeploymentInfo } from "@holdfast/client";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -26,7 +26,7 @@ export function DeploymentActions({
   const { isBusy, problem, perform } = useWork();
   if (!useMay("operator")) return null;
 
-  /** What was done, or what has to be asked before. */
+  /** Runs an action, which returns either a result message or a question to ask first. */
   const go = (work: () => Promise<string | Question>): Promise<void> =>
     perform(async () => {
       const answer = await work();

@@ -1,4 +1,4 @@
-/** What is asked before something is done with a deployment. */
+/** The confirmation forms for actions on a deployment. */
 import type { AdminClient, DeploymentInfo } from "@holdfast/client";
 import { fieldOf, REASON_FIELD, ReasonField } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
@@ -12,7 +12,7 @@ type QuestionProps<Of extends Question = Question> = {
   readonly deployment: DeploymentInfo;
   readonly isBusy: boolean;
   readonly onLeave: () => void;
-  /** `work` says what was done. */
+  /** Called on confirmation. `work` performs the action and returns a result message. */
   readonly onAnswer: (work: () => Promise<string>) => void;
 };
 
@@ -72,7 +72,7 @@ function Move({ deployment: { id, url }, ...rest }: QuestionProps): JSX.Element 
   );
 }
 
-/** Says what was done. `admin` sends the reason along. */
+/** Performs an action and returns a result message. `admin` sends the operator's reason with each request. */
 type Work = (admin: AdminClient, event: SubmitEvent) => Promise<string>;
 
 type PanelProps = Pick<QuestionProps, "onLeave" | "onAnswer"> & {

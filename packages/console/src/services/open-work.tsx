@@ -1,4 +1,4 @@
-/** What open invocations need of the code: a version that nobody serves, and names of `ctx.since`. */
+/** Shows what in-flight invocations require of the code: versions that no deployment serves, and `ctx.since` names. */
 import type { SinceName } from "@holdfast/client";
 import { sinceVerdict, unservedHeadline } from "@holdfast/protocol";
 import { linkTo, Name } from "@holdfast/ui";
@@ -12,7 +12,10 @@ import { CheckGroups } from "./check-groups.tsx";
 
 const EVERY_MS = 15_000;
 
-/** `deployments`: their ids, as one text. It asks again at once when they change. */
+/**
+ * Lists the invocations whose version no deployment serves. `deployments` is the joined deployment ids, and a change to it
+ * triggers an immediate refetch.
+ */
 export function Unserved({ deployments }: { readonly deployments: string }): JSX.Element | null {
   const { admin } = useSession();
   const { value } = useAnswer(() => admin.deployments.unserved(), [deployments], EVERY_MS);
@@ -25,7 +28,7 @@ export function Unserved({ deployments }: { readonly deployments: string }): JSX
   );
 }
 
-/** Only on request, because the answer replays every open journal. */
+/** Lists the `ctx.since` names. This runs only on request, because the server replays every in-flight journal. */
 export function SinceNames(): JSX.Element {
   const { admin } = useSession();
   const [names, setNames] = useState<readonly SinceName[]>();

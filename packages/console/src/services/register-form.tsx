@@ -1,4 +1,4 @@
-/** Registers the services at an address, after it has said what that changes. */
+/** A form that registers the services at an address, after showing what would change. */
 import { fieldOf } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";

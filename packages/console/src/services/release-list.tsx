@@ -1,4 +1,7 @@
-/** The release history of a service, with the health of each release and a rollback to those that are still registered. */
+/**
+ * Shows the release history of a service, with the health of each release and a rollback button for those that are still
+ * registered.
+ */
 import type { ReleaseCause, ReleaseHealth, ReleaseInfo } from "@holdfast/protocol";
 import { Name, shownMoment, StateMark, type State } from "@holdfast/ui";
 import type { JSX } from "preact";
@@ -8,7 +11,7 @@ import { useAnswer } from "../frame/use-answer.ts";
 import { RollBackButton } from "./ways-out.tsx";
 
 const EVERY_MS = 5_000;
-/** Older releases are behind a disclosure. */
+/** The number of releases shown. Older releases are collapsed. */
 const SHOWN = 5;
 
 const MARKS: Readonly<Record<ReleaseHealth, Pick<State, "mark" | "tone">>> = {

@@ -1,4 +1,7 @@
-/** One roll back: the server says what would go back and what would stay, someone decides, and the answer names the way to undo it. */
+/**
+ * The rollback dialog. It shows what would move and what would stay, asks for confirmation, and then offers to undo the
+ * rollback.
+ */
 import type { RollBack } from "@holdfast/client";
 import {
   confirmedFrom,
@@ -114,7 +117,7 @@ function Done({ rollBack, because, onAsk, onChange, onEnd }: DoneProps): JSX.Ele
   const [pauses, setPauses] = useState(rollBack.pauses);
   return (
     <>
-      {/* The button that had the focus is gone. */}
+      {/* Focus the heading, because the button that had the focus is gone. */}
       <h2 id="way-out" tabIndex={-1} ref={focus}>
         {services.map(({ service }) => service).join(", ")} {services.length === 1 ? "is" : "are"} rolled back
       </h2>

@@ -1,4 +1,4 @@
-/** One service: its handlers with the options in force, and a form to call each. */
+/** The page of one service: its handlers with their effective options, and a form to call each handler. */
 import {
   counted,
   formatDuration,

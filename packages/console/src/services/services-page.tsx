@@ -1,4 +1,4 @@
-/** What can be called, and the deployments that do the work. */
+/** Lists the callable services and the deployments that serve them. */
 
 import type { AdminClient, DeploymentInfo, ServiceInfo } from "@holdfast/client";
 import { OPEN_STATUSES, counted } from "@holdfast/protocol";
@@ -157,7 +157,7 @@ function Deployment({ deployment, replaced, now, onDone }: DeploymentProps): JSX
   );
 }
 
-/** How much of the work of an old deployment is done, as far as it is still known. */
+/** Shows the drain progress of an old deployment, based on the completed invocations that are still retained. */
 function Drain({ id, open }: { readonly id: string; readonly open: number }): JSX.Element | null {
   const { admin } = useSession();
   const { value } = useAnswer(
