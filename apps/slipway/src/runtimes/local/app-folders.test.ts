@@ -23,7 +23,7 @@ type Files = Readonly<Record<string, string>>;
 const SQLITE = "SQLite format 3\0";
 const SOURCE: Files = { "server.js": "listen()", "uploads/.gitkeep": "", "node_modules/left/index.js": "" };
 
-/** The folders of a data directory. The artifact "1" is what `artifacts` has as "1". */
+/** Opens the application directories of a data directory. An artifact's digest is its key in `artifacts`. */
 function open(
   t: TestContext,
   artifacts: Readonly<Record<string, Files>> = { v1: SOURCE, v2: SOURCE, v3: SOURCE },
@@ -60,16 +60,16 @@ function write(folder: string, files: Files): void {
   }
 }
 
-it("nothing is unpacked ahead while the regions delete what an earlier Slipway has left", async (t) => {
+it("nothing is unpacked in advance while the regions clean up after the previous Slipway process", async (t) => {
   const { folders, has } = open(t);
   const prepared = folders.prepare({ deployment: "v2", artifact: "v2", files: "shop" });
-  await folders.deleteFiles("shop"); // It would delete what was unpacked: work for one environment is done in order.
+  await folders.deleteFiles("shop"); // Operations on one environment run in order, so this would delete anything already unpacked.
   folders.sorted("fra");
   await prepared;
   assert.equal(has("v2", "server.js"), "listen()");
 });
 
-it("a worker starts again during a backup, without interrupting it", async (t) => {
+it("a worker restarts during a backup without interrupting it", async (t) => {
   const { folders, start } = open(t);
   for (const name of ["fra.0", "fra.mail.0"]) {
     await start("v1", name);
@@ -81,7 +81,7 @@ it("a worker starts again during a backup, without interrupting it", async (t) =
   });
 });
 
-describe("files that an application creates where it runs", () => {
+describe("files that an application creates in its working directory", () => {
   it("reach a version whose programs could not start at first", async (t) => {
     const artifacts = { v1: SOURCE, v2: { "server.js": "", "server.js/cannot be written": "" } as Files };
     const { start, stop, app, has } = open(t, artifacts);
@@ -94,7 +94,7 @@ describe("files that an application creates where it runs", () => {
     assert.equal(has("v2", "orders.json"), "[1]");
   });
 
-  it("count for a version that started beside theirs, so that the next one starts alone and gets them", async (t) => {
+  it("are reported for a concurrently started version, so that the next one starts alone and receives them", async (t) => {
     const { start, stop, app, has, folders } = open(t);
     await start("v1");
     await start("v2");
@@ -106,7 +106,7 @@ describe("files that an application creates where it runs", () => {
     assert.equal(has("v1", "late.png"), "upload");
   });
 
-  it("are there in the next version, and again after a roll back", async (t) => {
+  it("are present in the next version, and again after a rollback", async (t) => {
     const { start, stop, app, has, folders, directory } = open(t);
     await start("v1");
     assert.equal(await folders.keepsFiles("v1"), false);
@@ -132,7 +132,7 @@ describe("files that an application creates where it runs", () => {
     assert.equal(has("v1", "notes.db"), "two");
   });
 
-  it("do not count when they can be made again", async (t) => {
+  it("are ignored if they can be regenerated", async (t) => {
     const built = { ...SOURCE, ".next/server/index.html": "1", "dist/server.js": "listen()" };
     const { start, stop, app, has, folders } = open(t, { v1: built, v2: built });
     await start("v1");
@@ -156,7 +156,7 @@ describe("files that an application creates where it runs", () => {
     assert.equal(has("v1", "dist/notes.db"), "beside the program");
   });
 
-  it("count whatever their names, in folders that are there to be filled", async (t) => {
+  it("are kept regardless of their names in placeholder and upload directories", async (t) => {
     const source = {
       ...SOURCE,
       "inbox/.gitkeep": "",
@@ -197,7 +197,7 @@ describe("files that an application creates where it runs", () => {
     assert.equal(has("v2", "notes.db"), "written meanwhile");
   });
 
-  it("replace what a new version has in their place, with everything that belongs to a database", async (t) => {
+  it("replace the new version's files at the same paths, including a database's auxiliary files", async (t) => {
     const local = { "notes.db": `${SQLITE}of the developer`, "notes.db-wal": "of the developer" };
     const { start, stop, app, has } = open(t, {
       v1: SOURCE,
@@ -219,7 +219,7 @@ describe("files that an application creates where it runs", () => {
     assert.equal(has("v3", "notes.db"), `${SQLITE}of customers`);
   });
 
-  it("do not stand in the way of the next version when one has a name that cannot be spelled", async (t) => {
+  it("do not block the next version when one has a name that is not valid UTF-8", async (t) => {
     const { start, stop, app, has, directory } = open(t);
     await start("v1");
     write(app("v1"), { "notes.db": "customers" });
@@ -230,7 +230,7 @@ describe("files that an application creates where it runs", () => {
     assert.equal(readdirSync(join(directory, "files/shop/aside")).length, 1);
   });
 
-  it("include a database that came with the source once the application has changed it, and no other file", async (t) => {
+  it("include a database from the source once the application has modified it, but no other source file", async (t) => {
     const first = { ...SOURCE, "shop.db": `${SQLITE}empty`, "config.json": "1" };
     const { start, stop, app, has } = open(t, { v1: first, v2: first });
     await start("v1");
@@ -241,14 +241,14 @@ describe("files that an application creates where it runs", () => {
     assert.equal(has("v2", "config.json"), "1");
   });
 
-  // v2 starts beside v1, because v1 has written nothing.
+  // v2 starts alongside v1, because v1 has written nothing.
   for (const next of ["v1", "v3"]) {
     for (const order of [
       ["v1", "write", "v2"],
       ["write", "v1", "v2"],
       ["write", "v2", "v1"],
     ]) {
-      it(`reach ${next} from a version that started beside the first one (${order.join(", ")})`, async (t) => {
+      it(`reach ${next} from a version that started alongside the first one (${order.join(", ")})`, async (t) => {
         const { start, stop, app, has, folders } = open(t);
         await start("v1");
         await start("v2");
@@ -261,7 +261,7 @@ describe("files that an application creates where it runs", () => {
     }
   }
 
-  it("return to their version when it starts again beside a warm one", async (t) => {
+  it("return to their version when it restarts alongside a warm one", async (t) => {
     const { start, stop, app, has, directory } = open(t);
     await start("v1");
     await start("v2");
@@ -273,7 +273,7 @@ describe("files that an application creates where it runs", () => {
     assert.equal(has("v2", "orders.db"), "customers");
   });
 
-  it("are not those of a version that failed beside a live one without files", async (t) => {
+  it("exclude those of a version that failed alongside a live version without files", async (t) => {
     const { start, stop, app, folders } = open(t);
     await start("v0");
     await start("v1");
@@ -318,7 +318,7 @@ describe("files that an application creates where it runs", () => {
     assert.equal(has("v3", "orders.db"), "customers");
   });
 
-  it("are passed on from a folder that an earlier release of Slipway unpacked", async (t) => {
+  it("are passed on from a directory that an earlier release of Slipway unpacked", async (t) => {
     const { start, stop, app, has } = open(t);
     await start("v1");
     await start("v2");
@@ -338,7 +338,7 @@ describe("files that an application creates where it runs", () => {
     assert.equal(await folders.keepsFiles("v2"), true);
   });
 
-  it("go back in a rollback if they are newer than what the earlier version wrote after it was replaced", async (t) => {
+  it("are carried back in a rollback if they are newer than what the earlier version wrote after it was replaced", async (t) => {
     const { start, stop, app, has, folders } = open(t);
     await start("v1");
     await start("v2");
@@ -352,7 +352,7 @@ describe("files that an application creates where it runs", () => {
     assert.equal(has("v1", "orders.db"), "customers");
   });
 
-  it("stay with the version that has them while another one runs beside it", async (t) => {
+  it("stay with the version that owns them while another version runs concurrently", async (t) => {
     const { start, stop, app, has, directory } = open(t);
     await start("v1");
     write(app("v1"), { "notes.db": "customers" });
@@ -371,7 +371,7 @@ describe("files that an application creates where it runs", () => {
   });
 });
 
-it("what an application had written under commit 8fc2ad8 goes on", async (t) => {
+it("files that an application wrote under commit 8fc2ad8 are carried over", async (t) => {
   const { start, has, directory, folders } = open(t);
   write(join(directory, "regions/fra/v1/app"), { ...SOURCE, "notes.db": "customers" });
   await start("v1");
@@ -381,8 +381,8 @@ it("what an application had written under commit 8fc2ad8 goes on", async (t) => 
   assert.equal(has("v2", "notes.db"), "customers");
 });
 
-describe("a crash while files move", () => {
-  it("out of the old version loses none", async (t) => {
+describe("a crash while files are moving", () => {
+  it("out of the old version loses no files", async (t) => {
     const { start, app, has, directory, folders } = open(t);
     await start("v1");
     write(app("v1"), { "notes.db": "still here" });
@@ -392,7 +392,7 @@ describe("a crash while files move", () => {
     assert.deepEqual([has("v2", "notes.db"), has("v2", "uploads/a.png")], ["still here", "moved"]);
   });
 
-  it("into the new version loses none, whichever version starts next", async (t) => {
+  it("into the new version loses no files, whichever version starts next", async (t) => {
     for (const next of ["v2", "v3"]) {
       const { start, app, has, directory, folders } = open(t);
       await start("v2");
@@ -404,7 +404,7 @@ describe("a crash while files move", () => {
     }
   });
 
-  it("while an artifact is unpacked leaves nothing that counts as created", async (t) => {
+  it("out of an artifact during unpacking leaves nothing that counts as created", async (t) => {
     const { start, app, folders } = open(t);
     write(app("v1"), { "half.js": "" });
     await start("v1");
@@ -414,7 +414,7 @@ describe("a crash while files move", () => {
 });
 
 describe("the files of an environment", () => {
-  it("have a size, are closed to others, and are deleted with the environment only", async (t) => {
+  it("have a size, are private, and are deleted only with the environment", async (t) => {
     const { start, stop, app, folders, directory } = open(t);
     const { data = "" } = await start("v1");
     write(data, { "big.bin": "12345" });
@@ -432,7 +432,7 @@ describe("the files of an environment", () => {
   });
 });
 
-it("knows restored files before the folder of the live version is unpacked", async (t) => {
+it("reports restored files before the live version's directory is unpacked", async (t) => {
   const { directory, folders } = open(t);
   assert.equal(await folders.keepsFiles("v1", "shop"), false);
   write(join(directory, "files", "shop", "app"), { "shop.db": SQLITE });

@@ -11,43 +11,44 @@ import { filesWithin, hasFile } from "./files-within.ts";
 import { VersionFolder } from "./version-folder.ts";
 
 const PRIVATE = { recursive: true, mode: 0o700 };
-/** A program that was just killed may still hold its files, on some systems. */
+/** On some systems, a program that was just killed may still hold its files open. */
 const DELETE = { recursive: true, force: true, maxRetries: 5 };
 
 export interface AppFoldersOptions {
   readonly store: TreeStore;
   /** The data directory. */
   readonly directory: string;
-  /** Names of all regions. */
+  /** The names of all regions. */
   readonly regions: readonly string[];
 }
 
-/** Where an instance runs. */
+/** The directories that an instance uses. */
 export interface AppFolder {
   /** The unpacked artifact. */
   readonly root: string;
-  /** Files that survive deployments. */
+  /** The directory for files that persist across deployments. */
   readonly data: string | undefined;
 }
 
 /**
- * The folders that applications run in: `apps/<deployment>`. All instances of a deployment on this machine run in the same one, so
- * they see the same files. Those that survive deployments are in `files/<environment>` (`environment-files.ts`).
+ * Manages the directories that applications run in, `apps/<deployment>`. All instances of a deployment on this machine share
+ * one directory, so they see the same files. Files that persist across deployments are in `files/<environment>` (see
+ * `environment-files.ts`).
  */
 export class AppFolders {
   readonly #store: TreeStore;
   readonly #apps: string;
   readonly #files: string;
-  /** What is being deleted. Nobody waits for that: dependencies have many files. */
+  /** Holds directories that are being deleted. Deletion runs in the background, because dependencies have many files. */
   readonly #trash: string;
   readonly #old: string;
   readonly #regions: readonly string[];
-  /** The last work for each environment, or deployment without files. One follows the other. */
+  /** The most recent operation for each environment, or for each deployment without files. Operations run sequentially. */
   readonly #work = new Map<string, Promise<unknown>>();
-  /** Regions that have not said yet which instances of an earlier Slipway go on. */
+  /** Regions that have not yet decided which instances of the previous Slipway process to keep. */
   readonly #unsorted: Set<string>;
   readonly #sorted = Promise.withResolvers<void>();
-  /** Resolves when all regions have said it. Before, an instance that is no longer wanted may use files that a new one needs. */
+  /** Resolves when all regions have decided. Until then, an obsolete instance may be using files that a new one needs. */
   readonly whenSorted: Promise<void> = this.#sorted.promise;
 
   constructor({ store, directory, regions }: AppFoldersOptions) {
@@ -60,32 +61,36 @@ export class AppFolders {
     this.#old = join(directory, "regions", regions[0] ?? "");
   }
 
-  /** The region has asked the instances of an earlier Slipway to end that are no longer wanted. */
+  /** Called when a region has asked the previous Slipway process's obsolete instances to stop. */
   sorted(region: string): void {
     this.#unsorted.delete(region);
     if (this.#unsorted.size > 0) return;
     this.#sorted.resolve();
-    void this.#emptyTrash(); // It handles its errors.
+    void this.#emptyTrash(); // It handles its own errors.
   }
 
   noteLive(deployment: string): void {
     this.#versionOf(deployment).markLive();
   }
 
-  /** Unpacks the artifact of a deployment, so that its first instance starts at once. */
+  /** Unpacks a deployment's artifact in advance, so that its first instance starts immediately. */
   async prepare(spec: VersionSpec): Promise<void> {
-    // After a crash, workflows go on while the regions sort. These would take a half-unpacked folder for a leftover, and delete it.
+    // After a crash, workflows resume while the regions are cleaning up. A region would mistake a half-unpacked directory
+    // for a leftover and delete it.
     await this.whenSorted;
     return this.#alone(spec.files ?? spec.deployment, () => this.#unpack(spec));
   }
 
-  /** Makes everything ready for an instance to start. It uses the folder until it leaves, also beyond the end of this process. */
+  /**
+   * Prepares the directories for an instance. The instance counts as a user of the directory until `leave` is called, even
+   * across Slipway restarts.
+   */
   async enter(spec: InstanceSpec, instance: string): Promise<AppFolder> {
     const { deployment, files } = spec;
     const version = this.#versionOf(deployment);
     const environment = files === undefined ? undefined : new EnvironmentFiles(this.#files, files);
     const folder = { root: version.app, data: environment?.data };
-    // Nothing moves then. So a worker that ends again and again neither waits for a backup nor interrupts it.
+    // No files move in this case, so a crash-looping worker neither waits for a backup nor interrupts it.
     if (existsSync(this.homeOf(deployment, instance)) && (await this.#hasCompany(version, instance)))
       return folder;
     return this.#alone(files ?? deployment, async () => {
@@ -96,24 +101,25 @@ export class AppFolders {
       await mkdir(environment.data, PRIVATE);
       const others = (await this.#versionsOf(files)).filter((other) => other.deployment !== deployment);
       const users = await Promise.all(others.map((other) => other.instances()));
-      // An instance of the same version has brought the files.
+      // Another instance of the same version has already moved the files in.
       if (await this.#hasCompany(version, instance)) return folder;
       const isAlone = users.flat().length === 0;
       if (isAlone) for (const other of others) await this.#putAway(other, true);
-      // Beside another version, it gets only its own files. Without them, it would overwrite them when it stops.
+      // While another version is running, this version gets only the files that it owns. Without them, it would overwrite
+      // them when it stops.
       if (isAlone || environment.owner === deployment) await environment.moveInto(version);
       return folder;
     });
   }
 
-  /** The instance has ended for good. */
+  /** Called when an instance has stopped permanently. */
   async leave(deployment: string, instance: string): Promise<void> {
     await rm(this.homeOf(deployment, instance), DELETE);
   }
 
   /**
-   * Deletes the folder of a deployment without instances, when the files that it has created are in safety. The last version of an
-   * environment keeps its folder until another one starts: a visitor who wakes it does not wait until it is unpacked.
+   * Deletes the directory of a deployment without instances, after saving the files that it created. An environment's last
+   * version keeps its directory until another version starts, so a request that wakes it does not wait for unpacking.
    */
   clear(deployment: string): Promise<void> {
     const version = this.#versionOf(deployment);
@@ -128,23 +134,26 @@ export class AppFolders {
     });
   }
 
-  /** The environment whose files a deployment uses. */
+  /** Returns the environment whose files a deployment uses. */
   filesOf(deployment: string): string | undefined {
     return this.#versionOf(deployment).read()?.files;
   }
 
-  /** Whether a region looks after an instance. The first one does for regions that are no longer there. */
+  /**
+   * Returns true if `region` is responsible for the instance. The first region is responsible for the instances of removed
+   * regions.
+   */
   isOf(region: string, instance: string): boolean {
     const [first] = this.#regions;
     return (this.#regions.find((name) => instance.startsWith(`${name}.`)) ?? first) === region;
   }
 
-  /** An instance's own folder, for what Slipway has to know about it. */
+  /** Returns an instance's own directory, where Slipway stores its state for that instance. */
   homeOf(deployment: string, instance: string): string {
     return join(this.#versionOf(deployment).path, instance);
   }
 
-  /** All deployments that have a folder, with the instances that use it. */
+  /** Lists the deployments that have a directory, with the instances that use it. */
   async list(): Promise<readonly { readonly deployment: string; readonly instances: readonly string[] }[]> {
     const versions = await this.#versions();
     return Promise.all(
@@ -156,8 +165,8 @@ export class AppFolders {
   }
 
   /**
-   * Whether the deployment or an earlier one has written files that the next one needs. After a restore, the deployment has no folder
-   * that names its environment yet, so the caller passes `environment`.
+   * Returns true if this deployment or an earlier one has written files that the next one needs. After a restore, the
+   * deployment has no directory that identifies its environment yet, so the caller passes `environment`.
    */
   async keepsFiles(deployment: string, environment?: string): Promise<boolean> {
     const files = this.filesOf(deployment) ?? environment;
@@ -166,7 +175,10 @@ export class AppFolders {
     return (await this.filesInFolder(deployment, files)).length > 0 || this.#hasCreatedFiles(files);
   }
 
-  /** Whether files are waiting, or are in the folder of the owner or of a version that has been live. */
+  /**
+   * Returns true if there are files waiting for a version, or in the directory of the owner or of a version that has been
+   * live.
+   */
   async #hasCreatedFiles(files: string): Promise<boolean> {
     const { owner } = new EnvironmentFiles(this.#files, files);
     for (const { deployment, hasBeenLive } of await this.#versionsOf(files)) {
@@ -177,8 +189,8 @@ export class AppFolders {
   }
 
   /**
-   * The files and non-empty folders that were created in the deployment's folder. With `environment`, the result includes the files that
-   * wait for a version to start.
+   * Returns the files and non-empty directories that were created in the deployment's directory. With `environment`, the
+   * result also includes the files that are waiting for a version to start.
    */
   async filesInFolder(deployment: string, environment?: string): Promise<readonly string[]> {
     const version = this.#versionOf(deployment);
@@ -190,7 +202,7 @@ export class AppFolders {
     return [...paths];
   }
 
-  /** Size of an environment's files in bytes, wherever they are at the moment. */
+  /** Returns the total size of an environment's files in bytes, wherever they currently are. */
   async sizeOf(files: string): Promise<number> {
     const places = [new EnvironmentFiles(this.#files, files).path];
     for (const version of await this.#versionsOf(files)) {
@@ -202,8 +214,8 @@ export class AppFolders {
   }
 
   /**
-   * No file of the environment moves during `work`, so no version of it starts. `isAwaited` tells whether something waits for
-   * that.
+   * Runs `work` while none of the environment's files can move, which also keeps its versions from starting. `isAwaited`
+   * returns true if another operation is waiting for `work` to finish.
    */
   whileInPlace<Result>(files: string, work: (isAwaited: () => boolean) => Promise<Result>): Promise<Result> {
     const done = this.#alone(files, () => work(() => this.#work.get(files) !== mine));
@@ -211,7 +223,7 @@ export class AppFolders {
     return done;
   }
 
-  /** Deletes an environment's files for ever. None of its instances runs any more. */
+  /** Permanently deletes an environment's files. None of its instances may be running. */
   deleteFiles(files: string): Promise<void> {
     return this.#alone(files, async () => {
       for (const version of await this.#versionsOf(files)) await rm(version.path, DELETE);
@@ -219,7 +231,10 @@ export class AppFolders {
     });
   }
 
-  /** Whether another program of the version has been started. The home of one that a crash or a full disk has kept from that is empty. */
+  /**
+   * Returns true if another program of this version has been started. A program that never started, because of a crash or a
+   * full disk, has an empty home directory.
+   */
   async #hasCompany(version: VersionFolder, instance: string): Promise<boolean> {
     for (const name of await version.instances())
       if (name !== instance && (await entriesOf(this.homeOf(version.deployment, name))).length > 0)
@@ -230,7 +245,7 @@ export class AppFolders {
   async #unpack({ deployment, artifact, image, files }: VersionSpec): Promise<void> {
     const version = this.#versionOf(deployment);
     if (version.read() !== undefined) return;
-    await rm(version.app, DELETE); // What an interrupted attempt left. Nothing has run in it.
+    await rm(version.app, DELETE); // Left by an interrupted attempt. Nothing has run in it.
     await mkdir(version.path, PRIVATE);
     await version.markNew();
     await (image === undefined ? this.#store.unpack(artifact, version.app) : mkdir(version.app, PRIVATE));
@@ -238,8 +253,8 @@ export class AppFolders {
   }
 
   /**
-   * Until commit 8fc2ad8, instances ran in `regions/<region>/<deployment>/app`. What the first of them has created there goes on. What
-   * others have created stays where it is.
+   * Migrates the old layout. Until commit 8fc2ad8, instances ran in `regions/<region>/<deployment>/app`. Files created in
+   * the first region are carried over. Files created in other regions stay where they are.
    */
   async #adoptOldFolder(version: VersionFolder): Promise<void> {
     const old = join(this.#old, version.deployment);
@@ -250,18 +265,19 @@ export class AppFolders {
     await rm(old, DELETE);
   }
 
-  /** Deletes what an earlier process had no time for. */
+  /** Finishes the deletions that an earlier process did not complete. */
   async #emptyTrash(): Promise<void> {
     for (const { name } of await entriesOf(this.#trash).catch(() => [])) {
-      await rm(join(this.#trash, name), DELETE).catch(() => undefined); // At the next start.
+      await rm(join(this.#trash, name), DELETE).catch(() => undefined); // Retried at the next start.
     }
   }
 
-  /** `isIdle`: no version of the environment is running. */
+  /** `isIdle` is true if no version of the environment is running. */
   async #putAway(version: VersionFolder, isIdle = false): Promise<void> {
     const files = version.read()?.files;
     if (files !== undefined) {
-      // A version that was never live passes on its files only if nothing runs and no other version has files to pass on.
+      // A version that was never live passes on its files only if no version is running and no other version has files to
+      // pass on.
       const keepsOwnership = async (owner: string): Promise<boolean> =>
         version.hasBeenLive
           ? (await this.#versionOf(owner).instances()).length > 0 &&
@@ -271,8 +287,8 @@ export class AppFolders {
     }
     await mkdir(this.#trash, PRIVATE);
     const path = join(this.#trash, randomUUID());
-    await rename(version.path, path).catch(() => undefined); // It was never made.
-    rm(path, DELETE).catch(() => undefined); // At the next start.
+    await rename(version.path, path).catch(() => undefined); // The directory was never created.
+    rm(path, DELETE).catch(() => undefined); // Retried at the next start.
   }
 
   #versionOf(deployment: string): VersionFolder {
@@ -290,7 +306,7 @@ export class AppFolders {
   async #alone<Result>(key: string, work: () => Promise<Result>): Promise<Result> {
     const before = this.#work.get(key);
     const mine = (async () => {
-      await before?.catch(() => undefined); // Its caller has the error.
+      await before?.catch(() => undefined); // Its own caller receives the error.
       return work();
     })();
     this.#work.set(key, mine);

@@ -1,10 +1,10 @@
 /**
- * Which files an application has created in the folder that it runs in, and how they get to its next version.
+ * Determines which files an application has created in its working directory, and moves them to its next version.
  *
- * What an application creates in a folder of its artifact is judged by its name: it is data, unless the name says that it can be
- * made again. A folder that it creates is data as a whole, because names mean something else in there: the `000005.log` of a LevelDB
- * is no log. So is a folder that the artifact only has to be filled: one that came empty, or is named for uploads. A file of its
- * artifact that it changes is not data, unless it is an SQLite database.
+ * A new entry in one of the artifact's directories is data, unless its name shows that it can be regenerated. A new
+ * directory is data as a whole, because names mean something else inside it: LevelDB's `000005.log` is not a log. The same
+ * applies to an artifact directory that exists only to be filled, meaning that it was shipped empty or is named for uploads.
+ * A modified artifact file is not data, unless it is an SQLite database.
  */
 
 import { closeSync, type Dirent, openSync, readSync, type Stats } from "node:fs";
@@ -12,12 +12,12 @@ import { lstat, mkdir, readdir, rename, rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
 /**
- * Folders that belong to a tool, which empties them with each build. So there is no data in them, whatever the names in there: Next.js
- * writes rendered pages into the `.next` that was built, and they are wrong for the next version.
+ * Directories that a tool owns and empties on each build. They never contain data, whatever the file names. For example,
+ * Next.js writes rendered pages into the built `.next`, and those pages are wrong for the next version.
  */
 const TOOLS_OWN =
   /^\.(cache|next|nuxt|output|svelte-kit|turbo|vite|parcel-cache|angular|astro|npm|yarn|pnpm-store)$/;
-/** Names of what can be made again: dependencies, caches, build products, logs, process ids, temporary files. */
+/** Names of files that can be regenerated: dependencies, caches, build output, logs, pid files and temporary files. */
 const MADE_AGAIN = [
   /^(node_modules|__pycache__|\.?venv|dist|build|target|coverage|logs?|\.?te?mp)$/i,
   TOOLS_OWN,
@@ -25,21 +25,21 @@ const MADE_AGAIN = [
   /\.(log|pid|sock|lock|tmp|pyc|tsbuildinfo|heapsnapshot|cpuprofile)$/i,
   /^(core\.\d+|staticfiles|next-env\.d\.ts|.*\.egg-info)$/,
 ];
-/** Folders in which visitors choose the names. */
+/** Directories in which the application's users choose the file names. */
 const FOR_UPLOADS = /upload|(^|\/)(media|attachments|files|documents|storage)(\/|$)/i;
-/** Files that only keep a folder in Git. */
+/** Files that exist only to keep a directory in Git. */
 const PLACEHOLDER = /^(\.|(readme|(git)?keep|empty|placeholder)(\.\w+)?$)/i;
 const CODE = /\.(py|go|[cm]?[jt]sx?)$|^package\.json$/;
-/** Folders for what a process leaves about itself. */
+/** Directories for runtime state such as pid files. */
 const FOR_PROCESSES = /^(run|pids?)$/;
-/** Hold no data, and are too large to look through. */
+/** Dependency directories, which contain no data and are too large to scan. */
 const DEPENDENCIES = new Set(["node_modules", ".venv", "venv"]);
 export const SQLITE = "SQLite format 3\0";
-/** What SQLite keeps beside a database, and must not find beside another one. */
+/** The suffixes of SQLite's auxiliary files. These must never end up next to a different database. */
 export const BESIDE_DATABASE = ["-wal", "-shm", "-journal"];
 const FOLDER = "folder";
 
-/** Paths of an artifact's files, each with a stamp that changes with the file. */
+/** Maps the paths of an artifact's files to stamps that change when a file changes. */
 export type Contents = ReadonlyMap<string, string>;
 
 export async function listContents(root: string): Promise<Contents> {
@@ -55,7 +55,7 @@ export async function listContents(root: string): Promise<Contents> {
   return contents;
 }
 
-/** Paths of the files and folders that the application has created, or that are data for another reason. */
+/** Returns the paths of the files and directories that the application has created, or that otherwise count as data. */
 export async function findCreated(root: string, contents: Contents): Promise<readonly string[]> {
   const created = new Set<string>();
   const look = async (folder: string): Promise<void> => {
@@ -69,7 +69,7 @@ export async function findCreated(root: string, contents: Contents): Promise<rea
       const stamp = contents.get(path);
       if (stamp === undefined && isMovable(entry) && (isWhole || !canBeMadeAgain(entry.name))) {
         created.add(path);
-        // An unchanged database belongs to the changes beside it.
+        // An unmodified database must move together with its auxiliary files, which hold the changes.
         const database = BESIDE_DATABASE.find((ending) => path.endsWith(ending));
         if (database !== undefined && contents.has(path.slice(0, -database.length)))
           created.add(path.slice(0, -database.length));
@@ -87,8 +87,8 @@ export async function findCreated(root: string, contents: Contents): Promise<rea
 }
 
 /**
- * What is left of an artifact's contents when the files in `from` come into its folder: they replace what has the same path. What
- * SQLite keeps beside a database that is replaced is removed, because it would be applied to the new one.
+ * Returns the artifact's contents minus the paths that the files in `from` will replace. Deletes the auxiliary files of a
+ * replaced SQLite database, because SQLite would apply them to the new one.
  */
 export async function withoutReplaced(from: string, root: string, contents: Contents): Promise<Contents> {
   const left = new Map(contents);
@@ -109,7 +109,10 @@ export async function withoutReplaced(from: string, root: string, contents: Cont
   return left;
 }
 
-/** Moves a file or folder. Where both are folders, their entries are merged. Otherwise it replaces what is there. */
+/**
+ * Moves a file or directory. If source and target are both directories, their entries are merged. Otherwise the target is
+ * replaced.
+ */
 export async function moveOver(from: string, to: string): Promise<void> {
   const [source, target] = [await lstat(from), await lstat(to).catch(() => undefined)];
   if (source.isDirectory() && target?.isDirectory() === true) {
@@ -123,7 +126,7 @@ export async function moveOver(from: string, to: string): Promise<void> {
   await rename(from, to);
 }
 
-/** The entries of a folder; none when there is no such folder. */
+/** Returns a directory's entries, or an empty list if it does not exist. */
 export async function entriesOf(folder: string): Promise<readonly Dirent[]> {
   try {
     return await readdir(folder, { withFileTypes: true });
@@ -145,7 +148,7 @@ function canBeMadeAgain(name: string): boolean {
   return MADE_AGAIN.some((pattern) => pattern.test(name));
 }
 
-/** `brought` is what came with the artifact. A folder for uploads may hold code instead. */
+/** `brought` lists the entries that came with the artifact. A directory that is named for uploads may contain code instead. */
 function isToBeFilled(folder: string, brought: readonly Dirent[]): boolean {
   if (folder === "" || folder.split("/").some((name) => canBeMadeAgain(name) || FOR_PROCESSES.test(name)))
     return false;

@@ -1,21 +1,24 @@
-/** A program in the folder of a deployment. */
+/** Identifies a program in a deployment's directory. */
 export interface Departure {
   readonly deployment: string;
-  /** Its name in that folder. */
+  /** The program's name in that directory. */
   readonly name: string;
 }
 
-/** The programs on this machine that have been asked to end, and have not yet. All regions share it, as they share the files. */
+/**
+ * Tracks the programs on this machine that have been asked to stop and have not exited yet. All regions share it, because
+ * they share files.
+ */
 export class Departures {
   readonly #ends = new Map<Promise<void>, Departure>();
 
   add(departure: Departure, ended: Promise<void>): void {
     const end = ended.finally(() => this.#ends.delete(end));
     this.#ends.set(end, departure);
-    end.catch(() => undefined); // Callers that wait for it get the error.
+    end.catch(() => undefined); // Callers that await it receive the error.
   }
 
-  /** The ends of those that are meant. */
+  /** Returns the exit promises of the programs that match `isMeant`. */
   of(isMeant: (departure: Departure) => boolean): readonly Promise<void>[] {
     return [...this.#ends].filter(([, departure]) => isMeant(departure)).map(([end]) => end);
   }

@@ -1,16 +1,16 @@
 /**
- * The files of an environment, which survive its deployments:
+ * Manages an environment's files, which persist across its deployments:
  *
- *   data/     known to instances as DATA_DIR. It stays where it is.
- *   volumes/  a folder for each VOLUME of an image, named by its path. They stay, too. `volume-mounts.ts` lists their other folders.
- *   app/      what versions have created in the folder that they run in, while none of them runs
- *   owner     the deployment whose files `app` has, or had last
- *   aside/    files of versions that ran beside the one whose files went on. Nothing deletes them but a person.
+ *   data/     the instances' DATA_DIR. It never moves.
+ *   volumes/  one directory per VOLUME of an image, named after its path. These never move either. See also `volume-mounts.ts`.
+ *   app/      files that versions created in their working directory, kept here while no version is running
+ *   owner     the deployment whose files `app` holds, or last held
+ *   aside/    files of versions that ran alongside the one whose files were kept. They are only ever deleted manually.
  *
- * Created files move by renaming, one after the other, and only while no instance uses either folder. So after a crash between any
- * two steps each file is in exactly one place: the old version's folder, `app`, or the new version's folder. `owner` is written
- * before the first file moves. Whatever version starts next repeats both moves: files that have moved are not there any more, the
- * others follow, and files of one owner are never taken for a conflict.
+ * Created files are moved one rename at a time, and only while no instance uses either directory. After a crash at any
+ * point, each file is therefore in exactly one place: the old version's directory, `app`, or the new version's directory.
+ * `owner` is written before the first file moves. The next version to start repeats both moves, which skips the files that
+ * have already moved and moves the rest. Files of the same owner are never treated as a conflict.
  */
 
 import { mkdir, rename } from "node:fs/promises";
@@ -24,7 +24,7 @@ const PRIVATE = { recursive: true, mode: 0o700 };
 
 export class EnvironmentFiles {
   readonly path: string;
-  /** The folder that instances know as DATA_DIR. */
+  /** The directory that instances see as DATA_DIR. */
   readonly data: string;
   readonly #app: string;
 
@@ -34,7 +34,7 @@ export class EnvironmentFiles {
     this.#app = join(this.path, "app");
   }
 
-  /** Whether there are files in DATA_DIR or a volume, or some that wait for a version that starts alone. */
+  /** Returns true if there are files in DATA_DIR or in a volume, or files waiting for a version that starts alone. */
   async hasAny(): Promise<boolean> {
     // A file can move from a volume to `incoming` and into another volume during the search.
     for (const name of ["data", "volumes", "incoming", "volumes", "app"])
@@ -42,7 +42,7 @@ export class EnvironmentFiles {
     return false;
   }
 
-  /** The files and non-empty folders that wait for a version to start, as they do after a restore. */
+  /** Returns the files and non-empty directories that are waiting for a version to start, for example after a restore. */
   async waiting(): Promise<readonly string[]> {
     const names: string[] = [];
     for (const { name } of await entriesOf(this.#app))
@@ -50,10 +50,13 @@ export class EnvironmentFiles {
     return names;
   }
 
-  /** Moves the files into the folder of a version that is about to start. No instance uses files of this environment. */
+  /**
+   * Moves the files into the directory of a version that is about to start. No instance may be using this environment's
+   * files.
+   */
   async moveInto(version: VersionFolder): Promise<void> {
     await mkdir(this.data, PRIVATE);
-    // If it has created files while another version had these, it has to be decided which go on.
+    // If the version created files while another version was the owner, decide which set to keep.
     if (this.owner !== version.deployment) await this.moveOutOf(version, () => Promise.resolve(false));
     await this.#belongTo(version);
     const moving = await entriesOf(this.#app);
@@ -64,7 +67,10 @@ export class EnvironmentFiles {
     for (const { name } of moving) await moveOver(join(this.#app, name), join(version.app, name));
   }
 
-  /** Moves what a version has created out of its folder, which no instance uses. If the owner `keepsOwnership`, they are set aside. */
+  /**
+   * Moves a version's created files out of its directory, which no instance may be using. If `keepsOwnership` returns true
+   * for the current owner, the files are set aside.
+   */
   async moveOutOf(
     version: VersionFolder,
     keepsOwnership: (owner: string) => Promise<boolean>,
@@ -77,8 +83,8 @@ export class EnvironmentFiles {
       try {
         await moveOver(join(version.app, path), join(place, path));
       } catch (error) {
-        // Node cannot spell every name, and must not keep the next version from starting for that. With any other error, such as a
-        // full disk, the files wait here for the next attempt.
+        // Node cannot address a file whose name is not valid UTF-8, and that must not block the next version. After any
+        // other error, such as a full disk, the files stay here until the next attempt.
         if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
         isSomethingLeft = true;
       }
@@ -95,7 +101,7 @@ export class EnvironmentFiles {
     if (owner === version.deployment) return this.#app;
     if (owner !== undefined && (await keepsOwnership(owner))) return this.#aside(version.deployment);
     if (await hasFile(this.#app)) {
-      // Two versions ran at the same time. The one that wrote last is the one that visitors used last.
+      // Two versions ran concurrently. The one that wrote last is the one that served users last.
       const own = created.map((path) => join(version.app, path));
       if ((await lastChange([this.#app])) > (await lastChange(own))) return this.#aside(version.deployment);
       await rename(this.#app, await this.#aside(owner ?? "unknown"));
@@ -104,7 +110,7 @@ export class EnvironmentFiles {
     return this.#app;
   }
 
-  /** A new name for files that do not go on. */
+  /** Returns a new path in `aside/` for files that are not carried over. */
   async #aside(deployment: string): Promise<string> {
     const folder = join(this.path, "aside");
     await mkdir(folder, PRIVATE);
@@ -122,13 +128,13 @@ export class EnvironmentFiles {
   }
 }
 
-/** Paths in its folder. */
+/** Returns the paths that a version has created, relative to its directory. */
 export async function createdBy(version: VersionFolder): Promise<readonly string[]> {
   const unpacked = version.read();
   return unpacked === undefined ? [] : findCreated(version.app, unpacked.contents);
 }
 
-/** When the newest of these files was written, ms since the epoch. */
+/** Returns the latest modification time of these files, in epoch milliseconds. */
 export async function lastChange(paths: readonly string[]): Promise<number> {
   let last = 0;
   for (const path of paths) for await (const { mtimeMs } of filesWithin(path)) last = Math.max(last, mtimeMs);

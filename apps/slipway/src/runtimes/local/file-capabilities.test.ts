@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { fileCapabilitiesAdvice } from "./file-capabilities.ts";
 
-it("advises a container to remove file capabilities, and does not mention the patch", () => {
+it("advises removing file capabilities in a container, without mentioning the patch", () => {
   for (const output of [
     "exec /httpd: operation not permitted",
     "sh: exec: line 1: /httpd: Operation not permitted",

@@ -1,7 +1,13 @@
-/** What runc and crun print when the kernel rejects a program whose file capabilities the container lacks. */
+/**
+ * Matches the message that runc and crun print when the kernel rejects a program whose file capabilities the container
+ * lacks.
+ */
 const EXEC_DENIED = /\bexec\b[^\n]{0,500}: operation not permitted/i;
 
-/** Advice to append to the reason for an exit. Empty unless the output shows that the program could not be executed. */
+/**
+ * Returns advice to append to an exit reason, or an empty string unless the output shows that the program could not be
+ * executed.
+ */
 export function fileCapabilitiesAdvice(output: string, place: "cluster" | "container"): string {
   if (!EXEC_DENIED.test(output)) return "";
   const alternative =

@@ -2,10 +2,10 @@ import type { Stats } from "node:fs";
 import { lstat, opendir } from "node:fs/promises";
 import { join } from "node:path";
 
-/** Facts of all files at and below a path, one by one, without folders. None when there is nothing at the path. */
+/** Yields the stats of every file at or below `path`, excluding directories. Yields nothing if the path does not exist. */
 export async function* filesWithin(path: string): AsyncGenerator<Stats> {
   const stats = await lstat(path).catch(() => undefined);
-  if (stats === undefined) return; // Programs may delete their files at any moment.
+  if (stats === undefined) return; // Programs may delete their files at any time.
   if (!stats.isDirectory()) {
     yield stats;
     return;
@@ -18,7 +18,7 @@ export async function* filesWithin(path: string): AsyncGenerator<Stats> {
 }
 
 export async function hasFile(path: string): Promise<boolean> {
-  // A loop closes the folders that it leaves open.
+  // Returning from the loop closes the generator's open directories.
   for await (const _ of filesWithin(path)) return true;
   return false;
 }

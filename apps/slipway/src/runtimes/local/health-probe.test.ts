@@ -10,7 +10,7 @@ import { makeCertificate } from "@holdfast/testkit";
 
 import { probe } from "./health-probe.ts";
 
-it("a health check that is refused names the host that it has asked for", async () => {
+it("a rejected health check reports the host name that it used", async () => {
   await using server = createServer(({ url }, response) => response.writeHead(Number(url.slice(1))).end());
   await once(server.listen(0, "127.0.0.1"), "listening");
   const ask = (path: string) => probe({ port: server.address().port, host: "shop.localhost", path });
@@ -22,7 +22,7 @@ it("a starting server that responds with 400 is unhealthy only if it requires TL
   const { cert, key } = makeCertificate({ names: ["shop.localhost"] });
   const secure = createTlsServer({ cert, key }, (socket) => socket.on("error", () => undefined).resume());
   let [hasTls, body] = [true, "Client sent an HTTP request to an HTTPS server."];
-  // Like Go and nginx, it responds to a plain request in plain text.
+  // Like Go and nginx, this server responds to a plaintext request in plaintext.
   await using server = createTcpServer((socket) => {
     socket
       .on("error", () => undefined)
@@ -44,7 +44,7 @@ it("a starting server that responds with 400 is unhealthy only if it requires TL
   assert.equal((await ask()).kind, "healthy");
 });
 
-it("a gRPC server is as healthy as its health service says, and healthy without one", async () => {
+it("a gRPC server's health follows its health service, and a server without one is healthy", async () => {
   let [code, serving, page, pageHeaders] = ["0", 1, 0, {}];
   await using server = createHttp2Server().on("stream", (stream, headers) => {
     stream.on("error", () => undefined).resume();
@@ -85,7 +85,7 @@ it("a gRPC server is as healthy as its health service says, and healthy without 
   assert.match((await probe({ port, host: "shop.localhost" })).reason, /needs "protocol": "h2c"/);
 });
 
-it("a server without HTTP/2 is told what its settings say", async () => {
+it("a server without HTTP/2 gets a hint that its settings require it", async () => {
   const server = createServer((_, response) => response.end());
   await once(server.listen(0, "127.0.0.1"), "listening");
   const target = { port: server.address().port, host: "shop.localhost", protocol: "h2c" };

@@ -16,42 +16,42 @@ const STATUS_CLIENT_ERROR = 400;
 const STATUS_NOT_FOUND = 404;
 const STATUS_UNSUPPORTED_TYPE = 415;
 const STATUS_SERVER_ERROR = 500;
-/** How Django, Rails and others answer a host name that they were not told of. */
+/** The statuses with which Django, Rails and others reject an unknown host name. */
 const HOST_REFUSALS = [400, 403, 421];
-/** The responses of a server that accepts only gRPC to a GET. They say nothing about its health. */
+/** The statuses with which a gRPC-only server responds to a GET. They do not indicate its health. */
 const GRPC_ONLY_STATUSES = [405, STATUS_UNSUPPORTED_TYPE];
-/** A server that listens on "localhost" may have chosen either. */
+/** A server that listens on "localhost" may have bound either address. */
 const LOOPBACKS = ["127.0.0.1", "::1"];
-/** For the errors of a server that speaks the other protocol. */
+/** Hints for the errors caused by a mismatch between HTTP/1.1 and HTTP/2. */
 const HINTS: Readonly<Record<string, string>> = {
   HPE_INVALID_CONSTANT: '. If it speaks gRPC or HTTP/2, its slipway.json needs "protocol": "h2c"',
   ECONNRESET: '. If it speaks gRPC or HTTP/2, its slipway.json needs "protocol": "h2c"',
   ERR_HTTP2_ERROR: '. Its slipway.json says "protocol": "h2c", so it has to speak HTTP/2 without TLS',
 };
-/** The errors of a plain request to a TLS server. */
+/** The errors caused by a plaintext request to a TLS server. */
 const TLS_ERRORS = new Set(["ECONNRESET", "HPE_INVALID_CONSTANT"]);
 const BODY_CHARACTERS_MAX = 4_096;
 
 export type ProbeResult =
   | { readonly kind: "healthy"; readonly address: Address }
-  /** It answers, but not well. */
+  /** The instance responds, but not successfully. */
   | { readonly kind: "unhealthy"; readonly reason: string }
   | { readonly kind: "silent"; readonly reason: string }
-  /** Nothing listens on its port. */
+  /** Nothing is listening on the instance's port. */
   | { readonly kind: "absent" };
 
 export interface ProbeTarget {
   readonly port: number;
-  /** For the Host header. */
+  /** The value of the Host header. */
   readonly host: string;
-  /** Default: /healthz, or the front page where there is no /healthz. */
+  /** Defaults to /healthz, falling back to the root path if /healthz does not exist. */
   readonly path: string | undefined;
   readonly protocol?: Address["protocol"];
   /** Set until the instance has been healthy once. The check then also detects a server that requires TLS. */
   readonly isStarting?: boolean;
 }
 
-/** Asks once. Any answer from 200 to 499 counts, and up to 399 if the path was chosen for this. */
+/** Runs one health check. Statuses 200 to 499 count as healthy, or only 200 to 399 if a path is configured. */
 export async function probe(
   { port, host: hostHeader, path, protocol, isStarting }: ProbeTarget,
   hosts: readonly string[] = LOOPBACKS,
@@ -88,7 +88,10 @@ function hintFor(code: string, protocol: Address["protocol"]): string {
   return protocol === "h2c" && code === "ECONNRESET" ? "" : (HINTS[code] ?? "");
 }
 
-/** Go, nginx, Apache and Tomcat respond with 400 and name the cause. Another 400 can come from a server that accepts both protocols. */
+/**
+ * Go, nginx, Apache and Tomcat respond with 400 and state the cause. Any other 400 may come from a server that accepts both
+ * protocols.
+ */
 async function requiresTls(address: Address, hostHeader: string, status: number | string): Promise<boolean> {
   const isSuspect =
     status === STATUS_CLIENT_ERROR
@@ -118,7 +121,7 @@ function startOfBody({ host, port }: Address, hostHeader: string): Promise<strin
   return new Promise((resolve) => asked.once("close", () => resolve(body)).end());
 }
 
-/** Sends no data, so the certificate does not matter. An alert also comes from a TLS server. */
+/** Attempts a TLS handshake. No data is sent, so the certificate does not matter. A TLS alert also identifies a TLS server. */
 function acceptsTls({ host, port }: Address): Promise<boolean> {
   const socket = connect({ host, port, rejectUnauthorized: false });
   const timer = setTimeout(() => socket.destroy(), PROBE_TIMEOUT_MS);
@@ -139,9 +142,9 @@ async function ask(address: Address, hostHeader: string, path: string | undefine
   if (typeof grpc === "object" && grpc.isKnown) return grpc.status;
   const first = await get(address, "/healthz", hostHeader, true);
   const status = first === STATUS_NOT_FOUND ? await get(address, "/", hostHeader, true) : first;
-  // A server that knows only gRPC may reset other requests. It has answered the call.
+  // A gRPC-only server may reset other requests. Use its response to the gRPC call.
   if (typeof status === "string") return typeof grpc === "object" ? grpc.status : status;
-  // The server may have begun to listen after the call.
+  // The server may have started listening after the gRPC call.
   if (typeof grpc === "string") grpc = await askGrpc();
   if (typeof grpc === "string") return GRPC_ONLY_STATUSES.includes(status) ? grpc : status;
   return grpc?.isKnown === true ? grpc.status : status;
@@ -156,7 +159,7 @@ function codeOf({ name, code, message }: NodeJS.ErrnoException): string {
   return code ?? message;
 }
 
-/** The status, or the code of the error. With `mapsGrpcTo415`, a gRPC response counts as 415. */
+/** Resolves with the status or the error code. With `mapsGrpcTo415`, a gRPC response counts as 415. */
 function get(
   address: Address,
   path: string,
@@ -182,11 +185,11 @@ function get(
     });
     asked.once("error", (error) => resolve(codeOf(error)));
     asked.once("response", (response) => {
-      response.on("error", () => undefined); // The body does not matter, the status has arrived.
+      response.on("error", () => undefined); // The status has arrived, and the body does not matter.
       response.resume();
       resolve(response.statusCode ?? STATUS_SERVER_ERROR);
     });
-    // Neither an error nor an answer: it changed to another protocol, for example.
+    // Neither an error nor a response arrived, for example because the server switched protocols.
     asked.once("close", () => resolve("no answer"));
     asked.end();
   });

@@ -6,48 +6,54 @@ import { probe } from "./health-probe.ts";
 import { portsOfContainer, portsOfGroup } from "./listening-ports.ts";
 
 const PROBE_INTERVAL_MS = 25;
-/** Requests may be held until the instance is healthy, so the pause between checks adds at most this share to its start time. */
+/**
+ * The delay between checks adds at most this fraction to an instance's startup time, because requests may be held until it
+ * is healthy.
+ */
 const PROBE_INTERVAL_SHARE = 0.05;
-/** Between searches for other ports that the program listens on, ms. */
+/** The interval between scans for other ports that the program listens on, in milliseconds. */
 const PORTS_INTERVAL_MS = 1_000;
 const PROBE_INTERVAL_MS_MAX = 500;
-/** An instance that has been silent for so many checks in a row hangs. */
+/** An instance counts as hung after this many consecutive checks without a response. */
 const SILENT_CHECKS_MAX = 3;
-/** A worker that has run for so long has got over its start, ms. */
+/** A worker counts as started after it has run for this many milliseconds. */
 const WORKER_START_MS = 1_000;
-/** Between runs of an image's HEALTHCHECK until it first passes, ms. */
+/** The interval between runs of an image's HEALTHCHECK until it first passes, in milliseconds. */
 const FIRST_PASS_MS = 2_000;
 const DROPPED = /ECONNRESET|EPIPE/;
 
 export interface WatchTimes {
-  /** Between the health checks of an instance that has been healthy, ms. */
+  /** The interval between health checks once an instance has been healthy, in milliseconds. */
   readonly checkMs: number;
-  /** How long a program may listen on other ports only than its own before it counts as broken, ms. */
+  /** How long a program may listen only on ports other than its own before it counts as broken, in milliseconds. */
   readonly otherPortMs: number;
 }
 
 export interface WatchedProgram {
   readonly spec: InstanceSpec;
   readonly port: number;
-  /** What its variable PORT says. */
+  /** The value of the program's PORT variable. */
   readonly ownPort: number;
-  /** Leader of its process group, unless it is a container. */
+  /** The leader of the program's process group. Undefined for a container. */
   readonly pid: number | undefined;
-  /** Its folder, which its processes name in their environment. */
+  /** The instance's directory. Its processes have this path in their environment. */
   readonly home: string;
   readonly healthcheck?: ContainerHealthcheck | undefined;
 }
 
 export interface HealthListener {
-  /** A worker has no address. */
+  /** Called when the program becomes healthy. A worker has no address. */
   readonly onHealthy: (address: Address | undefined) => void;
-  /** Why it is not healthy yet. If it is hopeless, waiting will not help. */
+  /** Called with the reason the program is not healthy yet. `isHopeless` is true if waiting will not help. */
   readonly onReason: (reason: string, isHopeless: boolean) => void;
-  /** A problem with the image's HEALTHCHECK that does not stop the program. Undefined when it is resolved. */
+  /** Called with a non-fatal problem of the image's HEALTHCHECK, and with undefined when it is resolved. */
   readonly onNote: (note: string | undefined) => void;
 }
 
-/** Checks a program's health until the signal aborts, or until it hangs after it has been healthy. Then it resolves with the reason. */
+/**
+ * Checks a program's health until the signal aborts. If the program hangs after it has been healthy, resolves with the
+ * reason.
+ */
 export async function watchHealth(
   program: WatchedProgram,
   listener: HealthListener,
@@ -101,7 +107,7 @@ async function untilHealthy(
       if (!ended.aborted) onHealthy(result.address);
       return;
     }
-    // The engine's proxy before a container takes every connection, and drops it if nothing listens behind.
+    // The engine's port proxy accepts every connection, and drops it if nothing is listening in the container.
     const isDropped =
       program.spec.image !== undefined && result.kind === "silent" && DROPPED.test(result.reason);
     if (result.kind === "absent" || isDropped) {
@@ -141,7 +147,7 @@ async function untilPassed(
   }
 }
 
-/** As under Docker, a container that becomes unhealthy is reported and keeps running. */
+/** As in Docker, a container that becomes unhealthy is reported but keeps running. */
 async function repeatHealthcheck(
   healthcheck: ContainerHealthcheck,
   listener: HealthListener,

@@ -9,7 +9,7 @@ import { lastWords } from "./last-words.ts";
 
 const END = "[slipway] 2026-01-01T00:00:00.000Z its process ended with exit code 1";
 
-it("of a program that ended several times, the lines since its last start", () => {
+it("returns only the lines of the last run of a program that exited several times", () => {
   using directory = new TemporaryDirectory();
   const log = join(directory.path, "fra.log");
   const wordsOf = (...lines: readonly string[]): readonly string[] => {
@@ -19,7 +19,7 @@ it("of a program that ended several times, the lines since its last start", () =
   assert.deepEqual(wordsOf("one", "two"), ["one", "two"]);
   assert.deepEqual(wordsOf("first", END, "second", "why", END), ["second", "why"]);
   assert.deepEqual(wordsOf("first", END, "third"), ["third"]);
-  // Without a word since then, those before.
+  // If the last run printed nothing, the lines of the previous run are returned.
   assert.deepEqual(wordsOf("first", END, END), ["first"]);
   assert.deepEqual(wordsOf(END), []);
   const frames = Array.from({ length: 30 }, (_, index) => `${String(index).padStart(2)}: 0x931db0  [node]`);

@@ -1,4 +1,4 @@
-/** Which TCP ports a program listens on. Linux only. */
+/** Finds the TCP ports that a program listens on. Linux only. */
 
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 
@@ -7,18 +7,18 @@ import { findAllWithin } from "../../processes/leftovers.ts";
 const LISTENING = "0A";
 const HEX = 16;
 
-/** Ports that any process of the group listens on, in ascending order. None on other systems. */
+/** Returns the ports that any process in the group listens on, in ascending order. Returns an empty list on other systems. */
 export function portsOfGroup(leader: number): readonly number[] {
   if (process.platform !== "linux") return [];
   return portsOf(processesOf(leader));
 }
 
-/** The same for the container of an instance, as it sees them. */
+/** Returns the ports that an instance's container listens on, as seen from inside the container. */
 export function portsOfContainer(home: string): readonly number[] {
   return portsOf(findAllWithin(home).map(String).filter(isInContainer));
 }
 
-/** Its supervisor names the same folder, and is not. */
+/** Excludes the supervisor, which has the same directory in its environment but runs outside the container. */
 function isInContainer(pid: string): boolean {
   return linkOf(`/proc/${pid}/ns/pid`) !== linkOf("/proc/self/ns/pid");
 }
@@ -38,7 +38,7 @@ function portsOf(pids: readonly string[]): readonly number[] {
 function processesOf(leader: number): readonly string[] {
   return readdirSync("/proc").filter((pid) => {
     if (!/^\d+$/.test(pid)) return false;
-    // "PID (NAME) STATE PARENT GROUP …", where the name may hold anything.
+    // The format is "PID (NAME) STATE PARENT GROUP …", where the name may contain any character.
     const [stat = ""] = linesOf(`/proc/${pid}/stat`);
     return stat.slice(stat.lastIndexOf(")") + 2).split(" ")[2] === String(leader);
   });
@@ -48,7 +48,7 @@ function socketsOf(pid: string): readonly string[] {
   try {
     return readdirSync(`/proc/${pid}/fd`).map((file) => linkOf(`/proc/${pid}/fd/${file}`));
   } catch {
-    return []; // It has ended, or belongs to another user.
+    return []; // The process has exited, or belongs to another user.
   }
 }
 
@@ -56,7 +56,7 @@ function linkOf(path: string): string {
   try {
     return readlinkSync(path);
   } catch {
-    return ""; // It was closed meanwhile.
+    return ""; // The file was closed in the meantime.
   }
 }
 
@@ -64,6 +64,6 @@ function linesOf(path: string): readonly string[] {
   try {
     return readFileSync(path, "latin1").split("\n");
   } catch {
-    return []; // It has ended, or IPv6 is switched off.
+    return []; // The process has exited, or IPv6 is disabled.
   }
 }

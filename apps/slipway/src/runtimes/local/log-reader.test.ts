@@ -25,7 +25,7 @@ function open(t: TestContext) {
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 const numbers = (lines: readonly string[]): number[] => lines.map(Number);
 
-it("a log never has more than its limit, begins with a whole line, and keeps what was before", (t) => {
+it("a log never exceeds its limit, starts with a complete line, and keeps the previous file", (t) => {
   const { path, log, print } = open(t);
   print(0, 15);
   log.write(encode("a line of some length\nand another one\n".repeat(3)));
@@ -36,7 +36,7 @@ it("a log never has more than its limit, begins with a whole line, and keeps wha
   assert.ok(statSync(path).size <= LIMIT, "also without line ends");
 });
 
-it("a log whose folder was deleted goes on in a new one", (t) => {
+it("a log continues in a new directory after its directory is deleted", (t) => {
   const { path, print } = open(t);
   print(0, 30);
   rmSync(join(path, ".."), { recursive: true });
@@ -44,13 +44,17 @@ it("a log whose folder was deleted goes on in a new one", (t) => {
   assert.deepEqual(numbers(readLog(path, 1).lines), [59]);
 });
 
-it("a full disk loses lines, and is no error for the program", { skip: process.platform !== "linux" }, () => {
-  const log = new LimitedLog("/dev/full");
-  log.write(encode("lost\n"));
-  log.close();
-});
+it(
+  "a full disk loses lines but causes no error for the program",
+  { skip: process.platform !== "linux" },
+  () => {
+    const log = new LimitedLog("/dev/full");
+    log.write(encode("lost\n"));
+    log.close();
+  },
+);
 
-it("pages go back to the oldest line, also of what was put aside", (t) => {
+it("paging goes back to the oldest line, including the rotated file", (t) => {
   const { path, print } = open(t);
   assert.deepEqual(readLog(`${path}.none`, 5), { lines: [], older: undefined, end: undefined });
   print(0, 35);
@@ -68,7 +72,7 @@ it("pages go back to the oldest line, also of what was put aside", (t) => {
   );
 });
 
-it("following a log yields every line once, also when it is put aside meanwhile", async (t) => {
+it("following a log yields every line once, even across a rotation", async (t) => {
   const { path, log, print } = open(t);
   print(0, 5);
   const stop = new AbortController();

@@ -1,17 +1,17 @@
-/** Reads the logs of instances, which `LimitedLog` writes: the newest lines, older pages, and what comes next. */
+/** Reads the instance logs that `LimitedLog` writes: the newest lines, older pages, and new lines as they arrive. */
 
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 
 import type { Clock } from "../../model/interfaces/clock.ts";
 
 const LINE_END = 10;
-/** No page has more from one file, however long its lines are. */
+/** The maximum number of bytes that a page reads from one file, regardless of line length. */
 const PAGE_BYTES_MAX = 256 * 1024;
 const LOOK_MS = 250;
 
 const utf8 = new TextDecoder();
 
-/** A place between two lines: a file, which keeps its identity when it is put aside, and an offset in it. */
+/** A position between two lines: a file identity, which is stable across rotation, and an offset in that file. */
 export interface LogPosition {
   readonly file: string;
   readonly offset: number;
@@ -20,9 +20,9 @@ export interface LogPosition {
 export interface LogPage {
   /** Oldest first. */
   readonly lines: readonly string[];
-  /** Where the page before this one ends. Undefined when there is nothing older. */
+  /** The end of the previous page. Undefined if there are no older lines. */
   readonly older: LogPosition | undefined;
-  /** Where this page ends. `followLog` can go on there. */
+  /** The end of this page. `followLog` can resume from here. */
   readonly end: LogPosition | undefined;
 }
 
@@ -30,14 +30,14 @@ interface LogFile extends LogPosition {
   readonly descriptor: number;
 }
 
-/** The last lines before a position, and without one the newest. A log that does not exist has no lines. */
+/** Returns the last lines before `before`, or the newest lines if it is omitted. A missing log has no lines. */
 export function readLog(path: string, linesMax: number, before?: LogPosition): LogPage {
   return withFiles(path, (files) => {
     const first = before === undefined ? 0 : files.findIndex(({ file }) => file === before.file);
     let lines: readonly string[] = [];
     let older: LogPosition | undefined = undefined;
     let end: LogPosition | undefined = undefined;
-    // What was put aside may have been deleted since. Then there is nothing older.
+    // The rotated file may have been deleted since. In that case there are no older lines.
     for (const [index, log] of files.entries()) {
       if (first === -1 || index < first) continue;
       const offset = index === first ? Math.min(before?.offset ?? log.offset, log.offset) : log.offset;
@@ -52,13 +52,13 @@ export function readLog(path: string, linesMax: number, before?: LogPosition): L
   });
 }
 
-/** Lines that were just written, and where they end. */
+/** Newly written lines and the position at which they end. */
 export interface FollowedLines {
   readonly lines: readonly string[];
   readonly end: LogPosition | undefined;
 }
 
-/** Yields the whole lines that are written after a position, or after now, as soon as they come, until the signal aborts. */
+/** Yields complete lines as they are written, until the signal aborts. Starts at `after`, or at the current end of the log. */
 export async function* followLog(
   path: string,
   {
@@ -77,7 +77,7 @@ export async function* followLog(
   }
 }
 
-/** The log and what was put aside, newest first, with their sizes as offsets. */
+/** Calls `read` with the log and its rotated file, newest first. Each file's offset is its size. */
 function withFiles<Result>(path: string, read: (files: readonly LogFile[]) => Result): Result {
   const files: LogFile[] = [];
   try {
@@ -87,7 +87,7 @@ function withFiles<Result>(path: string, read: (files: readonly LogFile[]) => Re
         const { dev, ino, size } = fstatSync(descriptor);
         files.push({ descriptor, file: `${dev}:${ino}`, offset: size });
       } catch {
-        // Nothing has been written yet, or nothing was put aside.
+        // Nothing has been written yet, or the log has not been rotated.
       }
     }
     return read(files);
@@ -107,14 +107,17 @@ function linesBefore(
   let start = bytes.length;
   for (let count = 0; count < linesMax && start > 0; count++) {
     const before = bytes.lastIndexOf(LINE_END, start - 2);
-    // A line that began before the page belongs to the page before, unless it fills this one.
+    // A line that starts before this page belongs to the previous page, unless it fills this one.
     if (start > 1 && before === -1 && from > 0 && count > 0) break;
     start = start > 1 ? before + 1 : 0;
   }
   return { lines: splitLines(bytes.subarray(start)), start: from + start };
 }
 
-/** Whole lines after a position. Without one, or when its file is gone, from the beginning of what is there. */
+/**
+ * Returns the complete lines after `position`. Starts at the oldest available line if there is no position or its file is
+ * gone.
+ */
 function linesAfter(
   files: readonly LogFile[],
   position: LogPosition | undefined,
@@ -127,7 +130,7 @@ function linesAfter(
   const newer = files[index - 1];
   if (from >= log.offset && newer !== undefined) return { lines: [], end: { file: newer.file, offset: 0 } };
   const bytes = readBytes(log.descriptor, from, Math.min(log.offset, from + PAGE_BYTES_MAX));
-  // The last line may still be written to, unless its file was put aside or it is longer than a page.
+  // The last line may still be incomplete, unless its file was rotated or it is longer than a page.
   const isWhole = newer !== undefined || bytes.length === PAGE_BYTES_MAX;
   const length = bytes.lastIndexOf(LINE_END) + 1 || (isWhole ? bytes.length : 0);
   return { lines: splitLines(bytes.subarray(0, length)), end: { file: log.file, offset: from + length } };

@@ -11,19 +11,23 @@ import { killLeftovers } from "../../processes/leftovers.ts";
 import { signalGroup } from "../../processes/program.ts";
 import { containersIn, enterFolder, type StartOptions } from "./start-program.ts";
 
-/** Shells report a program that a signal has ended with this number and that of the signal. */
+/** Shells report a program that was killed by a signal as this number plus the signal number. */
 const SIGNALLED = 128;
 
 /**
- * Begins a command line, and leaves a second shell in its process group that waits on descriptor 3. When that closes, because Slipway
- * lets go or is killed, the shell ends the group. Unlike with a watchdog, the standard input stays free for the command.
+ * Returns a command-line prefix that leaves a second shell in the process group, waiting on file descriptor 3. That shell
+ * kills the group when the descriptor closes, either because Slipway closes it or because Slipway is killed. Unlike a
+ * watchdog, this leaves stdin free for the command.
  */
 function guard(graceMs: number): string {
   const end = `kill -TERM 0; sleep ${Math.ceil(graceMs / 1_000)}; kill -KILL 0`;
   return `(trap "" TERM; (read _ <&3; ${end}) >/dev/null 2>&1 </dev/null &); exec 3<&-; `;
 }
 
-/** Starts a command in the folder of a deployment, under `name` there. It is not taken over by the next Slipway. */
+/**
+ * Starts a command in a deployment's directory, registered there as `name`. The command is not taken over after Slipway
+ * restarts.
+ */
 export async function startCommand(
   spec: InstanceSpec,
   { name, commandLine }: { readonly name: string; readonly commandLine: string },
@@ -44,12 +48,12 @@ export async function startCommand(
       detached: true,
     });
     await once(child, "spawn");
-    for (const stream of child.stdio) stream?.on("error", () => undefined); // It has ended, which `exited` tells.
+    for (const stream of child.stdio) stream?.on("error", () => undefined); // The command has exited, which `exited` reports.
     if (place.container !== undefined) sendJson(child.stdio[3] as Socket, place.container);
     const exited = new Promise<number>((resolve) => {
       child.once("exit", (code, signal) => {
-        signalGroup(child.pid, "SIGKILL"); // What it has left running, and the guard.
-        killLeftovers(options.folders.homeOf(spec.deployment, name)); // What has left the group.
+        signalGroup(child.pid, "SIGKILL"); // Kill its remaining children and the guard.
+        killLeftovers(options.folders.homeOf(spec.deployment, name)); // Kill processes that left the group.
         returnPort(port);
         resolve(code ?? SIGNALLED + (signal === null ? 0 : constants.signals[signal]));
       });
@@ -63,7 +67,7 @@ export async function startCommand(
   }
 }
 
-/** Both outputs, as they come. */
+/** Merges stdout and stderr in arrival order. */
 function outputOf(child: ChildProcess): Readable {
   const resume = (): void => {
     child.stdout?.resume();

@@ -7,7 +7,7 @@ import { Departures } from "./departures.ts";
 import { ProcessRegion } from "./process-region.ts";
 import { RestartTurns } from "./restart-turns.ts";
 
-/** Time to end for an instance that is asked to, ms. */
+/** The default grace period for stopping an instance, in milliseconds. */
 export const GRACE_MS = 30_000;
 const CHECK_MS = 10_000;
 const OTHER_PORT_MS = 15_000;
@@ -17,24 +17,27 @@ export interface RegionsOptions {
   readonly clock: Clock;
   readonly store: TreeStore;
   readonly dataDirectory: string;
-  /** A log of a deployment. That of its first web instance in a region has the region's name. */
+  /** Returns the path of one of a deployment's logs. The log of the first web instance in a region is named after the region. */
   readonly logPath: (name: string, deployment: string) => string;
-  /** Slipway's own. `childEnvironment` decides what instances get. */
+  /** Slipway's own environment variables. `childEnvironment` selects the ones that instances get. */
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly healthTimeoutMs: number;
   /** Runs the deployments that have an image. */
   readonly containers?: Containers | undefined;
-  /** How long instances go on without a Slipway, ms. Default: no limit. */
+  /** How long instances keep running without Slipway, in milliseconds. Unlimited by default. */
   readonly lingerMs?: number;
-  /** Time to end for an instance that is asked to, ms. Default: half a minute. */
+  /** The grace period for stopping an instance, in milliseconds. Defaults to 30 seconds. */
   readonly graceMs?: number;
-  /** Between the health checks of an instance that is in service, ms. */
+  /** The interval between health checks of an instance in service, in milliseconds. */
   readonly checkMs?: number;
-  /** How long a program may listen on other ports only than its own before it counts as broken, ms. */
+  /** How long a program may listen only on ports other than its own before it counts as broken, in milliseconds. */
   readonly otherPortMs?: number;
 }
 
-/** The regions on this machine, and the folders that they share. Nothing starts before each of them was applied once. */
+/**
+ * Opens the regions on this machine and the directories that they share. Nothing starts until `apply` has been called on
+ * every region.
+ */
 export function openRegions(options: RegionsOptions): {
   readonly regions: readonly ProcessRegion[];
   readonly folders: AppFolders;

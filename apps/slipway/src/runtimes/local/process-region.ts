@@ -28,7 +28,10 @@ import { runOnce } from "./run-once.ts";
 import { containersIn } from "./start-program.ts";
 import { nameOf, SupervisedInstance, type SupervisionOptions, versionOf } from "./supervised-instance.ts";
 
-/** Number of ends in a row after which a deployment counts as broken. Restarts continue, because the cause may be elsewhere. */
+/**
+ * The number of consecutive exits after which a deployment counts as broken. Restarts continue, because the cause may be
+ * external.
+ */
 const FAILURES_MAX = 3;
 
 export interface ProcessRegionOptions extends Omit<SupervisionOptions, "region" | "onChange"> {
@@ -38,7 +41,7 @@ export interface ProcessRegionOptions extends Omit<SupervisionOptions, "region" 
 
 interface Command extends Departure {
   readonly started: Promise<RunningCommand>;
-  /** Never fails. */
+  /** Never rejects. */
   readonly ended: Promise<unknown>;
 }
 
@@ -47,14 +50,14 @@ export class ProcessRegion implements Region {
   readonly name: string;
   readonly takes: "folders" | undefined;
   readonly #options: ProcessRegionOptions;
-  /** By deployment and name. */
+  /** Instances by deployment and name. */
   readonly #running = new Map<string, SupervisedInstance>();
-  /** Those that have not been asked to end by this region. */
+  /** Commands that this region has not asked to stop. */
   readonly #commands = new Set<Command>();
   /** Deployments whose release command is running. */
   readonly #releasing = new Set<string>();
   readonly #watchers = new Set<() => void>();
-  /** Resolves when it is known which instances of an earlier Slipway go on. */
+  /** Resolves once the region has decided which instances of the previous Slipway process to keep. */
   readonly #sorted = Promise.withResolvers<void>();
   #generation = -1;
   #isClosed = false;
@@ -63,7 +66,7 @@ export class ProcessRegion implements Region {
     this.name = name;
     this.takes = options.containers === undefined ? "folders" : undefined;
     this.#options = options;
-    this.#sorted.promise.catch(() => undefined); // Callers that wait for it get the error.
+    this.#sorted.promise.catch(() => undefined); // Callers that await it receive the error.
   }
 
   apply({ generation, instances, live = {} }: DesiredInstances): void {
@@ -81,7 +84,7 @@ export class ProcessRegion implements Region {
     for (const command of this.#commands) {
       if (!instances.some(({ deployment }) => deployment === command.deployment)) this.#dismiss(command);
     }
-    if (isFirst) void this.#sortOut(new Set(wanted.keys())); // It handles its errors.
+    if (isFirst) void this.#sortOut(new Set(wanted.keys())); // It handles its own errors.
     for (const [key, { spec, index }] of wanted) {
       if (!this.#running.has(key)) this.#running.set(key, this.#start(spec, index));
     }
@@ -90,7 +93,7 @@ export class ProcessRegion implements Region {
 
   async whenHealthy(deployment: string, signal: AbortSignal): Promise<Address> {
     const { clock } = this.#options;
-    // Its time begins when it may start. The workers of the version before have half a minute to end.
+    // The timeout starts when the instance is allowed to start. The previous version's workers may take 30 seconds to stop.
     let begunAt = Number.POSITIVE_INFINITY;
     void Promise.allSettled(this.#webOf(deployment).map(({ mayStart }) => mayStart)).then(
       () => (begunAt = clock.now()),
@@ -109,7 +112,7 @@ export class ProcessRegion implements Region {
         throw this.#unhealthy(deployment, "it is no longer wanted");
       for (const { failures, isHopeless, reason } of instances) {
         if (isHopeless) throw this.#unhealthy(deployment, reason);
-        // The engine may be back in time, and its absence says nothing about the program.
+        // The engine may come back in time, and its outage is not the program's fault.
         if (failures >= FAILURES_MAX && !ENGINE_GONE.test(reason))
           throw this.#unhealthy(deployment, `it was started ${failures} times, and ${reason}`);
       }
@@ -143,7 +146,7 @@ export class ProcessRegion implements Region {
   }
 
   onChange(listener: () => void): () => void {
-    const watch = (): void => listener(); // An own function each time, so that a listener may be added twice.
+    const watch = (): void => listener(); // Wrapped so the same listener can be added twice.
     this.#watchers.add(watch);
     return () => this.#watchers.delete(watch);
   }
@@ -180,7 +183,7 @@ export class ProcessRegion implements Region {
     const spec = this.#webOf(deployment)[0]?.spec;
     if (spec === undefined) return undefined;
     const started = startCommand(spec, { name, commandLine }, { ...this.#options, region: this.name });
-    const ended = started.then(({ exited }) => exited).catch(() => undefined); // The caller gets the error.
+    const ended = started.then(({ exited }) => exited).catch(() => undefined); // The caller receives the error.
     const command = { deployment, name, started, ended };
     this.#commands.add(command);
     void ended.then(() => this.#dismiss(command));
@@ -270,10 +273,10 @@ export class ProcessRegion implements Region {
     );
   }
 
-  /** Versions of one environment share files. Those that are leaving have to let go of them before a program starts. */
+  /** Versions of one environment share files. A program may start only after the stopping versions have released them. */
   async #whenAlone({ deployment, files }: InstanceSpec, name: string): Promise<void> {
     const { folders, departures } = this.#options;
-    // Only then have all regions been told of the same change, so that those are known that leave in another one.
+    // Only after this have all regions received the same change, so that departures in other regions are known too.
     await folders.whenSorted;
     const isInTheWay = (each: Departure): boolean =>
       each.deployment === deployment
@@ -282,7 +285,7 @@ export class ProcessRegion implements Region {
     await Promise.allSettled(departures.of(isInTheWay));
   }
 
-  /** Ends what an earlier Slipway has left running and is not wanted any more. Called with the first desired state. */
+  /** Stops the obsolete programs that the previous Slipway process left running. Called with the first desired state. */
   async #sortOut(wanted: ReadonlySet<string>): Promise<void> {
     const { folders, graceMs } = this.#options;
     const stop = async (home: string): Promise<void> => {
@@ -306,7 +309,7 @@ export class ProcessRegion implements Region {
     }
   }
 
-  /** Gives the folder of an instance free when it has ended. */
+  /** Releases an instance's directory once the instance has exited. */
   #leave(deployment: string, name: string, ended: Promise<unknown>): void {
     const { folders, departures, containers } = this.#options;
     const left = ended
@@ -316,14 +319,14 @@ export class ProcessRegion implements Region {
     departures.add({ deployment, name }, left);
   }
 
-  /** Ends a command, unless it has ended by itself. */
+  /** Stops a command, unless it has already exited. */
   #dismiss(command: Command): void {
     if (!this.#commands.delete(command)) return;
-    command.started.then((running) => running.stop()).catch(() => undefined); // It was never started.
+    command.started.then((running) => running.stop()).catch(() => undefined); // The command never started.
     this.#leave(command.deployment, command.name, command.ended);
   }
 
-  /** Resolves after a change of any instance, and at the latest after `ms`. */
+  /** Resolves when any instance changes or after `ms`, whichever comes first. */
   async #nextChange(ms: number, signal: AbortSignal): Promise<void> {
     const given = new AbortController();
     const look = (): void => given.abort();
@@ -348,7 +351,7 @@ export class ProcessRegion implements Region {
   }
 }
 
-/** Each instance has a log of its own: `fra.log`, `fra-1.log`, … */
+/** Each instance has its own log: `fra.log`, `fra-1.log`, … */
 function logOfInstance(first: string, index: number): string {
   if (index === 0) return first;
   const ending = extname(first);
